@@ -1,9 +1,5 @@
 """The dashboard's Textual app: displays the events of one session and sends the user's commands to it.
 
-The *session* is the connection to a lab (a running cluster) or to a recording. The *store* (`tui.shell.store`) holds
-the cluster view and the UI state. A *mode* (`tui.shell.mode`) is one feature of the dashboard, with its own screens and
-keys.
-
 Invariants:
 - Data flows one way: events go from the session into the store, and each frame computes the panes' rows from the
   store. Key presses reach the session only as commands.
@@ -66,7 +62,6 @@ class DashboardOptions(NamedTuple):
         modes: Modes to add. To configure a built-in mode, pass an instance of it here.
         on_start: Called with the app once its first screen is shown.
         state_dir: The directory for the dashboard's own files, or None to write none.
-        config: The user's settings.
     """
 
     modes: Sequence[Mode[Any]] = ()
@@ -202,7 +197,6 @@ class FaultlineApp(App[None]):
         return title
 
     def request_frame(self) -> None:
-        """Repaint with the next frame."""
         if self._clock is not None:
             self._clock.request(counters_only=self.store.only_counters_changed)
 
@@ -379,7 +373,6 @@ class FaultlineApp(App[None]):
         self.run_worker(guarded(), name=name, group="background", exit_on_error=False)
 
     def focused_pane(self) -> str:
-        """Return the name of the focused pane."""
         screen = self._screens.get(self.store.ui.screen)
         panes = screen.shown_panes() if screen is not None else ()
         return panes[(self.store.ui.pane - 1) % len(panes)].name if panes else ""

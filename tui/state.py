@@ -3,8 +3,8 @@
 *UI state* is what the user has selected, never a fact about the cluster. `UiState` holds the selections that apply
 everywhere, such as the focused pane.
 
-A *mode* is a feature of the dashboard, such as the lab or the debugger. Each mode keeps its own selections in a
-subclass of `ModeState`. For example, `ui.mode_state(LabState).cursor` is the lab's selected node.
+Each mode keeps its own selections in a subclass of `ModeState`. For example, `ui.mode_state(LabState).selected_node` is
+the lab's selected node.
 """
 
 from __future__ import annotations

@@ -77,8 +77,8 @@ def reject_share(share: ShareSettings | None, alternatives: str) -> None:
 async def mirror_modes(share: ShareSettings | None) -> AsyncIterator[list[Mode[Any]]]:
     """Run the sharing server for the duration of the block, and print the URL for viewers to standard output.
 
-    Yield a list with the dashboard mode (a plug-in) that mirrors the screen to the server. If `share` is None, start no
-    server and yield an empty list. Standard output must be the terminal of the user who is sharing.
+    Yield a list with the dashboard mode that mirrors the screen to the server. If `share` is None, start no server and
+    yield an empty list. Standard output must be the terminal of the user who is sharing.
     """
     if share is None:
         yield []

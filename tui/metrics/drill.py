@@ -1,8 +1,5 @@
 """Exports the state of an on-call drill as Prometheus metrics, such as `faultline_drill_error_ratio`.
 
-In a drill, a trainee diagnoses an unknown incident in a service. The service runs its workload repeatedly, and each run
-is a *batch*. In a *lab drill*, the service is the built-in Raft cluster.
-
 The metrics must not give away the diagnosis, so they contain only what the trainee's console also shows:
 - No metric reveals the incident's name, its root cause, an injected fault, or the seed, which selects the incident.
 - No metric says whether the incident has started, or names an alert that has not fired.

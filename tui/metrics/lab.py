@@ -1,4 +1,4 @@
-"""The metrics of a lab (a local cluster of built-in or user-supplied nodes), derived from its `ClusterView`.
+"""The metrics of a lab, derived from its `ClusterView`.
 
 An on-call drill must not export these metrics, because they would reveal the active faults to the trainee.
 """

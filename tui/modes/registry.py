@@ -1,7 +1,6 @@
 """Lists the dashboard's modes. Register a new mode here.
 
-A *mode* is one feature of the dashboard, such as the debugger, with its own screens and keys. The available modes
-depend on the kind of *lab* (local cluster) that the dashboard shows.
+The available modes depend on the kind of lab that the dashboard shows.
 
 Each function also takes `extra` modes to add. An extra mode replaces a listed one of the same name.
 """

@@ -1,8 +1,5 @@
 """`Controller`, which handles a mode's input and background work, and `Context`, its access to the dashboard.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger, and the *shell* is the code that all modes
-share. The *store* holds the data on screen. The *session* is the connection to a running cluster or a recording.
-
 Every method of `Controller` has a default, so a mode overrides only what it needs.
 """
 

@@ -1,7 +1,4 @@
-"""`Dashboard`: the interface through which controllers send commands, notify the user and inspect the screen.
-
-A *controller* handles the keys and the background work of one mode of the UI, such as the lab or a drill.
-"""
+"""`Dashboard`: the interface through which controllers send commands, notify the user and inspect the screen."""
 
 from __future__ import annotations
 

@@ -33,7 +33,6 @@ class _KeyCandidate(NamedTuple):
 
     Attributes:
         priority: Keys with a lower number are kept first when the row is too narrow.
-        name: The name of the key's action.
         group: The index of the key's group in the row.
         key_label: The key as displayed, such as "p" or "← →".
         labels: The alternative labels, longest first.
@@ -53,7 +52,6 @@ class _KeyCandidate(NamedTuple):
 
 
 def key_rows(modes: ModeSet, ui: UiState, width: int) -> list[Row]:
-    """Return the key row."""
     return [_lay_out_keys(modes, ui, width)[0]]
 
 

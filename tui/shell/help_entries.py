@@ -1,6 +1,6 @@
 """Builds and searches the entries of the help screen.
 
-An entry describes either an *action* (a key binding) or a typed command (a `Verb`) that has no key.
+An entry describes either an action or a typed command (a `Verb`) that has no key.
 """
 
 from __future__ import annotations
@@ -24,7 +24,6 @@ class HelpEntry(NamedTuple):
 
     Attributes:
         action: The name of the action. For a typed command, it is the command's name with the prefix ":".
-        text: The help text.
         allowed: Whether the user may use the key or command now.
         keywords: Words that the search matches, but that are not shown.
     """

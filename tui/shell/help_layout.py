@@ -29,7 +29,6 @@ class Entry(Protocol):
 
     Attributes:
         topic: The heading under which the entry is listed.
-        label: The short name beside the keys.
         text: The description that follows the label.
         allowed: Whether the user may use the entry now. If not, it is drawn as disabled.
     """

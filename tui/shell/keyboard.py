@@ -1,8 +1,5 @@
 """Dispatches key presses: to the open prompt if there is one, otherwise to the action that the key is bound to.
 
-An *action* is a named operation that a key can trigger. A *mode* is a dashboard feature, such as the debugger, and
-declares its own actions. The *shell* is the part of the dashboard that all modes share, with actions such as quit.
-
 `Keyboard.run_action` is the only entry point for actions, whether they come from a key, a click, the command palette or
 the help screen.
 """

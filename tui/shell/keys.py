@@ -1,7 +1,6 @@
 """The keys that all modes share, such as help and quit.
 
-A *mode* is one feature of the dashboard, such as the debugger. Each key belongs to a *scope*, and `Mode.scopes` returns
-the scopes that a mode enables. Most modes enable all of these:
+`Mode.scopes` returns the scopes that a mode enables. Most modes enable all of these:
 
 | Scope     | Keys                                                               |
 |-----------|--------------------------------------------------------------------|

@@ -1,9 +1,8 @@
 """`Mode`: the base class that declares one feature of the dashboard, such as the lab or the debugger.
 
-The *shell*, which is the code that all modes share, reads these declarations to show screens and dispatch keys. A
-feature consists of:
+The shell reads these declarations to show screens and dispatch keys. A feature consists of:
 
-- A `Mode` subclass, which declares its screens, panes, key bindings (*actions*), footer and help.
+- A `Mode` subclass, which declares its screens, panes, actions, footer and help.
 - A `Controller` subclass, which runs its actions and its background work.
 - A `ModeState` subclass, which holds what the user has selected.
 - Optionally, a `ModeView`, which holds the data that its screens show. By default they show the `ClusterView`.
@@ -77,7 +76,6 @@ class Mode(Generic[ControllerT_co]):
     controller needs. Names of screens, panes, overlays and actions are unique among all modes.
 
     Attributes:
-        name: Identifies the mode.
         screens: The "module:Class" path of each `ModeScreen`, by screen name.
         overlays: The "module:Class" path of each `Overlay`, by the name given to `Dashboard.open`.
         panes: The module of each pane, by pane name. The module defines a pure `rows(view, ui, width, height)`.

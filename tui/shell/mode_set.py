@@ -1,8 +1,7 @@
 """`ModeSet`: the modes of one dashboard, with lookups of key bindings, screens and panes across all of them.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger. An *action* is a key binding. It is declared
-by a mode or by the *shell*, the code that all modes share. For example, `for_key("p", ui)` returns the partition action
-while a lab screen is shown.
+An action is declared by a mode or by the shell. For example, `for_key("p", ui)` returns the partition action while a
+lab screen is shown.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Limits how often the dashboard's panes change, for large clusters and for users who prefer reduced motion.
 
-A pane is painted from a *view*, an immutable snapshot of its data. To *throttle* a pane, this module keeps returning
-the same view until the pane's update period has passed. For example, in a cluster of 50 nodes, a *matrix* (a pane with
-a cell for each pair of nodes) gets a new view only twice a second.
+To *throttle* a pane, this module keeps returning the same view until the pane's update period has passed. For example,
+in a cluster of 50 nodes, a *matrix* (a pane with a cell for each pair of nodes) gets a new view only twice a second.
 
 Invariants:
 - A throttled update is delayed, never dropped. `has_delayed_update` signals that another frame is needed.

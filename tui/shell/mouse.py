@@ -1,4 +1,4 @@
-"""Routes mouse clicks to the tabs, the footer's key hints, or to the current mode (such as the lab or the debugger)."""
+"""Routes mouse clicks to the tabs, the footer's key hints, or to the current mode."""
 
 from __future__ import annotations
 

@@ -75,7 +75,6 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         yield RowPane("overlay", self._theme_styles, framed=True)
 
     def restyle(self, theme_styles: ThemeStyles) -> None:
-        """Apply a new theme."""
         self._theme_styles = theme_styles
         self.query_one(RowPane).restyle(theme_styles)
 

@@ -1,7 +1,7 @@
 """The prompts that several modes share: the command line, the filter and the pause duration.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger. The mode that opens a prompt supplies the
-completions and acts on the entered text. Editing works the same in every mode.
+The mode that opens a prompt supplies the completions and acts on the entered text. Editing works the same in every
+mode.
 """
 
 from __future__ import annotations
@@ -59,7 +59,6 @@ class CommandLine:
         self._show(Prompt(self._prompt_kind, "", text))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
-        """Handle a key in the open prompt."""
         if key == "enter":
             self._store.dispatch(r.PromptClosed())
             self._execute_line(prompt.value.strip())
@@ -120,5 +119,4 @@ class FilterLine:
         self._store.dispatch(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(FILTER_HINT))))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
-        """Handle a key in the open prompt."""
         self._store.dispatch(r.PromptClosed() if key == "enter" else r.PromptKeyTyped(key, character))

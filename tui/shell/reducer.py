@@ -98,7 +98,7 @@ class PromptClosed(msgspec.Struct, frozen=True):
 
 
 class ModeChange(msgspec.Struct, frozen=True):
-    """Base class of the changes that are specific to one *mode*: a part of the application, such as the debugger."""
+    """Base class of the changes that are specific to one mode."""
 
     def apply(self, ui: UiState) -> UiState:
         """Return the state after the change. Must be pure."""

@@ -1,9 +1,7 @@
 """`ModeScreen`: the base class of the dashboard's screens, which lays out and paints their panes and bars.
 
-A *mode* is one feature of the dashboard, such as the lab or the debugger, and has one or more screens.
-
-*Panes* are the bordered boxes in the middle of a screen, such as NODES and EVENTS. Each subclass chooses its own.
-*Bars* are the rows around the panes, and have the same arrangement on every screen:
+Each subclass chooses its own panes. *Bars* are the rows around the panes, and have the same arrangement on every
+screen:
 - Above the panes: the title bar and the summary bar.
 - Below the panes: the narration (sentences that explain the current state), the status row and the key row.
 
@@ -106,7 +104,6 @@ class ModeScreen(CompleteFrames):
         return RowPane(name, self._theme_styles, framed=True, classes=classes)
 
     def restyle(self, theme_styles: ThemeStyles) -> None:
-        """Apply a new theme."""
         self._theme_styles = theme_styles
         for pane in self.query(RowPane):
             pane.restyle(theme_styles)

@@ -3,7 +3,7 @@
 The store holds three kinds of immutable value:
 - The *cluster view*: the state of the cluster.
 - The *UI state*: what the user has selected.
-- A *mode view* for each dashboard feature (mode) that has data of its own.
+- A *mode view* for each mode that has data of its own.
 
 A change can make the UI state invalid, for example when the selected node leaves the cluster. Functions called
 *reconcilers* correct it before the listeners are notified, so painting never has to repair a selection.

@@ -111,7 +111,6 @@ class ThemeManager:
             self._apply_theme(AUTO)
 
     def open_picker(self) -> None:
-        """Open the theme picker."""
         self._dashboard.push_screen(
             ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._selected, self._apply_theme),
             self._save_theme,

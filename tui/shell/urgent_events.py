@@ -35,8 +35,7 @@ COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedWrit
 def is_key_result(event: Event) -> bool:
     """Return whether `event` may be the result of a key press.
 
-    For a rumour (a test value that is spread by gossip), this is true at the node that starts it, and false at the
-    nodes that receive it later.
+    For a rumour, this is true at the node that starts it, and false at the nodes that receive it later.
     """
     return (
         isinstance(event, KEY_RESULT_EVENTS)

@@ -1,7 +1,4 @@
-"""Finds the definition (`Verb`) of a typed command.
-
-A *dialect* defines the commands that one kind of lab accepts: the built-in lab, or a lab of user-supplied nodes.
-"""
+"""Finds the definition (`Verb`) of a typed command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`Channel`: renders one screen and broadcasts it to any number of viewers (browser tabs).
+"""`Channel`: renders one screen and broadcasts it to any number of viewers.
 
 A new viewer receives the whole screen, and after that only the rows that changed in each frame. Each frame is rendered
 and encoded once for all viewers. Without a viewer, nothing is rendered.

@@ -1,6 +1,6 @@
 """The limits and timeouts of the web server that shares a terminal screen with browsers.
 
-A *viewer* is a browser that has authenticated by opening a share URL. `docs/sharing.md` lists the limits for users.
+`docs/sharing.md` lists the limits for users.
 """
 
 from __future__ import annotations

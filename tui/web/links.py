@@ -1,7 +1,6 @@
-"""Revocable URLs (*links*) through which other people open a shared faultline session in a browser.
+"""Revocable links through which other people open a shared faultline session in a browser.
 
-The *host* is the user who shares the session. Each link is for one role or person, and contains a secret token. A
-*viewer* is a browser tab that has connected through a link.
+Each link is for one role or person.
 
 Invariant: a token appears only in the fragment of `Link.url`. Browsers do not send fragments in HTTP requests, so
 proxies cannot log it.

@@ -66,8 +66,6 @@ class Text(_Message, frozen=True):
 
 
 class Paste(_Message, frozen=True):
-    """Pasted text."""
-
     text: Annotated[
         str, msgspec.Meta(max_length=PASTE_CHARS_MAX, pattern=r"\A[^\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]*\Z")
     ]
@@ -113,7 +111,7 @@ def decode_message(data: str) -> PageMessage:
 
 
 class Page(_Message, frozen=True):
-    """Configures the web page around the shared screen, for one viewer (browser tab).
+    """Configures the web page around the shared screen, for one viewer.
 
     Attributes:
         title: The title of the browser tab, which is repeated in the page's status bar.

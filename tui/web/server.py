@@ -1,6 +1,6 @@
 """The HTTP server for sharing a screen with browsers: serves one web page, its WebSocket, and file downloads.
 
-A browser authenticates with the secret *token* of a *link* (a sharing URL).
+A browser authenticates with the secret token of a link.
 
 Invariants:
 - A request is rejected unless its `Host` header names this server.

@@ -1,7 +1,5 @@
 """`ShareSettings`: where the sharing server listens, and which `Host` and `Origin` headers it accepts.
 
-The sharing server serves a web page that shows faultline's screens. Browsers authenticate with a secret token.
-
 Invariant: valid settings never send a token over a network in clear text. An address other than loopback needs TLS, and
 a public URL other than loopback needs https.
 """

@@ -1,6 +1,6 @@
-"""`Viewer`, one authenticated browser tab, and `Handler`, the base class of the code that handles its input.
+"""`Viewer`, and `Handler`, the base class of the code that handles a viewer's input.
 
-A `Channel` broadcasts one screen to viewers. A `Page` holds a viewer's title, banner, buttons and permissions.
+A `Page` holds a viewer's title, banner, buttons and permissions.
 
 Invariant: a viewer is read-only unless `Page.accepts_input` is set. A read-only viewer's input never reaches the
 handler.

@@ -1,8 +1,7 @@
 """Serves the WebSocket of one browser tab.
 
-The browser's first message carries the token of a *link*, a secret URL that grants access (see `tui.web.links`). If the
-token is valid, the tab becomes a *viewer* of that link. Its later messages are validated and passed to the handler that
-the link provides.
+The browser's first message carries the token of a link. If the token is valid, the tab becomes a viewer of that link.
+Its later messages are validated and passed to the handler that the link provides.
 
 Invariants:
 - Nothing but a close code is sent before the token has been checked.

@@ -1,8 +1,8 @@
 """`RowPane`: the widget that displays rows of styled text and repaints only those that changed.
 
-A *row* is a sequence of (text, style name) pairs, such as `(("n1", "title"), (" leader", "dim"))`. The caller passes
-all rows to `show` for each frame. Each row fills one *line* of the pane, and is rendered into a `Strip`, Textual's type
-for a rendered line. Strips are cached by row content, so a row that only moves is not rendered again.
+The caller passes all rows to `show` for each frame. Each row fills one *line* of the pane, and is rendered into a
+`Strip`, Textual's type for a rendered line. Strips are cached by row content, so a row that only moves is not rendered
+again.
 
 Invariants:
 - The pane knows nothing about clusters. It reports where the user clicked, and the app interprets that.
@@ -93,12 +93,10 @@ class RowPane(Widget):
 
     @property
     def content_width(self) -> int:
-        """The width of the content area."""
         return max(0, self.outer_size.width - (2 if self.framed else 0))
 
     @property
     def content_height(self) -> int:
-        """The height of the content area."""
         return max(0, self.outer_size.height - (2 if self.framed else 0))
 
     def set_framed(self, framed: bool) -> None:
@@ -146,7 +144,6 @@ class RowPane(Widget):
         return len(changed)
 
     def _add_border(self, rows: list[Row], title: Row, footer: Row, is_focused: bool) -> list[Row]:
-        """Return `rows` surrounded by the border."""
         style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
         width = self.outer_size.width
@@ -287,7 +284,6 @@ class RowPane(Widget):
             self.post_message(self.Resized())  # updates were skipped during the drag
 
     def deselect(self) -> None:
-        """Clear the mouse selection."""
         if self._selection is not None:
             self._selection = None
             self.refresh()

@@ -1,6 +1,6 @@
 """`faultline check HISTORY…`: check client histories for consistency anomalies and show a small counterexample.
 
-`cluster.session.history_files` reads and checks each history. The counterexample is called a *witness*.
+`cluster.session.history_files` reads and checks each history.
 """
 
 from __future__ import annotations

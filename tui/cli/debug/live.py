@@ -1,4 +1,4 @@
-"""Runs debugger commands against a lab (a real cluster), for `faultline debug --live` without the full-screen UI.
+"""Runs debugger commands against a lab, for `faultline debug --live` without the full-screen UI.
 
 The whole lab is paused between debugger commands. It is always shut down and cleaned up when faultline exits.
 """

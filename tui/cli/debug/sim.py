@@ -1,7 +1,6 @@
 """`faultline sim`: run and check a simulated cluster for many seeds, or replay a failing run.
 
-Each seed gives one deterministic run, and a *sweep* runs a range of seeds. A failing run is saved as a *repro* file,
-which `--repro` replays.
+Each seed gives one deterministic run, and a *sweep* runs a range of seeds.
 
 Invariants:
 - Progress goes to standard error and the report to standard output.

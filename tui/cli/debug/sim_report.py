@@ -43,7 +43,6 @@ _COUNTER_LABELS = {
 
 
 def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = False) -> str:
-    """Format a sweep's report as text."""
     exercised = msgspec.convert(report["exercised"], dict[str, int])
     violations = report["violations"]
     done = ", ".join(format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)

@@ -1,7 +1,7 @@
 """`faultline drill SLUG`: run an on-call drill on the incident named SLUG, and print the score.
 
-In a drill, a trainee is paged for a running incident, and must diagnose and mitigate it. This module validates the
-options and picks the interface: `drill_full_screen`, `drill_text_mode`, or `drill_share` for a team in browsers.
+This module validates the options and picks the interface: `full_screen`, `text_mode`, or `share` for a team in
+browsers.
 
 `--join` connects to another terminal's drill, or continues an interrupted one from its *checkpoint* (saved state):
 

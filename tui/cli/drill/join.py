@@ -1,8 +1,5 @@
 """`faultline drill --join`: join a drill from another terminal, invite a trainee, or resume a drill.
 
-A *drill* is an on-call exercise in which a user, the *trainee*, handles an incident. A second user can follow it as an
-instructor or an observer, for example with `faultline drill --join observer`.
-
 An instructor can also start first and choose the incident. The instructor's process then publishes an *invitation*, and
 the drill begins when a trainee accepts it with `faultline drill --join`.
 """
@@ -68,7 +65,6 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
 
     Args:
         first_seed: The lowest random seed that the drill may use.
-        level: The difficulty level.
         batches: How many times the drill runs its workload, or 0 for the level's default.
     """
     if pack_directory(slug) is not None:  # no seed selects it

@@ -1,7 +1,5 @@
 """Writes the result of `faultline drill` to the `--out` file, and keeps standard output clean for `--json`.
 
-The *console* is the drill's interactive screen, and the *debrief* is the review that it shows when a drill ends.
-
 Invariants:
 - An unwritable `--out` file is rejected before the drill starts.
 - Writing a result never destroys data: an existing file is first copied to a numbered name, such as `ann.1.json`.

@@ -1,7 +1,6 @@
 """Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `faultline drills`.
 
-In a drill, a trainee mitigates an incident by changing the service's settings, for example by raising a timeout. The
-report shows the score and lists these *changes*.
+The report shows the score and lists the trainee's setting changes.
 
 If `faultline matrix --save` has measured the incident's *effects* (how much each possible change helps on its own), the
 report also rates the trainee's changes. It then shows the *minimal fix*, the smallest set of changes that fixes the
@@ -192,7 +191,7 @@ def _warn_once(text: str) -> None:
 
 
 def _batch_glyph(is_invalid: bool, is_clean: bool) -> str:
-    """Return the glyph for a batch (one run of the service's workload): `?` invalid, `✓` clean, `✖` impacted."""
+    """Return the glyph for a batch: `?` invalid, `✓` clean, `✖` impacted."""
     if is_invalid:
         return "?"
     return "✓" if is_clean else "✖"

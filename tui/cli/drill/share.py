@@ -1,8 +1,5 @@
 """`faultline drill --share`: hosts an on-call drill for a team, prints the join URLs and reads the host's commands.
 
-The *host* is the user who runs the command. *Responders* work on the incident in a browser. Each joins through a
-personal URL, called a *link*. One responder, the *commander*, leads the response.
-
 The host's interface is plain text on standard error, so that the links can be copied, and so that it works the same
 without a terminal.
 

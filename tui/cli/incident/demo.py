@@ -1,7 +1,6 @@
 """`faultline demo`: present a playlist of incidents to an audience.
 
-Each incident has a broken and a fixed variant. To *rehearse* an incident is to run and record both variants in advance,
-without the UI (`tui.cli.incident.rehearsal`).
+To *rehearse* an incident is to run and record both variants in advance, without the UI (`tui.cli.incident.rehearsal`).
 """
 
 from __future__ import annotations
@@ -155,7 +154,7 @@ def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str,
 
 
 def _usable_pack_slugs() -> Iterator[str]:
-    """Yield the slug of each incident pack (an add-on incident) that can be loaded. Warn about the other packs."""
+    """Yield the slug of each incident pack that can be loaded. Warn about the other packs."""
     from scenarios.catalog import scan_packs
 
     for entry in scan_packs()[0]:

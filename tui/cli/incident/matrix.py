@@ -1,8 +1,7 @@
 """`faultline matrix SLUG`: measure the effect of each of an incident's mitigations in isolation.
 
-An incident's *broken variant* is the set of settings that reproduces its failure. A *mitigation* changes one of these
-settings, and its *effect* is the result of a run with only that change. The *minimal fix* is the smallest set of
-mitigations that fixes the incident.
+A *mitigation* changes one of the broken variant's settings, and its *effect* is the result of a run with only that
+change. The *minimal fix* is the smallest set of mitigations that fixes the incident.
 """
 
 from __future__ import annotations

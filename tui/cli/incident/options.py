@@ -5,9 +5,7 @@ For example, in `faultline run stale-lock-holder --scale 2 --backend redis=URL`:
 - 2 is the *time scale*, which multiplies all of the incident's durations.
 - `redis` is a *backend*, a server that the incident uses.
 
-An incident has two *variants*: the broken one reproduces the failure, and the fixed one should not.
-
-A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS (the run proved nothing) 3, ERROR 4.
+A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS 3, ERROR 4.
 """
 
 from __future__ import annotations
@@ -193,5 +191,4 @@ def pair_exit_code(pair: PairResult) -> int:
 
 
 def print_progress(text: str) -> None:
-    """Print a progress message to standard error."""
     click.echo(f"faultline: {text}", err=True)

@@ -1,7 +1,4 @@
-"""`faultline pair SLUG`: run an incident twice with the same faults, workload and seed.
-
-The *broken variant* uses the settings that cause the incident. The *fixed variant* uses the settings that prevent it.
-"""
+"""`faultline pair SLUG`: run an incident twice with the same faults, workload and seed."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """`faultline demo --rehearse`: run and record the demo's incidents without the UI.
 
-Each incident runs twice: with its bug (the *broken* variant), and then with the fix (the *fixed* variant). As in the
-demo, a run's processes start in advance. The run is *ready* when they are up and waiting for the workload to start.
+Each incident runs in the broken variant, and then in the fixed one. As in the demo, a run's processes start in advance.
+The run is *ready* when they are up and waiting for the workload to start.
 
 A rehearsal checks the verdicts, and measures the two delays that the audience would notice:
 

@@ -3,8 +3,8 @@
 If the first run cannot start, the command fails. If a later run cannot start, it gets the verdict ERROR, so that the
 earlier verdicts are still reported.
 
-The *scale* (`--scale`) is the factor that multiplies all of an incident's durations. `run_autoscaled` adjusts it to the
-machine's load before each run, so that an overloaded machine is not mistaken for the effect of a setting.
+`run_autoscaled` adjusts the time scale to the machine's load before each run, so that an overloaded machine is not
+mistaken for the effect of a setting.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first
 def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first: bool) -> Outcome:
     """Like `run_one`, but first increase the scale to what the machine's load requires.
 
-    If the run is VACUOUS (it proved nothing) and its workload did not finish, retry once with a larger scale, unless
-    the scale is already at its limit.
+    If the run is VACUOUS and its workload did not finish, retry once with a larger scale, unless the scale is already
+    at its limit.
     """
     from scenarios.records import Records
 

@@ -19,9 +19,7 @@ from tui.modes.lab.panes.plain_text import spell_out_symbols
 class RunAnnouncer:
     """Prints a sentence when a run changes phase, a fault starts or ends, or the vulnerable window opens or closes.
 
-    The *vulnerable window* is the period in which a fault can cause the failure.
-
-    An incident can run in a broken and a fixed variant. `variant` selects which run in `IncidentView.runs` to announce.
+    `variant` selects which run in `IncidentView.runs` to announce.
     """
 
     def __init__(self, variant: str) -> None:

@@ -1,7 +1,5 @@
 """Builds the final summary and the exit code of `faultline run --watch` and `faultline run --lines`.
 
-One session can run both *variants* of an incident: the broken variant has the bug, and the fixed variant has the fix.
-
 Invariants:
 - Only runs started in this session count; earlier verdicts on disk are ignored.
 - If both variants have a verdict, the summary compares the two runs, as `faultline pair` does.

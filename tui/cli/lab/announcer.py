@@ -48,7 +48,6 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
 
 
 def _describe_result(done: CommandDone) -> str:
-    """Describe the result of a command."""
     verb = find_leading_verb(done.text)
     command = display_command(done.text)
     if done.outcome in OUTCOME_LABELS:

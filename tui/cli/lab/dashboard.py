@@ -1,7 +1,7 @@
-"""Shows a lab (a running cluster) or a recording in the dashboard, then prints a summary and returns the exit code.
+"""Shows a lab or a recording in the dashboard, then prints a summary and returns the exit code.
 
-There is one entry point for each source: `start_and_show_lab`, `attach_and_show_lab` and `show_recording`. Each
-obtains a `Session`, the connection to the lab or recording, and passes it to `_show_session`.
+There is one entry point for each source: `start_and_show_lab`, `attach_and_show_lab` and `show_recording`. Each obtains
+a `Session` and passes it to `_show_session`.
 """
 
 from __future__ import annotations
@@ -140,7 +140,7 @@ async def _show_session(
         script: The user's script of commands, which starts when the cluster is ready.
         splash: The startup display that the dashboard takes over from.
         is_traced: Whether the nodes report their messages from the start (`--messages`), for the timeline tab.
-        modes: Dashboard features to add to the built-in ones, such as browser sharing.
+        modes: Modes to add to the built-in ones, such as browser sharing.
     """
     from tui.app import DashboardOptions
 

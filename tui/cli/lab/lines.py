@@ -299,7 +299,6 @@ class LineClient:
         self._commands.put_nowait(text)
 
     async def submit_queued_commands(self) -> None:
-        """Submit the queued commands in order."""
         while True:
             text = await self._commands.get()
             try:

@@ -1,7 +1,6 @@
 """`faultline replay FILE`: show a past run in the dashboard.
 
-FILE is a recording, the directory of an incident run, or a *repro*: a file that `faultline sim` saves so that a
-simulated run can be repeated.
+FILE is a recording, the directory of an incident run, or a repro file from `faultline sim`.
 """
 
 from __future__ import annotations

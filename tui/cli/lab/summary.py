@@ -1,4 +1,4 @@
-"""Formats text summaries of a lab (a local cluster): one full report, and two one-line summaries.
+"""Formats text summaries of a lab: one full report, and two one-line summaries.
 
 The *headless report* is the result of `faultline live --headless`, which runs a script of timed commands without the
 dashboard. The one-line summaries are printed when the user quits, and by `faultline attach`.

@@ -1,7 +1,6 @@
 """Runs the final checks of user-supplied nodes after the user has quit the dashboard, and formats the verdict.
 
-To finish the run, the lab heals all faults, stops the workload, and checks the complete client history. If a check
-fails, its *witness* is the evidence of the violation, as lines of text.
+To finish the run, the lab heals all faults, stops the workload, and checks the complete client history.
 """
 
 from __future__ import annotations

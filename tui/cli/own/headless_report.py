@@ -1,7 +1,5 @@
 """Formats the report of `faultline own --headless` as text.
 
-`faultline own` runs the user's own nodes, or real servers such as etcd, under faults.
-
 The input is the JSON report. Each of its sections becomes one or more rows. A row is a label and a text.
 """
 

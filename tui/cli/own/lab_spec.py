@@ -1,8 +1,4 @@
-"""Turns the command-line options of `faultline own` into a `LabSpec`, the description of the lab to start.
-
-The lab runs either *message nodes*, which are programs that exchange JSON messages on standard input and output, or
-real servers such as etcd, which a TOML *server file* describes.
-"""
+"""Turns the command-line options of `faultline own` into a `LabSpec`."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """Parses the options of `faultline own` and creates its log directories.
 
-The command tests a user's own node program. It accepts option values in the syntax of Jepsen's Maelstrom, such as
-`--availability total`.
+The command accepts option values in the syntax of Jepsen's Maelstrom, such as `--availability total`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Describes a lab (a local cluster) of user-supplied nodes, for the client that prints plain lines of text."""
+"""Describes a lab of user-supplied nodes, for the client that prints plain lines of text."""
 
 from __future__ import annotations
 

@@ -22,7 +22,6 @@ from tui.cli.exits import GOOD
 
 
 def list_benchmarks() -> list[str]:
-    """Return the names of the available benchmarks."""
     import tui.tools.bench.suites
 
     return sorted(module.name for module in pkgutil.iter_modules(tui.tools.bench.suites.__path__))

@@ -1,7 +1,7 @@
 """`faultline screenshots`: regenerate the screenshots from runs of a real cluster.
 
 A *shot* defines one screenshot: what to run, the state to wait for and the keys to press (see
-`tui.tools.screenshots.catalog`). A *view* is a snapshot of the state that the dashboard displays.
+`tui.tools.screenshots.catalog`).
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""Completion and usage hints for the debugger's command line.
-
-A *pattern* is a search expression such as `role leader` (see `cluster.causes.patterns`).
-"""
+"""Completion and usage hints for the debugger's command line."""
 
 from __future__ import annotations
 

@@ -128,7 +128,6 @@ class DebuggerController(Controller):
         return self._context.controller_for_class(LabMode)
 
     def run_action(self, action: Action, key: str = "") -> None:
-        """Run the handler of a key binding from `keys.ACTIONS`."""
         self._handlers[action.name]()
 
     def _open_tab(self) -> None:
@@ -388,7 +387,7 @@ class DebuggerController(Controller):
             )
 
     def _toggle_comparison(self) -> None:
-        """Show or hide two branches (alternative continuations of a simulation) side by side."""
+        """Show or hide two branches side by side."""
         other = self._view.comparison_branch
         if other is None:
             live_notice = "a live cluster has no branches to compare"

@@ -244,7 +244,7 @@ ACTIONS: tuple[Action, ...] = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active scopes (named sets of actions).
+    """Return the active scopes.
 
     The timeline tab has the lab's fault keys. `faultline debug` instead has the keys that change the debugged run,
     such as the one that drops a message.
@@ -260,5 +260,4 @@ def unavailable_actions(ui: UiState) -> tuple[str, ...]:
 
 
 def footer(ui: UiState) -> Footer:
-    """Return the key hints for the bottom row of the screen."""
     return Footer(_FOOTER_PRIORITIES, unavailable_actions(ui))

@@ -68,7 +68,6 @@ class LiveDebugRun:
         )
 
     def _build_branch(self) -> Branch:
-        """Build the `Branch`, which holds the diagram rows that the screen draws."""
         with self._drawing:
             run = self._debugger.run
             # The run replaces its trace when it discards its oldest steps. A new trace needs a new diagram.
@@ -81,7 +80,6 @@ class LiveDebugRun:
         self.on_change(self.view)
 
     def clear_output(self) -> None:
-        """Clear the output of the last command."""
         if self.view.command:
             self._update_view(**CLEARED_OUTPUT_FIELDS)
 

@@ -1,8 +1,6 @@
 """`DiagramNavigator`: moves the selection in the debugger's sequence diagram.
 
 For example, the user selects a vote and presses `c` to jump to the vote request that caused it.
-
-The diagram's events are numbered as *steps*. Messages such as heartbeats are collapsed into rows called *folds*.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""`PollingTimeline`: keeps the sequence diagram of a lab (a local cluster) up to date while the lab keeps running.
+"""`PollingTimeline`: keeps the sequence diagram of a lab up to date while the lab keeps running.
 
-The diagram draws a *trace*: the lab's messages and events in time order, numbered as *steps*. A subclass builds the
-trace: `BuiltinLabTimeline` for the built-in nodes, and `UserNodeTimeline` for user-supplied nodes.
+A subclass builds the trace: `BuiltinLabTimeline` for the built-in nodes, and `UserNodeTimeline` for user-supplied
+nodes.
 """
 
 from __future__ import annotations

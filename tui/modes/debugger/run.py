@@ -1,9 +1,7 @@
 """Runs a simulation or reads a recording for the debugger screen, and executes the user's commands on it.
 
-The simulation or recording is the *run*, and its events are numbered as *steps*. A command such as `drop m906` creates
-a *branch*: an alternative continuation of a simulated run, here with one message dropped. After every change, the
-screen receives a new `DebugView` with the output of the last command and, for each branch, the rows of a diagram of its
-events and messages.
+The simulation or recording is the *run*. After every change, the screen receives a new `DebugView` with the output of
+the last command and, for each branch, the rows of a diagram of its events and messages.
 
 Invariants:
 - Commands and their output are the same as with `faultline debug --do`.
@@ -94,7 +92,6 @@ class DebugRun:
         self.on_change(self.view)
 
     def clear_output(self) -> None:
-        """Clear the output of the last command."""
         if self.view.command:
             self._update_view(**CLEARED_OUTPUT_FIELDS)
 

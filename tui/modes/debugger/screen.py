@@ -2,8 +2,7 @@
 
 The TIMELINE pane holds the diagram. Below it, MESSAGE shows the selected message, and WHY shows what caused it.
 
-A simulation can have several *branches*: alternative continuations, such as one in which a message is dropped. While
-the user compares two branches, the screen shows two diagrams.
+While the user compares two branches, the screen shows two diagrams.
 """
 
 from __future__ import annotations
@@ -27,8 +26,6 @@ BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output 
 
 
 class DebuggerScreen(ModeScreen):
-    """Arranges and titles the debugger's panes."""
-
     PANES = (
         Pane("diagram", "TIMELINE"),
         Pane("message", "MESSAGE"),

@@ -1,7 +1,6 @@
 """Handles the debugger's search keys: `/` enters a pattern, and `n` and `N` jump to the next and previous match.
 
-A pattern such as `RequestVote from n4` matches *steps*, the numbered events of the run. Without a pattern, `n` and `N`
-jump between elections and faults.
+A pattern such as `RequestVote from n4` matches steps. Without a pattern, `n` and `N` jump between elections and faults.
 
 The simulation may still be running when the user presses `n`. If there is no next match yet, the jump is *queued* until
 one appears. Any other key cancels the queued jumps.

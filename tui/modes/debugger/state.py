@@ -22,12 +22,11 @@ class DebuggerState(ModeState, frozen=True):
         is_timeline_tab: True in the dashboard's timeline tab, false in the standalone `faultline debug`.
         row: Index of the selected row among the visible rows.
         message_id: The selected message among those in that row. 0 selects the one that affected its receiver most.
-        step_override: The selected step (event number). 0 selects the step that the row shows.
-        expanded_folds: The first step of each fold (collapsed row of routine messages) that the user has expanded.
+        step_override: The selected step. 0 selects the step that the row shows.
+        expanded_folds: The first step of each fold that the user has expanded.
         why_index: Index of the selected entry in the WHY pane, which lists causes or command output.
         match_number: Position of the selected search match, from 1; 0 if the selection is not a match.
-        match_count: Total number of search matches.
-        is_comparing: Whether two branches (alternative continuations of a simulation) are shown side by side.
+        is_comparing: Whether two branches are shown side by side.
         notice: A line of feedback, such as why the last key had no effect.
         sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
         voters_only: Whether only Raft voters have a column. If None, this depends on the cluster size.

@@ -1,8 +1,7 @@
 """Opens the dashboard's timeline tab (key 4), which shows a running lab or a replay on the debugger screen.
 
-While *tracing* is on, the nodes report every message. The result is the *trace*: the lab's messages and events in time
-order, numbered as *steps*. A *timeline* object holds the trace, draws it as a sequence diagram, and runs debugger
-commands such as `why`, which lists the causes of a step.
+While *tracing* is on, the nodes report every message. A *timeline* object holds the trace, draws it as a sequence
+diagram, and runs debugger commands such as `why`, which lists the causes of a step.
 
 The dashboard stores the recent trace (see `RollingTrace`), and the timeline reads it only when the tab is opened. A
 large or busy lab is not traced until then.

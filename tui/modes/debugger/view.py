@@ -1,8 +1,5 @@
 """The data that the debugger screen renders: the branches of a run and the output of the last command.
 
-A *branch* is the original run or an alternative continuation of it, for example with one message dropped. Its *trace*
-is its history, a sequence of numbered *steps* such as message deliveries.
-
 Views are immutable, except for the traces that they refer to, which are append-only.
 """
 
@@ -25,7 +22,6 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
 
     Attributes:
         name: "a" for the original run.
-        trace: The trace of the branch.
         rows: The rows of its sequence diagram.
         step_count: Number of steps run so far.
         time_of_step: Returns the time of a step.
@@ -57,9 +53,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     Attributes:
         description: Description of the run, for the title bar.
         branches: All branches of the run, oldest first.
-        current_name: Name of the current branch.
         command: The command whose output is shown, or "".
-        output_lines: The output lines of `command`.
         reasons: The events that the output lists, if any, such as the causes that the `why` command found. The user can
             jump to the step of each one.
         running_command: The text of the command that is running, or "".
@@ -77,7 +71,6 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
 
     @property
     def branch(self) -> Branch:
-        """The current branch."""
         return self.find_branch(self.current_name) or self.branches[0]
 
     def find_branch(self, name: str) -> Branch | None:

@@ -1,8 +1,6 @@
 """Handles the presenter's keys in a demo.
 
-A demo presents a list of incidents, its *agenda*. Each incident has five steps: a question for the audience, a run of
-the broken system, the fixes, a run of the fixed system, and the lesson. `RunSwitcher` supplies these two runs, live or
-recorded.
+`RunSwitcher` supplies an incident's broken and fixed runs, live or recorded.
 
 Invariants:
 - Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.

@@ -1,8 +1,7 @@
 """Replays two recorded runs of an incident in `faultline demo`, as if they were live.
 
-There is one run per *variant*: the broken variant has the bug, and the fixed variant has the fix. The presenter
-advances through the demo step by step. A run starts to play when the presenter reaches the step about that run.
-Playback publishes its progress as `IncidentView`s, like a live run.
+The presenter advances through the demo step by step. A run starts to play when the presenter reaches the step about
+that run. Playback publishes its progress as `IncidentView`s, like a live run.
 """
 
 from __future__ import annotations
@@ -51,7 +50,6 @@ class PairPlayback:
         self._started[variant].set()
 
     def set_frozen(self, *, frozen: bool) -> None:
-        """Freeze or resume playback."""
         self._is_frozen = frozen
 
     def stop(self) -> None:

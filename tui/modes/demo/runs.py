@@ -1,7 +1,5 @@
 """`RunSwitcher`: supplies the broken and fixed runs that the demo shows, either live or from a recording.
 
-The presenter goes through each incident in *steps*. One step shows the broken run, and a later one the fixed run.
-
 A *recording* is the newest stored pair of runs in which the broken run failed and the fixed run passed. Without
 such a pair, it is the one that ships with faultline, if any.
 

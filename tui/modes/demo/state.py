@@ -1,8 +1,8 @@
-"""The UI state of the demo mode, in which a presenter takes an audience through a list of incidents, the *agenda*.
+"""The UI state of the demo mode.
 
-Each incident has five *steps*:
+Each incident has five steps:
 1. "question": Ask the audience what will happen.
-2. `BROKEN`: Run the broken variant, the version of the system that has the bug.
+2. `BROKEN`: Run the broken variant.
 3. "remedies": Show the root cause and the candidate fixes.
 4. `FIXED`: Run the fixed variant.
 5. "lesson": Compare the two runs and show the lesson.
@@ -56,5 +56,4 @@ class DemoState(ModeState, frozen=True):
 
     @property
     def slug(self) -> str:
-        """The name of the current incident."""
         return self.slugs[self.agenda_index]

@@ -1,10 +1,6 @@
 """The drill controller: handles keys on the on-call console, in its dialogs and in the debrief.
 
-In a drill, a trainee is paged and must diagnose and mitigate an incident. The drill runs the service's workload
-repeatedly, and each run is a *batch*. The console shows one batch's log at a time. The *debrief* is the final review.
-
-An *action* is a named key binding, such as "mitigate", which opens a dialog. A *command* is a line of text, such as
-`restart w1`.
+The console shows one batch's log at a time.
 
 Invariants:
 - Everything that the trainee does to the drill is a command, so keys, the `:` prompt and scripts share one grammar.

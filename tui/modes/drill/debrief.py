@@ -1,7 +1,7 @@
 """Builds the `Debrief`, the data for the review screen that the trainee sees after a drill.
 
 The inputs are the drill's score and its `DrillLog`, which records the alerts, the trainee's actions and the result of
-each batch (one run of the service's workload). The trainee mitigates the incident by changing the service's *settings*.
+each batch.
 """
 
 from __future__ import annotations

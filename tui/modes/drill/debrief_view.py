@@ -10,7 +10,7 @@ from scenarios.drill.trainee.trends import BatchState
 
 
 class DebriefedBatch(msgspec.Struct, frozen=True):
-    """A batch (one run of the workload) in the timeline, with its injected faults and the trainee's actions.
+    """A batch in the timeline, with its injected faults and the trainee's actions.
 
     Attributes:
         action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
@@ -95,8 +95,6 @@ class EffectsSummary(msgspec.Struct, frozen=True):
 
 
 class Debrief(msgspec.Struct, frozen=True):
-    """The result of a completed drill."""
-
     slug: str
     title: str
     seed: int

@@ -1,4 +1,4 @@
-"""Handles the keys of the dialogs and text prompts on the *console*, the trainee's screen during a drill.
+"""Handles the keys of the dialogs and text prompts on the console.
 
 In a dialog, the trainee selects or confirms something, such as a root cause, a mitigation or a severity. In a prompt,
 the trainee types free text, such as a status update. Submitting either normally executes a drill command.
@@ -126,7 +126,7 @@ class DialogControls:
                 self.prompt_for_detail()
 
     def _selected_pin(self) -> str:
-        """Return the ID of the selected pin (a log line attached as evidence), or "" if there are no pins."""
+        """Return the ID of the selected pin, or "" if there are no pins."""
         targets = list(self._console.view.pins)
         return targets[min(self._console.state.dialog_index, len(targets) - 1)] if targets else ""
 
@@ -152,7 +152,7 @@ class DialogControls:
             self._store.dispatch(r.PromptOpened(Prompt("update:", "Status update:", "", hints(UPDATE_HINT))))
 
     def prompt_for_detail(self) -> None:
-        """Ask for the *detail* of the diagnosis: a fact that only the logs show, such as the affected order."""
+        """Ask for the detail of the diagnosis."""
         view = self._console.view
         if not view.detail_question:
             self._dashboard.show_toast("this drill has no detail question")

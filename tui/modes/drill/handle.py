@@ -1,7 +1,7 @@
 """`DrillHandle`: one on-call console's access to a drill that several consoles may share.
 
 All consoles see the same `DrillView` of the drill. A handle adds what belongs to its console alone: the result of a log
-search, and the log of an older batch (one run of the service's workload).
+search, and the log of an older batch.
 """
 
 from __future__ import annotations
@@ -79,11 +79,9 @@ class DrillHandle:
         return self._drill.execute(line)
 
     def list_completions(self, text: str) -> tuple[str, ...]:
-        """Return the completions of a partly typed command."""
         return self._drill.list_completions(text)
 
     def explain_command(self, text: str) -> tuple[str, ...]:
-        """Return the help lines for a partly typed command."""
         return self._drill.explain_command(text)
 
     def write_post_mortem(self) -> str:

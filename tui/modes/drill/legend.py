@@ -1,8 +1,4 @@
-"""The help screen's legends for an on-call drill: the symbols on each screen and their meanings.
-
-The trainee handles the incident on the *console* screen, and reviews it afterwards on the *debrief* screen. A *batch*
-is one run of the service's workload.
-"""
+"""The help screen's legends for an on-call drill: the symbols on each screen and their meanings."""
 
 from __future__ import annotations
 

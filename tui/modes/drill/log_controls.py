@@ -1,6 +1,5 @@
 """Handles the keys of the LOG pane in an on-call drill: choosing a batch, filtering, searching and pinning.
 
-A *batch* is one run of the service's workload. To *pin* a log line is to attach it as evidence for the diagnosis.
 An *event* is a kind of log line, as counted in the METRICS pane.
 """
 

@@ -1,7 +1,4 @@
-"""Pure functions that update the UI state of an on-call drill when the drill progresses or the focus moves.
-
-A drill runs a service's workload repeatedly. Each run is a *batch*, and has its own logs.
-"""
+"""Pure functions that update the UI state of an on-call drill when the drill progresses or the focus moves."""
 
 from __future__ import annotations
 

@@ -1,11 +1,10 @@
 """Runs on-call drills for the full-screen UI, and publishes their state as `DrillView`s.
 
-In a drill, a trainee diagnoses an incident in a running service. The service's workload is executed repeatedly, and
-each execution is a *batch*. The layers, from the inside out:
+The layers, from the inside out:
 
 - A `DrillSession` has the drill logic, which the plain-text `faultline drill --lines` also uses.
 - A `DrillRun` adds checkpoints for resuming, saves the result, and builds one view that all consoles share.
-- A `DrillHandle` adds the state of one console, which is the screen of one participant.
+- A `DrillHandle` adds the state of one console.
 
 Invariant: the logs and metrics in a view come from what the batches actually recorded. They never come from the `Plan`,
 which is the drill's hidden schedule of batches and faults.
@@ -262,12 +261,10 @@ class DrillRun:
         return result
 
     def list_completions(self, text: str) -> tuple[str, ...]:
-        """Return the completions of a partly typed command."""
         processes = dict.fromkeys(file.partition("/")[2] for file in self._session.log_files)
         return complete_line(text, self._options.spec, self._plan, tuple(processes), self._session.log_files)
 
     def explain_command(self, text: str) -> tuple[str, ...]:
-        """Return the help lines for a partly typed command."""
         return explain_line(text, self._options.spec, self._plan)
 
     async def read_batch(self, number: int) -> BatchView | None:
@@ -302,7 +299,6 @@ class DrillRun:
         self.on_change(self.view)
 
     def _current_view(self) -> DrillView:
-        """Build the console's view from the session's current state."""
         session = self._session
         spec = self._options.spec
         now_s = time.monotonic() - self._began_s

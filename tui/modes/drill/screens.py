@@ -1,10 +1,4 @@
-"""The layouts of the two drill screens.
-
-- The on-call console is where the trainee receives alerts, investigates the incident and mitigates it.
-- The debrief is the review that replaces the console when the drill ends.
-
-Both screens show batches. A batch is one run of the service's workload, which the drill repeats.
-"""
+"""The layouts of the two drill screens: the on-call console and the debrief."""
 
 from __future__ import annotations
 
@@ -160,8 +154,6 @@ class ConsoleScreen(ModeScreen):
 
 
 class DebriefScreen(ModeScreen):
-    """The debrief: timeline, score, root cause and mitigations."""
-
     PANES = (
         Pane("debrief_timeline", "TIMELINE"),
         Pane("score", "SCORE"),

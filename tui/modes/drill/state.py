@@ -1,4 +1,4 @@
-"""The UI state of the drill mode, in which a trainee responds to an incident from an on-call console."""
+"""The UI state of the drill mode."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class DrillState(ModeState, frozen=True):
         dialog_index: The selected line of the dialog, or `NO_SELECTION`.
         dialog_value: In the mitigate dialog, the new value for the selected setting; "" if none is chosen.
         selected_line_id: The id of the selected log line, as BATCH:FILE:LINE (`4:ledger/payd:12`); "" for the newest
-            line. A *batch* is one run of the service's workload.
+            line.
         selected_line_copy: A copy of that line. It keeps the line on screen after newer search results have pushed it
             out of the list, or after its batch has run again.
         searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.

@@ -1,8 +1,5 @@
 """`DrillView`: the immutable data that the on-call console renders.
 
-In a drill, a service runs its workload repeatedly, and each run is a *batch*. When an incident begins, an alert *pages*
-the trainee, who investigates on the console.
-
 Invariant: until `DrillView.debrief` is set, the view does not reveal the incident's name, title or faults.
 """
 
@@ -30,7 +27,7 @@ UPDATE_DUE_SHARE = 2 / 3  # the trainee's status update is due after this share 
 
 
 class BatchView(msgspec.Struct, frozen=True):
-    """One run of the service's workload. A batch without a valid result runs again under the same number.
+    """One batch. Without a valid result, it runs again under the same number.
 
     Attributes:
         began_s: Start time, relative to the start of the drill.

@@ -1,8 +1,7 @@
 """Validates a lab command such as `crash n2` before it is sent, and decides whether the user must confirm it.
 
-A command needs confirmation if it would leave the lab (a local cluster) without a quorum, or destroy stored data.
-Validation uses a `Roster` and a `Dialect`. The roster holds the current nodes, roles and faults. The dialect lists what
-this kind of lab accepts.
+A command needs confirmation if it would leave the lab without a quorum, or destroy stored data. Validation uses a
+`Roster` and a `Dialect`.
 """
 
 from __future__ import annotations

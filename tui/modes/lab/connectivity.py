@@ -1,8 +1,7 @@
-"""Derives partition sides, link faults and elapsed times for the panes that show a lab (a running local cluster).
+"""Derives partition sides, link faults and elapsed times for the panes that show a lab.
 
-A side is a group of nodes in a network partition. The actual state of processes, links and sides comes from the
-supervisor. Roles and terms come from the status report that each node last sent (`NodeState`).
-Lab time is the lab's own clock, which accounts for freezes and slow motion.
+The actual state of processes, links and sides comes from the supervisor. Roles and terms come from the status report
+that each node last sent (`NodeState`).
 """
 
 from __future__ import annotations
@@ -44,7 +43,6 @@ def has_quorum_contact(view: ClusterView, state: NodeState) -> bool:
 
 
 def is_partitioned(view: ClusterView) -> bool:
-    """Return whether the network is partitioned into several sides."""
     return len(view.sides) > 1
 
 

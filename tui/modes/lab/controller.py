@@ -1,7 +1,6 @@
 """Handles the user's input on the lab screens: sends commands, opens prompts and moves the selection.
 
-For example, the crash key builds the command `crash n2` for the selected node, validates it and sends it to the lab,
-which is the running local cluster.
+For example, the crash key builds the command `crash n2` for the selected node, validates it and sends it to the lab.
 
 Invariants:
 - Sending a command does not change the displayed cluster state. Only events from the lab do.
@@ -226,7 +225,7 @@ class LabController(Controller):
     def _move_chart_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
         """Select other nodes for the failure detector chart, and turn off its automatic selection.
 
-        The chart shows one node (the observer) monitoring another (the peer). The offsets are steps in the node list.
+        The offsets are steps in the node list.
         """
         pair = selected_pair(self._store.view, self._store.ui)
         if pair is None:
@@ -350,7 +349,6 @@ class LabController(Controller):
         )
 
     def title(self) -> str:
-        """Return the title of the terminal window."""
         status = summarize_lab(self._store.view)
         return f"{APP_NAME}: {status}" if status else APP_NAME
 

@@ -37,7 +37,6 @@ _DETECTOR_FOOTER_GROUPS = (
 
 
 def build_footer(ui: UiState) -> Footer:
-    """Return the keys that the footer lists on the current screen."""
     # A recording accepts no commands.
     hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS

@@ -1,7 +1,4 @@
-"""Declares the keys of the lab screens, each as an `Action` with its label, help text and command.
-
-A *scope* is a named set of actions that are active together.
-"""
+"""Declares the keys of the lab screens, each as an `Action` with its label, help text and command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`LabMode`: declares the dashboard's screens, panes, keys and help for a live or replayed cluster (a *lab*)."""
+"""`LabMode`: declares the dashboard's screens, panes, keys and help for a live or replayed cluster."""
 
 from __future__ import annotations
 

@@ -3,8 +3,6 @@
 A `Playback` owns the position in the recording. `PlaybackController` turns each key into a call to the `Playback`, and
 passes the result to the dashboard's store. For example, the "second-back" action seeks one second back and shows the
 cluster as it was then.
-
-A *chapter* is a section of the recording that covers one cause, such as a fault, and its consequences.
 """
 
 from __future__ import annotations

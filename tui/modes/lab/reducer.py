@@ -35,8 +35,6 @@ class CursorMoved(ModeChange, frozen=True):
 
 
 class NodeMarkToggled(ModeChange, frozen=True):
-    """Marks or unmarks the selected node."""
-
     def apply(self, ui: UiState) -> UiState:
         state = ui.mode_state(LabState)
         if state.selected_node in state.marked_nodes:

@@ -1,4 +1,4 @@
-"""The UI state of the lab mode, whose screens show a running cluster."""
+"""The UI state of the lab mode."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class LabState(ModeState, frozen=True):
             (by commit index).
         layout: The topology layout: "ring" or "grid".
         selected_group_id: The selected entry of the event log. It is ignored while the log follows new events.
-        rumour_index: The selected rumour (a test value that is spread by gossip), where 0 is the newest.
+        rumour_index: The selected rumour, where 0 is the newest.
         selected_fault_id: 0 selects the newest fault.
         observer_node: The failure detector chart plots this node's suspicion level (φ) for `selected_node`.
             If it is "", the chart chooses both nodes automatically.

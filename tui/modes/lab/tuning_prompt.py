@@ -48,7 +48,6 @@ class TuningPrompt:
         self._store.dispatch(r.PromptOpened(build_prompt(self._field_name, tuning)))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
-        """Handle a key in the open prompt."""
         tuning = self._store.view.tuning
         if tuning is None or key in ("enter", "s"):
             self._store.dispatch(r.PromptClosed())

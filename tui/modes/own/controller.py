@@ -1,4 +1,4 @@
-"""Handles the dashboard's keys in `faultline own`, where the nodes are the user's programs.
+"""Handles the dashboard's keys in `faultline own`.
 
 The base class, `LabController`, handles typed commands and most keys of the Live and Faults screens. This module adds
 two scrollable panes (a node's stderr and the checker's results), and a key that ends the run with the final checks.
@@ -90,7 +90,6 @@ class UserNodeController(LabController):
             super().move_selection(by)
 
     def scroll_up(self, lines: int) -> None:
-        """Scroll the focused pane up by `lines`."""
         match self._dashboard.focused_pane():
             case "stderr":
                 self._scroll_stderr(lines)

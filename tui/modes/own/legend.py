@@ -71,7 +71,6 @@ TIMELINE_LEGEND: Legend = {
 
 
 def legend(ui: UiState, kind: LabKind) -> Legend:
-    """Return the legend of the Live or Faults screen."""
     if ui.screen == "faults":
         sections: Legend = {"Faults": fault_symbols(kind)}
     else:

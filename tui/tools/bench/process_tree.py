@@ -1,4 +1,4 @@
-"""Measures the CPU time of a dashboard and its lab (the local cluster), by process role, for `bench dashboard`.
+"""Measures the CPU time of a dashboard and its lab, by process role, for `bench dashboard`.
 
 CPU time is the kernel's count of user and system time for all threads. The CPU use of unrelated processes is reported
 too, because it affects latencies.

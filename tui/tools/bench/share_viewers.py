@@ -1,4 +1,4 @@
-"""Simulates the browsers (*viewers*) that watch a shared dashboard in `bench share`.
+"""Simulates the viewers that watch a shared dashboard in `bench share`.
 
 A normal viewer reads every frame. A *stalled* viewer connects but never reads. `url` is always the dashboard's sharing
 URL, including its secret token.

@@ -1,11 +1,11 @@
 """The team drill part of `bench share`: measures how quickly a shared on-call drill responds to key presses.
 
-It starts `faultline drill --share` (the *host*) and connects eight simulated trainees (*responders*) over loopback.
-Each responder continuously searches the logs, scrolls and opens dialogs. For example, it presses `/` and measures the
-time until a frame with the search prompt arrives. The time that a browser would need to draw the frame is not included.
+It starts `faultline drill --share` and connects eight simulated responders over loopback. Each responder continuously
+searches the logs, scrolls and opens dialogs. For example, it presses `/` and measures the time until a frame with the
+search prompt arrives. The time that a browser would need to draw the frame is not included.
 
-A drill runs its workload repeatedly, in *batches*. The benchmark also counts the *voided* batches: those that could not
-be scored, usually because the machine was overloaded.
+The benchmark also counts the *voided* batches: those that could not be scored, usually because the machine was
+overloaded.
 """
 
 from __future__ import annotations

@@ -54,7 +54,6 @@ class Terminal:
 
     @property
     def has_exited(self) -> bool:
-        """Whether the program has exited."""
         return self._process.poll() is not None
 
     def type(self, keys: str) -> float:

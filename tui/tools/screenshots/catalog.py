@@ -117,8 +117,8 @@ INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 class DrillShot(NamedTuple):
     """A real on-call drill, captured after its first alert.
 
-    A drill repeats its workload in *batches*. The capture waits for the end of the batch that fired the alert. `slug`
-    is the incident's name, and `level` is the difficulty, from 1 to 3.
+    The capture waits for the end of the batch that fired the alert. `slug` is the incident's name, and `level` is the
+    difficulty, from 1 to 3.
     """
 
     name: str

@@ -1,8 +1,8 @@
 """Conditions that select the moment in a recording at which a screenshot is taken.
 
-A *condition* is a predicate on the cluster view (the cluster's state at one moment). The `catalog` module assigns a
-condition to each screenshot of a running cluster. Fixed times would not work, because election timing differs between
-runs. If a run never meets the condition, no screenshot is taken.
+A *condition* is a predicate on the cluster view. The `catalog` module assigns a condition to each screenshot of a
+running cluster. Fixed times would not work, because election timing differs between runs. If a run never meets the
+condition, no screenshot is taken.
 """
 
 from __future__ import annotations
@@ -70,10 +70,7 @@ def _committed_term(state: NodeState) -> int:
 
 
 def rumour_stopped_by_partition(view: ClusterView) -> bool:
-    """Check that the latest rumour has reached every running node on one side of a partition, and no others.
-
-    A rumour is a text that the user gives to one node, to watch it spread by gossip.
-    """
+    """Check that the latest rumour has reached every running node on one side of a partition, and no others."""
     if len(view.sides) < 2 or not view.rumours:
         return False
     informed = {receipt.node for receipt in view.rumours[-1].learned}

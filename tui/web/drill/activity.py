@@ -1,8 +1,6 @@
 """Builds the activity list and the ground truth of a team drill.
 
-In a team drill, several responders handle one incident in their browsers while an instructor watches. The *activity
-list* shows what has happened so far. The *ground truth* lists the facts about the incident, such as its root cause.
-Only the instructor sees the ground truth.
+The *activity list* shows what has happened so far.
 
 Invariant: the activity list is built only from `DrillLog`. The drill's progress messages are not used, because they can
 reveal the incident's name or a file path on the host.

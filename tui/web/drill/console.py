@@ -1,8 +1,5 @@
 """`BrowserConsole`: the screen on which one member of a team drill works, with its own focus, search and dialogs.
 
-A *team drill* is an on-call exercise that several people join from their browsers. Each member has one of three roles:
-*responders* work on the incident, the *instructor* supervises, and *observers* have read-only access.
-
 The console handles no network connections. The caller passes in keys and clicks, and fetches the resulting screen. For
 example, `press("slash", "/")` opens the log search, and `render()` then returns the new screen.
 
@@ -161,7 +158,7 @@ class BrowserConsole:
         self._end_input()
 
     def _begin_input(self) -> None:
-        """Prepare for an input event: update the state, and clear the toast (the temporary message)."""
+        """Prepare for an input event: update the state, and clear the toast."""
         self.sync()
         self._toast = ()
 

@@ -1,7 +1,6 @@
 """Handles the key presses of one member of a team drill, who takes part in a browser.
 
-A member is, for example, a responder, who works on the incident, or the instructor, who supervises the drill. The
-classes extend those of the single-user drill, whose working screen is the *console*. They add two things:
+The classes extend those of the single-user drill. They add two things:
 - The instructor's keys, for example to send a hint or to pause the drill.
 - *Overlays*: full-screen views that cover the console, such as the help or the list of team members.
 """

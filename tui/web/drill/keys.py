@@ -118,7 +118,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the names of the active key groups (*scopes*). They depend on which overlay, such as the help, is open."""
+    """Return the names of the active scopes. They depend on which overlay, such as the help, is open."""
     state = ui.mode_state(TeamState)
     if state.overlay == "guide" and not state.has_started:
         return frozenset({"global", "rows", "waiting"})

@@ -1,7 +1,6 @@
 """Arranges the panes of an on-call drill for display in a browser.
 
-The layout follows the terminal's (see `tui.modes.drill.screens` and its stylesheet). The trainee works in the *console*
-during the drill, and reviews the drill afterwards in the *debrief*.
+The layout follows the terminal's (see `tui.modes.drill.screens` and its stylesheet).
 
 The body of the screen is a stack of *bands*, and each band is a row of framed panes of the same height.
 """
@@ -38,12 +37,10 @@ class PaneBox(NamedTuple):
 
     @property
     def content_width(self) -> int:
-        """The width of the content area."""
         return max(0, self.width - BORDER_CELLS)
 
     @property
     def content_height(self) -> int:
-        """The height of the content area."""
         return max(0, self.height - BORDER_CELLS)
 
 

@@ -1,8 +1,7 @@
 """Renders the parts of the on-call console that appear only when a team runs a drill. All functions are pure.
 
 The parts are a team bar, a line that suggests the next step, and the roster and activity panes. There are also three
-full-screen overlays: a guide for newcomers, the team's actions, and the *ground truth* (the facts about the incident,
-which only the instructor sees).
+full-screen overlays: a guide for newcomers, the team's actions, and the ground truth.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Lists what each participant of a team drill may do in their *console*, the drill's screen in their browser.
+"""Lists what each participant of a team drill may do in their console.
 
-`ALLOWED_ACTIONS` has the actions (key bindings) for each role, such as responder or observer. `ALLOWED_QUERIES` has the
-read-only commands that a responder may type.
+`ALLOWED_ACTIONS` has the actions for each role, such as responder or observer. `ALLOWED_QUERIES` has the read-only
+commands that a responder may type.
 
 A console is built from the listed actions only, so a key that is added to the dashboard later does nothing in a browser
 until it is listed here. In addition, `drill.engine.team` checks the role for every command that changes the drill.

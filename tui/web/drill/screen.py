@@ -1,10 +1,10 @@
-"""`Screen`: renders a browser console as rows (lines) of styled text, using the pane functions of the terminal console.
+"""`Screen`: renders a browser console as rows of styled text, using the pane functions of the terminal console.
 
-A browser console is the screen of one participant in a team on-call drill. Rendering it needs no Textual app, so it
-uses few resources, and gives a remote user no access to the host's command palette, clipboard or shell.
+Rendering needs no Textual app, so it uses few resources, and gives a remote user no access to the host's command
+palette, clipboard or shell.
 
-From top to bottom, the screen has three bars, the panes, the message area and the key footer. A *band* is a group of
-panes side by side. An *overlay*, such as the help, replaces the panes.
+From top to bottom, the screen has three bars, the panes, the message area and the key footer. An overlay, such as the
+help, replaces the panes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""`serve_team_drill`: runs a team drill and its web server for the duration of an `async with` block.
-
-A *team drill* is an on-call exercise that several people join from their browsers.
-"""
+"""`serve_team_drill`: runs a team drill and its web server for the duration of an `async with` block."""
 
 from __future__ import annotations
 

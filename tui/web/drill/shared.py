@@ -1,9 +1,5 @@
 """`SharedDrill`: holds the state of a team drill and executes all commands that change it.
 
-The *host* is the user who runs the drill's process. The team's *members* take part in their browsers, each with a role.
-For example, responders investigate the incident, while an instructor sends hints and injects faults. The drill ends
-with the *debrief*, which shows the results.
-
 Invariants:
 - Every command is checked against the role of the member who sent it.
 - Until the debrief, only an instructor can see which incident is running and what its root cause is.

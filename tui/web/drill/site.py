@@ -1,11 +1,9 @@
 """`DrillSite`: connects the browser tabs of a team drill to the members' screens.
 
-Each member of the team gets a *link*, which is a secret URL, and a *console*, which is the screen on which that member
-works. For example, if Ana opens her link in two tabs, both show her console. If she closes them and returns later, the
-console is unchanged.
+Each member of the team gets a link and a console. For example, if Ana opens her link in two tabs, both show her
+console. If she closes them and returns later, the console is unchanged.
 
-A team drill is an on-call exercise: *responders* handle a simulated incident, and *instructors* supervise them.
-*Observers* are anonymous, read-only visitors. They share one link, and each of their tabs gets its own console.
+Observers are anonymous. They share one link, and each of their tabs gets its own console.
 
 Invariant: the link alone identifies the member. No message from a browser can change the member's name or role.
 """

@@ -1,11 +1,4 @@
-"""The data that is specific to a team drill, such as who is connected and who did what.
-
-A *drill* is an on-call exercise on a failing service. In a team drill, each member joins from a browser.
-
-Each member works on a screen called the *console*. An *overlay* covers the whole console, as the help does.
-
-The *ground truth* is the set of facts about the incident, such as its root cause. Only the instructor sees it.
-"""
+"""The data that is specific to a team drill, such as who is connected and who did what."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """`LinksDialog`: shows the link of a shared dashboard, and lets the user copy, revoke and renew it.
 
-The *link* is a URL with a secret token. Browsers that open it see a read-only mirror of the dashboard.
+Browsers that open the link see a read-only mirror of the dashboard.
 
 Invariant: a token leaves this dialog only through the clipboard. The dialog is never mirrored, and a copied link is
 neither saved to a file nor quoted in a toast.

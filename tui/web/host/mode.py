@@ -1,4 +1,4 @@
-"""Implements `--share`, which lets browsers see a read-only mirror of the dashboard at a secret URL, the *link*.
+"""Implements `--share`, which lets browsers see a read-only mirror of the dashboard at a secret URL.
 
 Like other dashboard features, sharing is a `Mode`. It has no screen of its own, only a key that opens a dialog with
 the link.

@@ -57,5 +57,4 @@ def state_name(node: NodeView, state: str) -> str:
 
 
 def node_glyph(state: str, ascii: bool) -> str:
-    """Return the glyph of a node state."""
     return NODE_GLYPHS[state][1 if ascii else 0]

@@ -1,7 +1,6 @@
 """Clips, pads and wraps rows of styled text, and formats durations, numbers and lists.
 
-A `Span` is a (text, style name) pair, and a `Row` is one screen line of spans. Widths are in terminal cells. Every
-character is assumed to be one cell wide, so that `len` gives the width.
+Every character is assumed to be one cell wide, so that `len` gives the width.
 """
 
 from __future__ import annotations

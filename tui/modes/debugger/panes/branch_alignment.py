@@ -1,4 +1,4 @@
-"""Aligns the diagram rows of two branches (alternative continuations of a run) for a side-by-side comparison."""
+"""Aligns the diagram rows of two branches for a side-by-side comparison."""
 
 from __future__ import annotations
 
@@ -26,8 +26,7 @@ def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | N
 def align_rows(left: Branch, right: Branch, expanded_folds: selection.ExpandedFolds) -> tuple[RowPair, ...]:
     """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted.
 
-    A row without a counterpart is paired with None. A *fold* is a row that stands for several hidden rows, and
-    `expanded_folds` lists the folds that the user has opened.
+    A row without a counterpart is paired with None. `expanded_folds` lists the folds that the user has opened.
     """
     left_rows = list(selection.expand_folds(left, expanded_folds))
     right_rows = list(selection.expand_folds(right, expanded_folds))

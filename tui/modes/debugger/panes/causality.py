@@ -2,9 +2,6 @@
 
 A *causal chain* is a list of `Reason` records: the selected event, then what led to it. For example: n1 became leader,
 because it received votes, because it started an election.
-
-A `Turn` is one node's handling of one input, such as a message. A *fold* is one row that collapses many repetitive
-messages, such as heartbeats.
 """
 
 from __future__ import annotations

@@ -1,7 +1,5 @@
 """The debugger's summary line: the leader, the commit index and the invariant status at the selected step.
 
-A *step* is a numbered event of the run. A `Branch` is the original run or an alternative continuation of it.
-
 The commit index is shown with its term, because logs can hold entries of different terms at the same index.
 """
 

@@ -1,16 +1,12 @@
 """Draws the debugger's TIMELINE pane: a sequence diagram with one column per node, in which time runs downward.
 
-Each node has a vertical *lifeline*. A message from n1 to n2 is an arrow between their lifelines, in the row in which
-the message is delivered. Other rows show faults or state changes. A *fold* is one row that stands for many repetitive
-messages, such as heartbeats.
+A message from n1 to n2 is an arrow between their lifelines, in the row in which the message is delivered. Other rows
+show faults or state changes.
 
 Glyphs mark the selected row (`▸`), its causes (`↑`) and its effects (`↓`), so that the diagram is readable without
 colour.
 
-The module uses these types:
-- A `DiagramRow` is the content of one row. Drawing it gives a `Row`, which is a line of styled text.
-- A `Turn` is one node's handling of one input, such as a message or a timer.
-- A `Branch` holds the diagram rows of the run, or of an alternative continuation that the user has started from it.
+A `DiagramRow` is the content of one row. Drawing it gives a `Row`.
 
 In a *comparison*, two branches are drawn in adjacent panes. This pane then shows the branch that was created first.
 """

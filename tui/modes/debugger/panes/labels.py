@@ -2,8 +2,6 @@
 
 Each `*_labels` function returns alternative wordings of one label, longest first, such as "Append 4–6" and "AE 4–6".
 The diagram shows the first one that fits.
-
-A `Turn` is one node's handling of one input, such as a message or a timer.
 """
 
 from __future__ import annotations
@@ -108,7 +106,7 @@ def _user_node_message_labels(kind: str, message: ObservedMessage) -> tuple[str,
 
 @lru_cache(maxsize=256)
 def fold_labels(row: DiagramRow, *, has_user_nodes: bool = False) -> tuple[str, ...]:
-    """Return the labels for a fold (a row of collapsed routine messages), such as `68 heartbeats in 840 ms`.
+    """Return the labels for a fold, such as `68 heartbeats in 840 ms`.
 
     The messages of user-supplied nodes (`has_user_nodes`) are counted under their own type names.
     """

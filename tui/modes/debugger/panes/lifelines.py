@@ -1,10 +1,7 @@
 """Lays out the node columns of the debugger's sequence diagram.
 
-Each column has a heading, such as `n1 ★ term 2`, above a vertical line called the *lifeline*. The lifeline shows the
-node's state by its shape, so that colour is not needed: it is thick for a leader and dashed for a candidate.
-
-The state comes from the *trace*, which is the run's history in numbered *steps*. Positions are in *cells*: one cell is
-the width of a terminal character.
+Each column has a heading, such as `n1 ★ term 2`, above its lifeline. The lifeline shows the node's state by its shape,
+so that colour is not needed: it is thick for a leader and dashed for a candidate.
 """
 
 from __future__ import annotations
@@ -50,7 +47,7 @@ class NodeAtStep(msgspec.Struct, frozen=True):
 
 
 class PartitionSides(msgspec.Struct, frozen=True):
-    """A network partition and its *sides*, which are the groups of nodes that can still reach each other.
+    """A network partition and its sides.
 
     The partition is active while `began_step <= step < ended_step`.
     """

@@ -1,8 +1,4 @@
-"""Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command.
-
-A *branch* is the original run or an alternative continuation, such as one in which a message is dropped. The search
-reads the branch's *trace*, the record of its events.
-"""
+"""Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command."""
 
 from __future__ import annotations
 

@@ -3,8 +3,6 @@
 - For a message: its content, its delivery, and the state changes at its receiver.
 - For an event within one node, such as a timeout: the state changes.
 - For a row that summarizes many repetitive messages, such as heartbeats: message counts by kind.
-
-A `Turn` is one node's handling of one input.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Explains the selected row of the debugger's sequence diagram in plain sentences, for users who are learning Raft.
 
 For example: "n1 sends a heartbeat to n2. Heartbeats reset election timers." The first sentence is a fact from the
-*trace*, which is the run's history in numbered *steps*. The second describes the protocol, and must be true of every
-run.
+trace. The second describes the protocol, and must be true of every run.
 """
 
 from __future__ import annotations

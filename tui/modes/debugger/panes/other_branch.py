@@ -1,7 +1,4 @@
-"""The debugger's second message diagram, for comparing two branches side by side. It shows the newer branch.
-
-A *branch* is an alternative continuation of a simulated run.
-"""
+"""The debugger's second message diagram, for comparing two branches side by side. It shows the newer branch."""
 
 from __future__ import annotations
 

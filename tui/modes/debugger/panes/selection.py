@@ -1,10 +1,9 @@
 """Determines which rows of the debugger's sequence diagram are visible, and which row, message and step are selected.
 
-A run's events are numbered as *steps*, and a `Branch` holds the diagram rows that show them. One row can show several
-steps, such as the deliveries of one broadcast. A `Turn` is what one node did in a step, such as handling a message.
+One row can show several steps, such as the deliveries of one broadcast.
 
-A *fold* is a row into which routine rows, such as heartbeats, are collapsed. When the user expands a fold, its inner
-rows replace it. The result is the list of *visible rows*, to which every row index in this module refers.
+When the user expands a fold, its inner rows replace it. The result is the list of *visible rows*, to which every row
+index in this module refers.
 """
 
 from __future__ import annotations
@@ -57,7 +56,6 @@ def expand_folds(branch: Branch, expanded_folds: ExpandedFolds) -> tuple[Diagram
 
 @lru_cache(maxsize=8)
 def index_rows(branch: Branch, expanded_folds: ExpandedFolds) -> RowIndex:
-    """Build the lookup tables for the visible rows."""
     row_index = RowIndex({}, {}, {})
     for index, row in enumerate(expand_folds(branch, expanded_folds)):
         if row.kind == FOLD:
@@ -161,7 +159,6 @@ def selected_step(view: DebugView, ui: UiState) -> int:
 
 
 def selected_time_us(view: DebugView, ui: UiState) -> Micros:
-    """Return the time of the selected step."""
     return view.branch.time_of_step(min(selected_step(view, ui), view.branch.step_count))
 
 

@@ -3,10 +3,8 @@
 A large cluster does not fit on screen, so the diagram can hide the nodes that are not Raft voters. It still shows the
 nodes that are involved in the selected row, such as the sender and receiver of a message.
 
-Columns are sorted by node number, or grouped by the *sides* of a network partition: the sets of nodes that can still
-reach each other. For example, the order `n1 n3 n2 n4` shows that n1 and n3 are cut off from n2 and n4.
-
-A `Branch` is the run that is being debugged: the original run, or an alternative that was forked from it.
+Columns are sorted by node number, or grouped by the sides of a network partition. For example, the order `n1 n3 n2 n4`
+shows that n1 and n3 are cut off from n2 and n4.
 """
 
 from __future__ import annotations
@@ -37,7 +35,6 @@ def shows_only_voters(view: DebugView, ui: UiState) -> bool:
 
 
 def default_nodes(branch: Branch) -> tuple[NodeId, ...]:
-    """Return the nodes that are shown by default."""
     voting = find_voters(branch) if len(branch.nodes) > SHOW_ALL_NODES_MAX else frozenset()
     return tuple([node for node in branch.nodes if node in voting]) or branch.nodes
 

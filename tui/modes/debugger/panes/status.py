@@ -1,7 +1,4 @@
-"""The debugger's status line: the selected message, the search pattern and the names of the branches.
-
-A *branch* is an alternative continuation of a simulated run.
-"""
+"""The debugger's status line: the selected message, the search pattern and the names of the branches."""
 
 from __future__ import annotations
 

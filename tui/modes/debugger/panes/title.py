@@ -1,8 +1,4 @@
-"""The debugger's title bar: the name of the run, the selected step and the current branch.
-
-A *step* is one event of the run, such as a message delivery. A *branch* is the original run or an alternative
-continuation of it, for example with one message dropped.
-"""
+"""The debugger's title bar: the name of the run, the selected step and the current branch."""
 
 from __future__ import annotations
 

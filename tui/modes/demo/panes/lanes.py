@@ -1,8 +1,7 @@
 """Draws a compact timeline of an incident's run, for `faultline demo`.
 
-The demo shows this timeline if the incident has no diagram of its own, or if that diagram does not fit.
-A lane is one horizontal line, with time running from left to right.
-Runs that are shown together share one time axis. Each run has:
+The demo shows this timeline if the incident has no diagram of its own, or if that diagram does not fit. Runs that are
+shown together share one time axis. Each run has:
 - Up to `FAULT_LANES_MAX` lanes for faults. Repetitions of a fault share a lane.
 - Up to `PROCESS_LANES_MAX` lanes for processes, chosen by `_lane_priority`.
 - A last line that counts the omitted processes. If only one would be omitted, that line shows its lane instead.

@@ -1,9 +1,6 @@
 """The main pane of the demo, with one layout per step: question, broken run, fixes, fixed run and lesson.
 
-The demo presents an incident to an audience by running its two *variants*: the broken system and the fixed one.
-
 All content comes from the incident spec and from real runs. When space is short, blank lines are dropped before text.
-A run's *impact* is the one large number that sums up its damage, such as the count of duplicate charges.
 """
 
 from __future__ import annotations
@@ -35,7 +32,7 @@ Lines = list[Row]
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the current step, or the agenda (the demo's list of incidents) if it is open."""
+    """Render the current step, or the agenda if it is open."""
     state = ui.mode_state(DemoState)
     if state.agenda_cursor >= 0:
         return fit(render_agenda(state, width, height), width, height, ascii=ui.ascii)

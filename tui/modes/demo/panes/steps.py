@@ -1,7 +1,6 @@
 """The demo's step indicator below the title, and the status row that shows the presenter which step comes next.
 
-Each incident has five steps: question, broken run, fixes, fixed run and lesson. If the demo replays a recorded run, the
-indicator also shows a label such as "recorded 23 Dec 09:12".
+If the demo replays a recorded run, the indicator also shows a label such as "recorded 23 Dec 09:12".
 """
 
 from __future__ import annotations

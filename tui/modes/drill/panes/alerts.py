@@ -1,7 +1,4 @@
-"""The ALERTS pane of the on-call console: the alerts with their current values, and the hints.
-
-A *page* is the notification that the trainee receives when an alert fires.
-"""
+"""The ALERTS pane of the on-call console: the alerts with their current values, and the hints."""
 
 from __future__ import annotations
 

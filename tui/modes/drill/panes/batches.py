@@ -1,4 +1,4 @@
-"""The bar below the drill's title: the result of each batch (one run of the workload) and the time until the next one.
+"""The bar below the drill's title: the result of each batch and the time until the next one.
 
 The bar highlights the batch whose log is currently on screen.
 """

@@ -1,8 +1,7 @@
 """Draws the bar charts of the on-call console, one for each metric of the service, such as its p99 latency.
 
-A drill runs the service's workload repeatedly, and each run is a *batch*. A `Signal` holds one metric's values in one
-batch, and a `SignalTrend` holds them for all batches. Beside each chart are the current value and the *baseline*, which
-is the mean over the healthy batches before the incident.
+A `Signal` holds one metric's values in one batch, and a `SignalTrend` holds them for all batches. Beside each chart are
+the current value and the *baseline*, which is the mean over the healthy batches before the incident.
 
 All charts share one time axis. It gives every batch the same number of columns, and skips the time between batches.
 """

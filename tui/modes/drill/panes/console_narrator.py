@@ -1,7 +1,4 @@
-"""The narration line of the on-call console: suggests the trainee's next step, using only what the console shows.
-
-A *page* is an alert sent to the trainee. A *batch* is one run of the service's workload, which the drill repeats.
-"""
+"""The narration line of the on-call console: suggests the trainee's next step, using only what the console shows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The summary line on the review screen (debrief) after an on-call drill: the outcome, and the keys to press next."""
+"""The summary line on the debrief: the outcome, and the keys to press next."""
 
 from __future__ import annotations
 

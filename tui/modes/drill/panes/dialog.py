@@ -1,10 +1,10 @@
-"""Renders the dialogs of the on-call console, the screen on which a trainee handles the incident of a drill.
+"""Renders the dialogs of the on-call console.
 
 In the dialogs, the trainee diagnoses the incident, mitigates it by changing a setting, requests a hint, sets the
 severity and resolves the incident. Two more dialogs show an overview of the service and the trainee's evidence.
 
 A diagnosis consists of a root cause, chosen from a list, and a *detail* that only the logs show, such as the affected
-order. The trainee may add a free-text *summary*, and *pin* log lines as evidence.
+order. The trainee may add a free-text *summary*, and pin log lines as evidence.
 
 Invariant: a dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
 """
@@ -147,7 +147,7 @@ def _setting_rows(
 
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
-    """Render the resolve dialog: the results of recent batches (workload runs), and the trainee's checklist."""
+    """Render the resolve dialog: the results of recent batches, and the trainee's checklist."""
     last = view.completed_batches[-5:]
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:

@@ -1,7 +1,6 @@
 """Draws the LOG pane of the on-call console, which merges the logs of all processes and can filter them.
 
-A drill runs the service's workload repeatedly, and each run is a *batch*. The pane shows either the log of one batch,
-or the results of a search in all batches.
+The pane shows either the log of one batch, or the results of a search in all batches.
 
 A log line's *origin* is its service and process, such as `payment-worker[w1]`. Its *reference* identifies it by batch,
 file and line number, such as `4:ledger/payd:12`. A long *line* wraps over several screen *rows*.

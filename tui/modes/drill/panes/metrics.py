@@ -1,8 +1,7 @@
 """The METRICS pane of the on-call console: charts of traffic, errors and latency, then a table of log event counts.
 
-The table has a column for each batch (one run of the service's workload), and a row for each event that a process logs,
-such as "payd charged". The events whose counts deviate most from the healthy baseline batches come first. Pressing
-Enter on an event shows its log lines.
+The table has a column for each batch, and a row for each event that a process logs, such as "payd charged". The events
+whose counts deviate most from the healthy baseline batches come first. Pressing Enter on an event shows its log lines.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """The debrief's MITIGATIONS pane, which shows the trainee which setting changes help against the incident.
 
-The *debrief* is the review screen after an on-call drill. The pane has two parts:
+The pane has two parts:
 1. The changes that the trainee made during the drill, each with its result.
 2. The effect of each setting on its own, measured in separate runs such as those of `faultline matrix --save`.
 

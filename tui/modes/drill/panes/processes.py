@@ -1,7 +1,7 @@
 """The PROCESSES pane of the on-call console: each process's state, start count and longest log gap.
 
 A log gap is the time between two consecutive log lines of a process. A gap that is much longer than in a healthy batch
-(one run of the workload) suggests that the process was paused.
+suggests that the process was paused.
 """
 
 from __future__ import annotations

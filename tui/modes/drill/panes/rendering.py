@@ -1,4 +1,4 @@
-"""Helpers shared by the drill panes: status glyphs for batches (workload runs), time formats, focus and scrolling."""
+"""Helpers shared by the drill panes: status glyphs for batches, time formats, focus and scrolling."""
 
 from __future__ import annotations
 

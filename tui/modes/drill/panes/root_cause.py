@@ -1,9 +1,6 @@
-"""The ROOT CAUSE pane of the debrief, the review that follows an on-call drill.
+"""The ROOT CAUSE pane of the debrief.
 
 It shows the cause, the trainee's answer to the detail question, their pins, the lesson and the action items.
-
-The *detail question* asks for a fact that only the logs show, such as the affected order.
-A *pin* is a log line that the trainee has attached as evidence.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The status line at the bottom of the drill screens, such as `batch 3 log, matching order-7: 12 lines`.
-
-A *drill* is an on-call exercise on a failing service. A *batch* is one run of that service's workload.
-"""
+"""The status line at the bottom of the drill screens, such as `batch 3 log, matching order-7: 12 lines`."""
 
 from __future__ import annotations
 
@@ -16,7 +13,7 @@ from tui.widgets.drawing.spans import count, fit, width_of
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render which log is shown and how it is filtered, the keys that apply to it, and the last action's result.
 
-    In the debrief (the review after the drill), only the last action's result is shown.
+    In the debrief, only the last action's result is shown.
     """
     state = ui.mode_state(DrillState)
     if view.debrief is not None:

@@ -1,7 +1,6 @@
 """The TIMELINE pane of the debrief that follows an on-call drill.
 
-A drill runs its workload repeatedly, and each run is a *batch*. A table shows each batch's result, its faults and the
-trainee's actions. Below the table is a list of all events.
+A table shows each batch's result, its faults and the trainee's actions. Below the table is a list of all events.
 """
 
 from __future__ import annotations

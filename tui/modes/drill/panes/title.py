@@ -1,7 +1,7 @@
 """The title bar of an on-call drill. It hides the incident's name until the debrief at the end of the drill.
 
-It shows the state of the page (the alert sent to the trainee), the declared severity, the age of the last status
-update, the number of the batch (one run of the workload) and the difficulty level.
+It shows the state of the page, the declared severity, the age of the last status update, the number of the batch and
+the difficulty level.
 """
 
 from __future__ import annotations

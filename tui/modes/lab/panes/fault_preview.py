@@ -1,8 +1,6 @@
 """Chooses the target nodes for the keyboard shortcuts that inject faults, and previews a command below the prompt.
 
 In the lab, the user can *select* one node with the cursor, and *mark* several nodes to act on them together.
-
-A *side* is a group of nodes that a partition leaves connected. A *roster* is a snapshot of the nodes, roles and faults.
 """
 
 from __future__ import annotations

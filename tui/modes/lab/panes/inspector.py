@@ -1,7 +1,5 @@
 """The node inspector's content: the selected node's actual state, the state it reports, and its peers' view of it.
 
-φ is the suspicion level that a node's failure detector computes for a peer.
-
 Invariants:
 - Values from a node that has stopped reporting are shown with their age.
 - Rows that do not fit are counted, and can be scrolled to.

@@ -51,7 +51,6 @@ class LineGroup(NamedTuple):
         kind: The lines' `LogLine.kind`, such as "SUSPECT".
         text: The first line's text, with ranges in place of the measurements that vary.
         fault_id: The ID of the related fault, or 0.
-        line_count: The number of lines.
     """
 
     first_us: Micros

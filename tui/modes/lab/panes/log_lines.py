@@ -1,8 +1,4 @@
-"""Filters the event log and tracks the selection in it, for the EVENTS and JOURNAL panes.
-
-These panes list *groups*. A group is one log line, or several similar lines that are shown as one, such as three nodes
-reporting the same suspicion.
-"""
+"""Filters the event log and tracks the selection in it, for the EVENTS and JOURNAL panes."""
 
 from __future__ import annotations
 
@@ -41,7 +37,6 @@ def build_line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], boo
 
 
 def group_ids(groups: Sequence[LineGroup]) -> list[GroupId]:
-    """Return the `GroupId` of each group."""
     occurrences = Counter[Micros]()
     ids = []
     for group in groups:

@@ -1,4 +1,4 @@
-"""Plain-text descriptions of the lab (the running cluster) for screen readers and braille displays.
+"""Plain-text descriptions of the lab for screen readers and braille displays.
 
 They reuse the dashboard's sentences, with symbols replaced by words, and are never truncated to a width.
 """

@@ -1,7 +1,6 @@
 """Failure detector values from node reports, cached per report and shared between the lab panes.
 
-φ (phi) is a node's suspicion level for a peer (the subject). To convict a peer is to mark it down. Values of φ are
-integers in tenths: 85 means φ = 8.5.
+Values of φ are integers in tenths: 85 means φ = 8.5.
 """
 
 from __future__ import annotations

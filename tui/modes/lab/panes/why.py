@@ -296,7 +296,6 @@ def explain_lagging_followers(view: ClusterView) -> list[StyledText]:
 
 
 def _group_by_cause(causes_by_node: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
-    """Group nodes by cause."""
     groups: dict[str, list[NodeId]] = {}
     for node, cause in causes_by_node:
         groups.setdefault(cause, []).append(node)

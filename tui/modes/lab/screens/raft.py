@@ -43,7 +43,6 @@ class RaftScreen(LabScreen):
             yield self.framed("events")
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the IDs of the panes that a small terminal shows together with the `focused` one."""
         return _SECONDARY_PANES_BY_FOCUSED.get(focused, ())
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:

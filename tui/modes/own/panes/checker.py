@@ -1,7 +1,4 @@
-"""The CHECKER pane: the verdict, the status of each check, the witness of a violation, and the client operations.
-
-A *witness* is the set of operations that proves a violation.
-"""
+"""The CHECKER pane: the verdict, the status of each check, the witness of a violation, and the client operations."""
 
 from __future__ import annotations
 

@@ -55,7 +55,6 @@ class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
     )
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
-        """Return the hint that follows a pane's title."""
         if pane == "links":
             return (("  bytes per second, from row to column", "dim"),)
         if pane == "nodes" and (self._ui.pane - 1) % len(self.PANES) == 0:
@@ -68,8 +67,6 @@ class ServersFaultsScreen(FaultsScreen, _ServerNamesScreen):
 
 
 class ServerInspectorScreen(InspectorScreen):
-    """An overlay with the details of the selected server."""
-
     _view: ClusterView | None = None
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:

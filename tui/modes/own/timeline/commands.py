@@ -1,8 +1,7 @@
 """Classifies and completes the command lines that the user types on the message timeline.
 
-A line is either a command or a query. A command, such as `drop`, acts on the lab (the running cluster). A query, such
-as `find`, only reads the trace: the history of messages and events. The parameter `branch` holds the trace that the
-timeline shows.
+A line is either a command or a query. A command, such as `drop`, acts on the lab. A query, such as `find`, only reads
+the trace. The parameter `branch` holds the trace that the timeline shows.
 """
 
 from __future__ import annotations

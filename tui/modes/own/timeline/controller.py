@@ -1,9 +1,7 @@
 """Handles the keys of the message timeline for user-supplied nodes.
 
 The navigation keys are inherited from the debugger. This module adds the keys that intercept messages. For example, the
-user can *hold* all messages of one type, which stops their delivery, and then deliver, drop, delay or edit each one.
-
-A message is *waiting* if it is held, or if it is in flight while the user has frozen the whole cluster (the *lab*).
+user can hold all messages of one type, and then deliver, drop, delay or edit each one.
 """
 
 from __future__ import annotations

@@ -114,7 +114,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active scopes (named sets of actions). The "interception" scope requires a running cluster."""
+    """Return the active scopes. The "interception" scope requires a running cluster."""
     shared = debugger_keys.scopes(ui) - {"edit-run"}
     return shared | {"interception"} if ui.mode_state(DebuggerState).source is RunSource.LIVE else shared
 

@@ -1,10 +1,9 @@
-"""Builds the timeline (the sequence diagram of messages) for user-supplied nodes, from a running lab or a recording.
+"""Builds the timeline for user-supplied nodes, from a running lab or a recording.
 
-An `ObservedRun` turns the lab's events into the *trace* that the timeline draws, such as "n1 sent a message to n2" and
+An `ObservedRun` turns the lab's events into the trace that the timeline draws, such as "n1 sent a message to n2" and
 "n3 crashed".
 
-In a running lab, the user can hold messages back or freeze the lab, and then deliver or drop each undelivered message.
-These *waiting* messages are drawn below the trace.
+In a running lab, waiting messages are drawn below the trace.
 """
 
 from __future__ import annotations

@@ -1,8 +1,4 @@
-"""The timeline tab of a lab of user-supplied nodes, which shows the messages between the nodes.
-
-The user can hold a message back from its receiver, or freeze the whole lab. A message is *waiting* if it is held, or if
-it is in flight while the lab is frozen.
-"""
+"""The timeline tab of a lab of user-supplied nodes, which shows the messages between the nodes."""
 
 from __future__ import annotations
 

@@ -1,8 +1,7 @@
 """Evaluates many failure detector settings on one recording of heartbeat arrivals.
 
-One node, the *observer*, receives heartbeats from a peer. The time between two heartbeats is a *silence*. A detector
-*convicts* the peer (marks it down) when a silence reaches a limit. For example, with a limit of 500 ms, a silence of
-600 ms is a conviction.
+The time between two heartbeats is a *silence*. A detector *convicts* the peer (marks it down) when a silence reaches a
+limit. For example, with a limit of 500 ms, a silence of 600 ms is a conviction.
 
 The limit depends on the detector's settings (a *policy*), and on the mean and standard deviation of the recent
 heartbeat intervals. Those statistics are the same for every detector and threshold. Each silence is therefore recorded

@@ -1,4 +1,4 @@
-"""Simulates a gossip cluster for `bench detect`, and records the gaps between heartbeats (*silences*) that nodes see.
+"""Simulates a gossip cluster for `bench detect`, and records the silences that nodes see.
 
 The benchmark later uses the silences to compute each failure detector's false positives and detection times. A *trial*
 is one simulation under one *condition*, such as 10% message loss. It has three phases:

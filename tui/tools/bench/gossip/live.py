@@ -1,7 +1,6 @@
 """Measures the spread of rumors among real node processes, for `bench gossip`.
 
-It drives a lab with the `tune`, `loss` and `rumor` commands. A *case* is one combination of cluster size, fan-out and
-message loss, and a *trial* times one rumor until every node has it. The `results` module has the result types.
+It drives a lab with the `tune`, `loss` and `rumor` commands. The `results` module has the result types.
 """
 
 from __future__ import annotations

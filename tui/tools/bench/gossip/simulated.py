@@ -1,7 +1,6 @@
 """Measures the spread of rumors in a simulated cluster, for `bench gossip`.
 
-A *case* is one combination of cluster size, fan-out and message loss, and a *trial* times one rumor until every node
-has it. The `results` module has the result types.
+The `results` module has the result types.
 """
 
 from __future__ import annotations

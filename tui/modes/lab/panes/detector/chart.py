@@ -1,12 +1,11 @@
 """The PHI CHART pane: shows how four failure detectors react when a node's heartbeats stop.
 
-For example, if n2 is paused, the chart shows how long each detector on n1 takes to suspect n2. Here n1 is the
-*observer* and n2 is the *peer*.
+For example, if n2 is paused, the chart shows how long each detector on n1 takes to suspect n2.
 
 These parts share one time axis, from top to bottom:
 - The plot of each detector's suspicion level, φ (see `plot`).
 - The arrivals of the peer's heartbeats.
-- The peer's actual state, with a bar for each *outage*: a period in which it was paused, down or unreachable.
+- The peer's actual state, with a bar for each outage.
 - One *lane* (a horizontal strip) per detector, with a bar wherever that detector suspects the peer.
 """
 

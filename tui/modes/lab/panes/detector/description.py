@@ -1,10 +1,6 @@
 """Describes the failure detector chart in sentences, for the text below the chart and for screen readers.
 
 For example: "n2 is partitioned and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
-
-The chart shows one node (the observer) monitoring the heartbeats of another (the peer). These two nodes are a *pair*.
-The chart compares four detectors, of which only the *active* one can mark the peer down. A *silence* is the time
-between two heartbeats.
 """
 
 from __future__ import annotations

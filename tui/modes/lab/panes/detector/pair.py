@@ -1,7 +1,7 @@
 """Selects the pair of nodes that the φ (failure detector) chart shows: an observer and the peer that it monitors.
 
-Until the user selects a pair, the chart follows the latest *episode*: an outage (a pause, crash or partition) or a
-false suspicion (a suspicion of a node that is running and reachable).
+Until the user selects a pair, the chart follows the latest *episode*: an outage or a false suspicion (a suspicion of a
+node that is running and reachable).
 """
 
 from __future__ import annotations

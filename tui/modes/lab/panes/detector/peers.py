@@ -1,7 +1,7 @@
-"""The PEERS pane, which lists one node's current suspicion level (φ) for every other node.
+"""The PEERS pane, which lists one observer's current suspicion level (φ) for every other node.
 
-That node is called the observer. The chart beside the pane plots φ for one selected peer. Below the list, the pane
-shows the observer's statistics on that peer's heartbeats.
+The chart beside the pane plots φ for one selected peer. Below the list, the pane shows the observer's statistics on
+that peer's heartbeats.
 """
 
 from __future__ import annotations

@@ -1,16 +1,14 @@
 """Reconstructs the silences between a node's heartbeats, and computes when each failure detector would mark it down.
 
-This is the data of the φ (suspicion level) chart. For example: n1, the *observer*, received no heartbeat from n2, the
-*peer*, for 3 s. The timeout detector would *convict* n2 (mark it down) after 1 s of that silence.
+This is the data of the φ chart. For example: n1 received no heartbeat from n2 for 3 s. The timeout detector would
+convict n2 after 1 s of that silence.
 
 The input is the `PeerSample` that the observer sends a few times per second, with the heartbeat arrivals and the
-detectors' statistics. A silence's length is estimated from these samples. All times are on the lab's clock, which
-accounts for freezes and slow motion.
+detectors' statistics. A silence's length is estimated from these samples. All times are in lab time.
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last sample, or while the observer was paused or down.
-- The observer acts on only one detector, the *active* one. That detector's computed convictions match those that the
-  observer reported.
+- The active detector's computed convictions match those that the observer reported.
 """
 
 from __future__ import annotations
@@ -82,7 +80,7 @@ class Silence(NamedTuple):
 class PairHistory(NamedTuple):
     """The recent history of one observer and one peer. Each list is ordered oldest first.
 
-    An outage is a period in which a node was paused, down or unreachable. Its `ended_us` is 0 while it lasts.
+    An outage's `ended_us` is 0 while it lasts.
     """
 
     samples: list[PeerSample]

@@ -1,6 +1,6 @@
 """The column layout that the Gossip panes share: one column per node, grouped by side of a network partition.
 
-If the pane is too narrow for that, several nodes share a column. Widths are in terminal cells.
+If the pane is too narrow for that, several nodes share a column.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Models of how fast a rumor spreads, which the gossip panes compare with the measured spread.
 
 The module provides the expected curve for push-pull gossip, and a lower bound on the rounds for push-only gossip.
-`fanout` is the number of peers that a node contacts per round. A node is informed once it has received the rumor.
+`fanout` is the number of peers that a node contacts per round.
 
 The curve is the mean-field form of the simple epidemic in Demers et al. 1987. Nodes gossip on independent timers, so a
 measured round is a time bucket of one gossip interval.

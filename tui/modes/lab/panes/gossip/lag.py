@@ -1,7 +1,7 @@
 """The LAG pane: a matrix that shows how far behind each node's copy of every other node's gossip state is.
 
-For example, 10 in row n1 (the *observer*) and column n2 (the *subject*) means that n1's copy of n2's state is 10
-heartbeats old. `lag_table` computes the values.
+For example, 10 in row n1 and column n2 means that n1's copy of n2's state is 10 heartbeats old. `lag_table` computes
+the values.
 
 Invariant: if an observer has stopped reporting its state, as a paused node does, its row shows `╱` and never zero lag.
 """

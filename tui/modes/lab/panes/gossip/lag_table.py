@@ -1,7 +1,7 @@
 """Computes how far behind each node's copy of every other node's gossip state is.
 
-A node's gossip state is a heartbeat counter and a set of versioned keys. For example, if n1 (the *observer*) has
-heartbeat 90 for n2 (the *subject*) while the newest copy on any node has 100, then the *lag* is 10.
+A node's gossip state is a heartbeat counter and a set of versioned keys. For example, if n1 has heartbeat 90 for n2
+while the newest copy on any node has 100, then the *lag* is 10.
 
 A node's *generation* increases each time it restarts. Heartbeats are comparable only within one generation.
 """

@@ -1,7 +1,6 @@
 """The LIVENESS pane: which peers see each node as alive, suspected or unknown, next to its actual state.
 
-An observer is a node that monitors a peer (the subject). Only running nodes count as observers, because a paused node's
-last report is out of date.
+Only running nodes count as observers, because a paused node's last report is out of date.
 """
 
 from __future__ import annotations
@@ -54,7 +53,7 @@ def collect_opinions(view: ClusterView) -> list[PeerOpinions]:
 
 
 def count_live_sets(view: ClusterView) -> int:
-    """Return the number of distinct live sets (sets of nodes considered alive) that the observers report."""
+    """Return the number of distinct live sets that the observers report."""
     states = [view.nodes[name].state for name in current_observers(view)]
     return len({state.membership_digest for state in states if state is not None})
 

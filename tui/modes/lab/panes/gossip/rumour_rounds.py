@@ -1,8 +1,7 @@
 """The GOSSIP pane: shows how a rumor spreads through the cluster, with a row per round and a column per node.
 
-A *rumor* is a test value that the user gives to one node. A node is *informed* once gossip has brought it the rumor. A
-*round* is one gossip interval, counted from the start of the rumor. For example, the row of round 2 may show that 4 of
-5 nodes are informed. Each row also marks the count that the model in `epidemic.py` predicts for that round.
+For example, the row of round 2 may show that 4 of 5 nodes are informed. Each row also marks the count that the model in
+`epidemic.py` predicts for that round.
 
 Invariants:
 - Each informed node reports which peer sent it the rumor, and the pane shows that peer as the sender.
@@ -103,7 +102,6 @@ def _render_no_rumour_hint(view: ClusterView, ui: UiState, width: int) -> list[R
 
 
 def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
-    """Group the nodes that received a rumor by gossip round."""
     assert view.lab is not None, "the lab has started"
     tuning = view.tuning_at(rumour.began_us)
     interval = max(1, view.lab.gossip_interval_us if tuning is None else tuning.interval_us)

@@ -1,7 +1,4 @@
-"""The Live screen's gossip summary: membership convergence, largest heartbeat lag, and spread of the newest rumor.
-
-A rumor is a value given to one node to show how gossip spreads it. A round is one gossip interval.
-"""
+"""The Live screen's gossip summary: membership convergence, largest heartbeat lag, and spread of the newest rumor."""
 
 from __future__ import annotations
 

@@ -1,8 +1,5 @@
 """The METRICS pane: sparklines, active faults and check results.
 
-A *sparkline* is a one-row bar chart of a metric over time. A *check* verifies one property of the cluster, such as
-linearizability.
-
 Invariants:
 - All sparklines cover the same period, and end at the current time.
 - Violated checks are listed before passing ones. The check for lost writes is the first of the violated checks.

@@ -1,8 +1,8 @@
-"""The PHI SUSPICION pane: a matrix of φ, the failure detector's measure of how likely a node is to have failed.
+"""The PHI SUSPICION pane: a matrix of φ.
 
-Each cell holds the φ that one node (the *observer*, on the left) computes for another (the *subject*, at the top). For
-example, if n2 crashes, φ rises for the subject n2 at every observer. If one observer has a high φ for every subject,
-that observer was paused. In a network partition, φ is high wherever the two nodes are on different sides.
+Each cell holds the φ that one observer (on the left) computes for one subject (at the top). For example, if n2 crashes,
+φ rises for the subject n2 at every observer. If one observer has a high φ for every subject, that observer was paused.
+In a network partition, φ is high wherever the two nodes are on different sides.
 
 Invariants:
 - The cells of an observer that is down or paused are hatched (╱╱), and never shown as zero.

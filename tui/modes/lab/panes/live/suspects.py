@@ -1,7 +1,6 @@
 """The text below the PHI SUSPICION matrix: which nodes are suspected, which will be next, and what changed recently.
 
-One node (the *observer*) *suspects* another (the *subject*) once its failure detector has marked that node down. A
-*verdict* (`ClassifiedSuspicion`) records that an observer started or stopped suspecting a subject.
+A *verdict* (`ClassifiedSuspicion`) records that an observer started or stopped suspecting a subject.
 """
 
 from __future__ import annotations

@@ -1,7 +1,4 @@
-"""The TOPOLOGY pane: a ring or grid of nodes per partition side, the leader's working links, and dropped messages.
-
-A *side* is a group of nodes that a network partition leaves connected. Without a partition, there is one side.
-"""
+"""The TOPOLOGY pane: a ring or grid of nodes per partition side, the leader's working links, and dropped messages."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ conflicts with the current leader's log is drawn as `!`.
 
 All lanes show the same range of log indexes, the *window*. A log is *lagging* if it ends before the window. The lane of
 a lagging log shows the log's last entries instead of the window. During a network partition, the lanes can be grouped
-by *side* of the partition.
+by side of the partition.
 """
 
 from __future__ import annotations
