@@ -74,14 +74,20 @@ def _find_alterable_offsets(value: bytes) -> Iterator[int]:
         yield from (found.start() for found in _ESCAPE_OR_CHARACTER.finditer(value) if found["character"])
     elif number := _LAST_INTEGER_DIGIT.match(value):
         # Only the last digit, so that a corrupted index or term stays plausible and passes a range check.
-        yield number.start(1)
+        offset = number.start(1)
+        is_integer = number.end() == len(value)
+        if is_integer or float(_swap(value, offset)) != float(value):  # a float may lack the precision
+            yield offset
 
 
 def _alter(value: bytes, rng: Rng) -> bytes:
     if value in _OPPOSITES:
         return _OPPOSITES[value]
     offsets = list(_find_alterable_offsets(value))
-    offset = offsets[rng.randrange(len(offsets))]
+    return _swap(value, offsets[rng.randrange(len(offsets))])
+
+
+def _swap(value: bytes, offset: int) -> bytes:
     # Swap within the pairs 0 and 1, 2 and 3, …, a and b, …, so that hexadecimal and base64 text stays well-formed.
     first = 0 if chr(value[offset]).isdigit() else 1
     return value[:offset] + bytes([((value[offset] - first) ^ 1) + first]) + value[offset + 1 :]

@@ -54,6 +54,7 @@ def test_exactly_one_value_changes_and_keeps_its_type(value, ensure_ascii, seed)
         ('"a": [null, {"type": true}]', ("a[1].type", "true", "false")),
         ('"a": [[], {}, "", -7.50]', ("a[3]", "-7.50", "-6.50")),
         (r'"a\":": "\n\u00e9f\\"', ('a":', r'"\n\u00e9f\\"', r'"\n\u00e9e\\"')),
+        ('"tiny": 5e-324, "huge": 10000000000000000000000.0', None),
         ('"z": "Z"', ("z", '"Z"', '"Y"')),
         (r'"\u0074ype": "vote", "empty": "", "nothing": null', None),
     ],
