@@ -115,7 +115,6 @@ def _strip_quotes(text: str) -> str:
 
 
 def _parse_url(url_format: UrlFormat, text: str) -> Iterator[Address]:
-    """Parse one URL and yield an address for each of its hosts."""
     match = _URL.match(text)
     if match is None:
         raise UsageError(f"expected a URL such as {url_format}{_suggest_url(url_format, text)}")

@@ -75,7 +75,6 @@ class MessageInput(Input, frozen=True):
 
     Attributes:
         duplicate_of: The id of an identical copy that the node received earlier, or 0.
-        rejected: Whether the node rejected the message.
     """
 
     message: MessageSummary
@@ -289,8 +288,6 @@ class ProofItem(Claim, frozen=True, tag="witnessed"):
 
 
 class ClientRequested(Claim, frozen=True):
-    """`node` received a client request."""
-
     node: NodeId
     operation: Operation
 

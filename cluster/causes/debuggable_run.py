@@ -44,7 +44,6 @@ class DebuggableRun(Protocol):
         steps_available: The number of steps available so far.
         over: Whether the run has ended.
         violation_step: The step at which `violation` was detected.
-        injected_bugs: The names of the injected bugs.
     """
 
     @property

@@ -103,7 +103,6 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     @property
     def branches(self) -> Mapping[str, RunT]:
-        """All branches, by name."""
         return {self.run.name: self.run}
 
     @property
@@ -332,7 +331,6 @@ class ReadOnlyDebugger(Generic[RunT]):
         return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, proof)
 
     def _build_proof(self, violation: ReportedViolation) -> list[ProofItem]:
-        """Return one claim for each item of the checker's proof of a violation."""
         observations = [
             ProofItem(self._step_of_observation(cited), cited.node, cited.text) for cited in violation.observations
         ]

@@ -47,7 +47,6 @@ def describe_loss(lost: LostMessage) -> str:
 
 
 def describe_input(protocols: ProtocolSet, turn: Turn) -> str:
-    """Describe the input of a turn."""
     if turn.input_kind == TRACE_STARTED:
         return f"{turn.node}'s trace begins"
     return rendering.format_input(build_turn_claim_without_trace(protocols, turn).input, turn.node)

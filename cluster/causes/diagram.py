@@ -108,7 +108,6 @@ class _OpenRow:
         self._cached = None
 
     def add_step(self, step: int) -> None:
-        """Extend the row to cover `step`."""
         self.steps.append(step)
         self._cached = None
 
@@ -257,7 +256,6 @@ class Diagram:
         return receiver_index == row.index and self._row_of.get(sent.sender, -1) < row.index
 
     def _extend_row(self, row: _OpenRow, turn: Turn) -> None:
-        """Make an existing row cover `turn`."""
         row.is_collapsible = row.is_collapsible and not _has_visible_effect(self.trace.protocols, turn)
         row.add_step(turn.step)
         # Suppose that row A has a vote for n1 at step 10, and row B another message at step 11. The deciding vote, at

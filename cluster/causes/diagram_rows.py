@@ -60,7 +60,6 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
 
     @property
     def message_count(self) -> int:
-        """The number of messages in the row."""
         return len(self.messages) or sum([number for _, number in self.count_by_kind])
 
 
@@ -81,5 +80,4 @@ def is_first_start(external_event: ExternalEvent) -> bool:
 
 
 def is_violation_row(row: DiagramRow) -> bool:
-    """Check whether a row shows an invariant violation."""
     return any(isinstance(record.event, CheckStatusChanged) for record in row.events)

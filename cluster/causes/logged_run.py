@@ -66,7 +66,6 @@ class LoggedRun(ABC):
         """Do nothing, because there is nothing to simulate."""
 
     def find_message(self, message_id: int) -> TracedMessage | None:
-        """Return the message with the id `message_id`, or None if the trace has none."""
         return self.trace.find_message(message_id)
 
     def find_matches(self, pattern: Pattern, after: int) -> Iterator[Match]:

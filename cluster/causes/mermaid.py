@@ -33,7 +33,6 @@ _NODE_NAMES_MAX: Final = 9  # a note about more nodes than this gives their coun
 
 
 def export_mermaid(trace: RunTrace, first_step: int, last_step: int) -> Export:
-    """Export steps `first_step` to `last_step` as a sequence diagram."""
     nodes = [escape_identifier(node) for node in _participants(trace, first_step, last_step)]
     all_nodes = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
     head = ["sequenceDiagram", *(f"    participant {node}" for node in nodes)]

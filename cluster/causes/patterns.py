@@ -95,7 +95,6 @@ class Match(msgspec.Struct, frozen=True):
     """One match of a pattern.
 
     Attributes:
-        step: The step of the match.
         stop_step: The step at which the debugger stops. For a node's input, such as a received message or a timer, it
             is `step - 1`, so that the input is not handled yet. Otherwise it is `step`.
         text: A one-line description of the match.

@@ -32,7 +32,6 @@ class Reason(msgspec.Struct, frozen=True):
 
 
 def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
-    """Build one line for each claim."""
     return tuple([Reason(claim.step, render(claim), claim.selected_message_id, claim) for claim in claims])
 
 

@@ -39,7 +39,6 @@ GAP_PERIOD_TEXTS: Final = {
 
 @singledispatch
 def render(claim: Claim) -> str:
-    """Return the text of one claim."""
     raise TypeError(f"no renderer is registered for {type(claim).__name__}")
 
 

@@ -202,7 +202,6 @@ class RunTrace:
         return self.turns[bisect_right(self.turns, step, key=_step) - 1]
 
     def turns_after(self, step: int) -> Sequence[Turn]:
-        """Return all turns after `step`."""
         return self.turns[bisect_right(self.turns, step, key=_step) :]
 
     def events_at(self, step: int) -> Sequence[ExternalEvent]:
@@ -300,7 +299,6 @@ class RunTrace:
         return self._handled.get(input_id)
 
     def sending_turn(self, message_id: int) -> Turn | None:
-        """Return the turn that sent a message."""
         found = self._sent.get(message_id)
         return None if found is None else found[1]
 

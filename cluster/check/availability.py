@@ -38,7 +38,6 @@ class Availability(msgspec.Struct, frozen=True):
 
     Attributes:
         longest_gap_us: The longest gap, even if it is too short to be an outage.
-        total_outage_us: The total duration of all outages.
         outages: The first `OUTAGES_MAX` outages.
     """
 
@@ -104,7 +103,6 @@ class GapMeter:
 
 
 def measure_availability(lines: Iterable[HistoryLine], outage_min_us: Micros = OUTAGE_MIN_US) -> Availability:
-    """Measure the availability of a complete history."""
     meter = GapMeter(outage_min_us)
     for line in lines:
         meter.feed(line)

@@ -365,7 +365,6 @@ def _quoted_text(value: str) -> str:
 
 
 def _echoes_invocation(operation: Operation, value: Any) -> bool:
-    """Return whether a completion's value echoes the invocation's value."""
     if operation.f != "cas":
         return _to_edn_text(value) == operation.value
     return type(value) is tuple and [_to_edn_text(part) for part in value] == [operation.expect, operation.value]

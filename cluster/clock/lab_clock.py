@@ -88,7 +88,6 @@ class LabClock:
         return self._words[offset + 1] + elapsed_us * self._words[offset + 2] // REAL_TIME_SPEED
 
     async def sleep(self, duration_us: Micros) -> None:
-        """Sleep for `duration_us` of lab time."""
         with suppress(TimeoutError):
             await self.wait_for(asyncio.get_running_loop().create_future(), duration_us)
 

@@ -31,7 +31,7 @@ from cluster.telemetry.control import BreakpointReached
 class BreakpointHit(Exception):
     """Raised to interrupt a batch of inputs at a breakpoint; not an error.
 
-    `report` is sent to the supervisor, the process that controls the cluster.
+    `report` is sent to the supervisor.
     """
 
     def __init__(self, report: BreakpointReached) -> None:
@@ -43,7 +43,6 @@ class BreakpointInbox:
     """A proxy for the inbox whose `take` checks breakpoints.
 
     Attributes:
-        patterns: The active breakpoints.
         version: The version number of `patterns`, which each breakpoint report repeats.
     """
 

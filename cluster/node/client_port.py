@@ -120,8 +120,6 @@ class ClientPort:
 
 
 class ClientSession:
-    """One client's connection."""
-
     def __init__(self, port: ClientPort, transport: asyncio.Transport) -> None:
         self.inflight = 0
         self.watches: dict[int, int | None] = {}  # request id -> token, or None while it is being cancelled

@@ -136,7 +136,6 @@ class Driver:
         return 0 if self._replica.raft is None else self._replica.raft.commit
 
     def stop(self) -> None:
-        """Stop running steps."""
         self._stopped = True
         if self._timer is not None:
             self._timer.cancel()

@@ -110,7 +110,6 @@ class ConnectionRegistry:
         self._unauthenticated.pop(connection, None)
 
     def abort_all(self) -> None:
-        """Abort all connections."""
         for connection in list(self.connections):
             connection.abort()
 

@@ -104,7 +104,6 @@ class Transport:
             self._dial_tasks.append(self._tasks.create_task(dialer.run(), name=f"dial {dialer.peer}"))
 
     def stop_dialing(self) -> None:
-        """Cancel all dialers."""
         self._tasks = None
         for dial in self._dial_tasks:
             dial.cancel()
@@ -112,7 +111,7 @@ class Transport:
     def send_peer(self, to: NodeId, message: Any, now_us: Micros) -> None:
         """Queue a message for `flush`, subject to the active faults.
 
-        `now_us` is lab time, a clock that stops while the user has frozen the cluster.
+        `now_us` is lab time.
         """
         if self._last_encoded is None or self._last_encoded[0] is not message:
             self._last_encoded = message, self.codec.encode(message)

@@ -68,7 +68,6 @@ def install_lossy_stdout(errors: str = "strict") -> LossyFile:
 
 
 def install_lossy_stderr() -> None:
-    """Replace `sys.stderr` with a lossy stream."""
     sys.stderr = _wrap_as_text(LossyFile(STDERR_FD), sys.stderr, "backslashreplace")
 
 

@@ -258,7 +258,6 @@ class Recording:
 
     @property
     def event_count(self) -> int:
-        """The total number of events."""
         return self.frames[-1].first_event + self.frames[-1].event_count
 
     @property
@@ -311,7 +310,6 @@ class Recording:
         return bool(self._turns)
 
     def trace_batches(self) -> Iterator[TraceBatch]:
-        """Yield the batches of the debugger's trace."""
         for offset in self._turns:
             content = decode_frame(self._read_frame_body(offset))
             if content is not None and content.trace_batch is not None:

@@ -1,7 +1,6 @@
-"""Builds the specification (`LabSpec`) of a *lab*, a local test cluster, that runs real servers such as etcd.
+"""Builds the specification (`LabSpec`) of a lab that runs real servers such as etcd.
 
-The user describes the servers in a TOML file, the *server file*. The command line and the Python API both use this
-module.
+The command line and the Python API both use this module.
 """
 
 from __future__ import annotations

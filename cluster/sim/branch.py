@@ -57,7 +57,6 @@ class Branch:
 
     @property
     def injected_bugs(self) -> tuple[str, ...]:
-        """The names of the injected bugs."""
         return self.setup.injected_bugs
 
     @property
@@ -67,7 +66,6 @@ class Branch:
 
     @property
     def over(self) -> bool:
-        """Whether the run has ended."""
         return self._stepped_run.is_finished
 
     @property

@@ -68,7 +68,6 @@ def sample_environment(setup: Setup) -> SimEnvironment:
 
 
 def _are_clocks_unfaulted(setup: Setup) -> bool:
-    """Return whether the run has none of the `CLOCK_FAULTS`."""
     sampled = _sample_fault_kinds(setup) if setup.schedule is None else setup.schedule
     return not any(map(mentions_clock_fault, (*sampled, *setup.script)))
 

@@ -119,7 +119,6 @@ class FaultInjector:
             self._apply_change(fault)
 
     def _end_pauses_of(self, crashed: tuple[NodeId, ...]) -> None:
-        """Remove the `crashed` nodes from all pause faults."""
         world = self._world
         ended, narrowed = self._faults.remove_targets(model.Pause, crashed)
         for fault in ended:

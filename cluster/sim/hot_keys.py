@@ -23,7 +23,6 @@ class HotKeyChooser:
         self._keys_chosen = 0
 
     def next(self, rng: SeededRng) -> str:
-        """Choose the key for the next operation."""
         self._keys_chosen += 1
         if self._keys_chosen > HOT_KEY_COUNT * OPERATIONS_PER_KEY:
             self.key_generation = self.key_generation + 1

@@ -38,7 +38,6 @@ class SeededRng:
         return options[int(self.random() * len(options))]
 
     def chance(self, probability: float) -> bool:
-        """Return True with probability `probability`."""
         return self.random() < probability
 
     def sample(self, population: list[NodeId], k: int) -> list[NodeId]:

@@ -97,7 +97,6 @@ def run_whole_script(setup: Setup) -> Outcome:
 
 
 def build_outcome(simulation: SteppedRun) -> Outcome:
-    """Summarize a finished run."""
     world = simulation.world
     violation = simulation.violation
     counters = world.checker.counters

@@ -66,7 +66,6 @@ class _FaultGenerator:
         self.typical_duration_us = typical_duration_us
 
     def pick_duration_clause(self) -> str:
-        """Return a `for DURATION` clause with a random duration."""
         return f"for {format_exact_duration(max(MS, self.rng.long_tailed_us(self.typical_duration_us)) // MS * MS)}"
 
     def pick_node(self) -> str:

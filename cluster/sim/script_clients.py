@@ -94,5 +94,4 @@ class SingleOperationClient(Client):
 
 
 def to_client_operation(command: model.Put | model.Get) -> Operation:
-    """Convert a `put` or `get` command to a client operation."""
     return Put(command.key, command.value) if isinstance(command, model.Put) else Get(command.key, command.mode)

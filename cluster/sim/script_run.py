@@ -64,7 +64,6 @@ class ScriptRun:
     Call `begin` first, and `stop` when `is_finished` is true.
 
     Args:
-        world: The simulation.
         script: The script, as `compile_script` returns it.
 
     Attributes:

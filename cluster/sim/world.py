@@ -58,7 +58,6 @@ class World:
     Attributes:
         callback_queue: The scheduled callbacks, as a heap of (time, id, callback, argument).
         last_callback_id: The id of the newest callback. Increment it before every push.
-        is_in_step: Whether a step is running.
         trace_hasher: Hashes all node inputs, so that two runs can be compared.
         turn_recorder: Records the run for the debugger, or is None.
         schedule_run: Injects the faults of `Setup.schedule`, or random faults that are generated from the seed.

@@ -147,7 +147,6 @@ class Collector:
                 self._registry.mark_ready(event)
 
     def handle_trace_batch(self, batch: TraceBatch) -> None:
-        """Forward a batch of the debugger's trace."""
         self._on_trace_batch(batch)
 
     def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None:

@@ -195,7 +195,6 @@ class Fleet:
     # ---- actual state -------------------------------------------------------------------------------------------
 
     def handle_report(self, report: Report) -> None:
-        """Apply a report from the zygote."""
         member = self._by_process.get(report.name)
         if member is None or member.process_name != report.name:
             return

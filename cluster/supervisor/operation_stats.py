@@ -33,7 +33,6 @@ class OperationStats:
         self._earlier_longest_gap_us = 0
 
     def count(self, line: HistoryLine) -> None:
-        """Add a line to `counts`."""
         # A compare-and-set that found another value is a `fail` in the history, but is counted as `ok` here.
         kind = "ok" if line.error == NOT_SWAPPED else line.kind
         self.counts[kind] = self.counts.get(kind, 0) + 1

@@ -137,7 +137,6 @@ class Tuner:
 
 
 def _apply_edit(running: Policy, start: Policy, edit: _TuneEdit | _SetEdit) -> tuple[Policy, Policy]:
-    """Return the running policy and the start policy after an edit."""
     if isinstance(edit, _SetEdit):
         return running, with_setting(start, edit.setting, edit.value)
     return with_tuning(running, edit.changes), with_tuning(start, edit.changes)

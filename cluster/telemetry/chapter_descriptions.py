@@ -135,7 +135,6 @@ def _subject_and_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str
 
 
 def _without_duration(text: str) -> str:
-    """Return the command of a fault without its duration."""
     command = _parse_fault(text)
     return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())
 

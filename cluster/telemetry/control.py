@@ -115,8 +115,6 @@ class MembersChanged(msgspec.Struct, frozen=True, array_like=True, tag="meet"):
 
 
 class NodeEventBatch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
-    """Telemetry events from one node."""
-
     events: tuple[NodeEvent, ...]
 
 

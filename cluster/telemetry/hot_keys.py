@@ -15,7 +15,6 @@ GENERATION_S_MAX: Final = 32
 
 
 def hot_key(run: str, key_generation: int, number: int) -> str:
-    """Return the name of hot key `number` in a generation."""
     return f"{run}/{key_generation}/k{number}"
 
 

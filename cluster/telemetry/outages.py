@@ -29,7 +29,6 @@ class Outage(msgspec.Struct, frozen=True):
 
 
 def with_process_change(view: ClusterView, at_us: Micros, node: NodeId, state: str) -> ClusterView:
-    """Append a change of process state to the view's history."""
     changes = (*view.process_changes, ProcessChange(at_us, node, state))
     return replace(view, process_changes=changes[-PROCESS_CHANGES_MAX:])
 

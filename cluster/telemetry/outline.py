@@ -64,7 +64,6 @@ class SearchMatches(msgspec.Struct, frozen=True):
 
     Attributes:
         at_us: The times of the matches, relative to the start of the lab.
-        count: The number of matches.
         is_complete: Whether the whole recording has been searched.
     """
 

@@ -39,8 +39,6 @@ ReportEntry = dict[str, Any]
 
 
 class _FaultRecord(msgspec.Struct):
-    """One fault's start and end."""
-
     began: e.FaultBegan
     ended_us: Micros | None = None
     target_ended_us: dict[NodeId, Micros] = {}  # for the targets that were restarted or resumed early
@@ -149,7 +147,6 @@ class Reporter:
             self._repetitions.setdefault(repetition_client_name(event.id), False)
 
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
-        """Record an unexpected exit of a process."""
         self._exits.append(exit)
         self.has_failed_process |= exit.crashed
         # A defect in a node is a violation, as in the simulator. A disk or port failure is not.

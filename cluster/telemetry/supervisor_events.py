@@ -54,8 +54,6 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
 
 
 class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
-    """The supervisor added a node to the running lab."""
-
     at_us: Micros
     node: NodeId
 
@@ -157,7 +155,6 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
     Attributes:
         client_name: The name of the attached client that submitted the command.
         request: The number by which that client identifies the command.
-        text: The command.
         answer: A one-line response for display.
         value: The value that a `get` read.
         fault: The ID of the fault that the command injected, or 0.

@@ -24,7 +24,6 @@ CAUSE_BY_OUTAGE = {
 
 
 def display_cause(cause: str | None) -> str:
-    """Return the label of a `SuspicionCause`."""
     return "paused (alive)" if cause == SuspicionCause.PAUSED else cause or "unclassified"
 
 

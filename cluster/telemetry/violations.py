@@ -11,7 +11,6 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     """The nodes, key and values involved in a violation.
 
     Attributes:
-        nodes: The nodes involved.
         key: The key involved, if any. For lost writes, the first lost key.
         values: The values involved (None for absent). For lost writes, (acknowledged value, value found instead).
         operation: For a linearizability violation: "read", "write" or "cas".

@@ -47,7 +47,6 @@ def loop_with_lab_clock(path: str, fallback: LoopFactory = asyncio.new_event_loo
 
 
 def has_lab_clock() -> bool:
-    """Return whether this process uses a lab clock."""
     return _ProcessClock.clock is not None
 
 

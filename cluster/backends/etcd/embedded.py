@@ -273,7 +273,6 @@ class RaftGroup(Group):
     def _trace_event(
         self, event: RoleReported | FaultPlanApplied | NodeState, kind: str, fields: dict[str, object]
     ) -> None:
-        """Write an event to its node's trace file."""
         # Trace files use the run's clock, which does not advance while the run is frozen.
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 

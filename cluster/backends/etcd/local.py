@@ -48,8 +48,6 @@ _STATE_BY_REPORT_TYPE = {Started: "up", Continued: "up", Stopped: "paused", Exit
 
 
 class MemberLaunch(msgspec.Struct, frozen=True):
-    """The launch payload of an etcd member."""
-
     argv: tuple[str, ...]
     pid_file: str
 

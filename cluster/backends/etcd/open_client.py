@@ -13,7 +13,6 @@ async def open_urls(
     """Open a client for the servers at `urls`.
 
     Args:
-        name: The client's name.
         timeout_ms: Total time allowed per operation, including leader elections.
         attempt_ms: How long a read waits for one server of the built-in group before trying the next.
         first: The 1-based number of the server to try first, or 0 for no preference. If it is set, opening does not

@@ -43,8 +43,6 @@ class Server(msgspec.Struct, frozen=True):
 
 
 class AmqttGroup(Group):
-    """A group of independent amqtt brokers."""
-
     def __init__(self, servers: dict[str, Server]) -> None:
         self._servers = servers
         self.urls = tuple(server.url for server in servers.values())

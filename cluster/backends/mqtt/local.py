@@ -53,8 +53,6 @@ _PBKDF2_ITERATIONS = 101  # the default of mosquitto_passwd
 
 
 class MosquittoGroup(Group):
-    """A group of independent mosquitto brokers."""
-
     def __init__(self, servers: dict[str, Server], argv: Mapping[str, tuple[str, ...]]) -> None:
         self._servers = servers
         self._argv = argv

@@ -113,7 +113,7 @@ class LiveNode:
         self._node.store.retune(policy)
 
     def on_seed_discovered(self, seed: NodeId) -> None:
-        """Queue the discovery of `seed`, a peer through which this node can join the ring."""
+        """Queue the discovery of `seed`."""
         self._waiting_inputs.append(SeedsDiscovered((seed,)))
         self.wake()
 

@@ -66,7 +66,6 @@ def _parse_suspicion_pattern(line: WordReader, pattern: Pattern) -> Pattern:
 
 
 def _starts_or_ends_suspicion(turn: Turn, pattern: Pattern) -> bool:
-    """Check whether `turn` has the event that `pattern` searches for."""
     return any(
         verdict.convicted == (pattern.event == SUSPECTED)
         and verdict.subject in (pattern.subjects or (verdict.subject,))

@@ -242,7 +242,6 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
 
 
 def _registers_heartbeat(turn: Turn, subject: NodeId) -> bool:
-    """Check whether the failure detector registered a heartbeat of `subject` in `turn`."""
     return any(subject in update.arrivals for update in reports_of(turn, DetectorUpdate))
 
 

@@ -73,7 +73,6 @@ class GossipExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """Explain the violation of a gossip invariant."""
         return explain_gossip_violation(trace, violation)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:

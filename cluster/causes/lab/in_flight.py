@@ -43,7 +43,6 @@ class InFlightMessages:
         return sent
 
     def pop_all_to(self, receiver: NodeId) -> list[SentMessage]:
-        """Remove and return all messages to `receiver`."""
         return [sent for copies in self._inbound.pop(receiver, {}).values() for sent in copies]
 
     def forget_up_to(self, step: int) -> None:

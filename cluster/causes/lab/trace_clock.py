@@ -33,10 +33,8 @@ class TraceClock:
             self._frozen_since_host_us = 0
 
     def add_step(self, host_us: Micros) -> tuple[int, Micros]:
-        """Add a step, and return its number and its trace time."""
         return self.step_times.add_step((self._frozen_since_host_us or host_us) - self._zero_host_us)
 
     def to_trace_time(self, host_us: Micros) -> Micros:
-        """Convert a past host time to trace time."""
         frozen_later_us = sum(end_us - max(start_us, host_us) for start_us, end_us in self._freezes if end_us > host_us)
         return host_us - self._zero_host_us + frozen_later_us

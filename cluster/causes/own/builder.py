@@ -84,7 +84,6 @@ class TraceBuilder:
         self._is_frozen = False
 
     def _next_step(self, host_us: Micros) -> tuple[int, Micros]:
-        """Allocate the next step, and return its number and its time in the trace."""
         return self.times.add_step(host_us - self._opened_host_us)
 
     def _add_turn(

@@ -17,14 +17,11 @@ from cluster.telemetry.turns import Turn
 
 
 class LeaderConfiguration(msgspec.Struct, frozen=True):
-    """A leader and its configuration."""
-
     leader: NodeId
     membership: Membership
 
 
 def _configuration_reports(turn: Turn) -> list[MembershipChanged]:
-    """Return the configurations that the node reported in `turn`."""
     return [report for report in turn.reports if isinstance(report, MembershipChanged)]
 
 

@@ -31,7 +31,6 @@ class HeldEntry(msgspec.Struct, frozen=True):
 
 
 def log_after(trace: RunTrace, turn: Turn) -> LogState:
-    """Return the state of a node's log after one of its turns."""
     states = reversed(trace.protocol_index(LogReplay).history(turn.node, turn.step))
     position = trace.turn_index(turn)
     return next(

@@ -146,10 +146,8 @@ def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _Ter
 
 
 def _runs_up_to(runs: _TermRuns, last_index: int) -> _TermRuns:
-    """Return the runs of the entries up to `last_index`."""
     return runs[: bisect_right(runs, last_index, key=itemgetter(0))]
 
 
 def _runs_with_entry(runs: _TermRuns, index: int, term: int) -> _TermRuns:
-    """Return the runs after appending an entry with `term` at `index`."""
     return runs if runs and runs[-1][1] == term else (*runs, (index, term))

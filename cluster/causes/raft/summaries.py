@@ -61,7 +61,6 @@ def summarize_raft_message(base: MessageSummary, message: RaftMessage) -> RaftMe
 
 
 def client_requests(turn: Turn) -> tuple[FromClient, ...]:
-    """Return the client requests that a turn handled."""
     inputs = turn.input.requests if isinstance(turn.input, ClientBatch) else (turn.input,)
     return tuple([request for request in inputs if isinstance(request, FromClient)])
 
@@ -80,7 +79,6 @@ def summarize_operation(operation: object) -> Operation:
 
 
 def is_election_timeout(turn: Turn) -> bool:
-    """Check whether the election timer expired in a turn."""
     role = turn.change("role")
     timer = turn.change("election_due_us")
     # An expiry is a timer input that changes the election deadline. A new process and a leader that steps down also set

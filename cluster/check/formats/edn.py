@@ -306,8 +306,6 @@ def _close_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
 
 
 def _parse_string(token: str, line: int) -> str:
-    """Parse a string literal, decoding its escapes."""
-
     def unescape(escape: re.Match[str]) -> str:
         code = escape[1]
         if len(code) == 5:

@@ -78,7 +78,6 @@ def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[His
 
 
 def is_jepsen_log(text: str) -> bool:
-    """Return whether the text is a log that contains Jepsen operations."""
     return "jepsen." in text and _JEPSEN_LOG_LINE.search(text) is not None
 
 

@@ -88,7 +88,6 @@ def _decode_batch(batch: str) -> list[Any] | None:
 
 @lru_cache(maxsize=64)
 def _build_decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
-    """Build a decoder for records that have exactly these fields."""
     present = [(field, _FIELD_TYPES[field]) for field in sorted(fields)]
     missing = [(field, None, None) for field in sorted(FIELDS - fields)]
     return msgspec.json.Decoder(

@@ -73,7 +73,6 @@ class GossipSample(msgspec.Struct, frozen=True):
     views: dict[NodeId, EndpointView]
 
     def cite_view(self, subject: NodeId, note: str = "") -> Observation:
-        """Cite this sample's view of `subject` as evidence."""
         owner = "its own state" if subject == self.node else subject
         return Observation(self.node, self.at_us, f"has {owner} at {self.views[subject].describe()}{note}")
 

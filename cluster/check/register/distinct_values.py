@@ -61,7 +61,6 @@ def prove_linearizable(operations: Sequence[Operation], initial_value: Value) ->
 
 
 def _spans_of_reads(operations: Iterable[Operation]) -> dict[Value, Span]:
-    """Return the span of the successful reads of each value."""
     first_completion: dict[Value, int] = {}
     invoked_at: dict[Value, int] = {}
     for o in operations:

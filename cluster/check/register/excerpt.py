@@ -82,7 +82,6 @@ def drop_older_operations(history: Sequence[Operation], start_index: int) -> tup
 
 
 def _with_unknown_outcome(operation: Operation) -> Operation:
-    """Return an indeterminate copy of the operation."""
     indeterminate = copy(operation)
     indeterminate.effective_by = NEVER
     indeterminate.outcome = operation.outcome and "info"

@@ -162,7 +162,6 @@ class ValueCollectingGraph(LinearizationGraph):
     It treats every value as observed, so that no values are merged and every order of the writes is explored.
 
     Attributes:
-        visited_values: The values of all visited nodes.
         final_values: The values of the nodes in which every successful operation is linearized.
     """
 

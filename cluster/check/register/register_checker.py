@@ -124,7 +124,6 @@ class RegisterChecker:
         return replayed
 
     def _replay_next_record(self) -> None:
-        """Pass the next record to every candidate."""
         operation = self._completions[self.completions_checked]
         if (
             self.invocations_checked < len(self._invocations)

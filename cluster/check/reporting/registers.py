@@ -98,7 +98,6 @@ def format_skipped(counts: dict[str, int], width: int) -> list[str]:
 
 
 def _skip_label(category: str) -> str:
-    """Return the display name for a category of skipped input."""
     if not category.startswith(UNKNOWN_FIELD_PREFIX):
         return _SKIP_LABELS.get(category, category)
     field = category.removeprefix(UNKNOWN_FIELD_PREFIX)

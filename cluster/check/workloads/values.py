@@ -39,7 +39,6 @@ def identify_all(values: Sequence[Any]) -> tuple[Hashable, ...]:
 
 
 def value_of(identity: Hashable) -> Any:
-    """Return the JSON value that has this identity."""
     return json.loads(identity.text) if isinstance(identity, _JsonIdentity) else identity
 
 

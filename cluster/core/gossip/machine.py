@@ -372,7 +372,6 @@ class Gossip:
                 self._report_rumours(sender, delta.node, endpoint.merge(delta, self._purge_time_us(now)), ready)
 
     def _purge_time_us(self, now: Micros) -> Micros:
-        """Return the time at which to purge a tombstone that is stored now."""
         policy = self._policy
         if policy.purge_tombstones_early:
             return now + min(policy.tombstone_grace_us, EARLY_PURGE_ROUNDS * policy.interval_us)

@@ -65,7 +65,6 @@ class EndpointState:
         return self._heartbeat_delta
 
     def full_delta(self) -> Delta:
-        """Return the whole state as a delta."""
         return Delta(
             self.node, self.generation, self.heartbeat, self.gc_version, tuple(self.keys.values()), 0, self.max_version
         )

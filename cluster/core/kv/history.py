@@ -46,7 +46,6 @@ class ChangeHistory:
 
     @property
     def next_change_number(self) -> int:
-        """The number of the next change."""
         return self.discarded_count + len(self.changes)
 
     def first_change_after(self, revision: int) -> int:

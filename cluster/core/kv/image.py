@@ -64,7 +64,6 @@ class SessionImage(msgspec.Struct, frozen=True, array_like=True):
         )
 
     def to_session(self) -> Session:
-        """Restore the session that this image describes."""
         chars = sum(reply_chars(reply) for _, reply in self.replies)
         return Session(self.last_active_us, self.last_active_index, self.first_pending, dict(self.replies), chars)
 

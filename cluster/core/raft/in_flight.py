@@ -83,7 +83,6 @@ class SnapshotStream(msgspec.Struct):
     sent_bytes_at_heartbeat: int = 0
 
     def record_heartbeat(self, seq: int) -> None:
-        """Record that heartbeat `seq` was sent."""
         self.heartbeat_seq = seq
         self.sent_bytes_at_heartbeat = self.sent_bytes
 

@@ -23,7 +23,6 @@ from cluster.core.types import Micros
 
 
 def lease_us(policy: RaftPolicy) -> Micros:
-    """Return the duration of the lease."""
     if policy.lease_outlives_election:  # injected bug
         return 3 * policy.election_max_us
     return policy.election_min_us * 9 // 10

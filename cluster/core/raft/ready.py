@@ -165,8 +165,6 @@ class VoteDecided(msgspec.Struct, frozen=True, gc=False):
 
 
 class VoteResponseReceived(msgspec.Struct, frozen=True, gc=False):
-    """A vote response that this candidate received."""
-
     voter: NodeId
     term: int
     is_pre_vote: bool = msgspec.field(name="pre")

@@ -114,7 +114,6 @@ def _promote_learners(state: RaftState, now: Micros) -> None:
 
 
 def _first_configuration(state: RaftState, change: ChangeMembership) -> Membership:
-    """Return the first configuration to append for `change`."""
     config = state.config
     voters, learners = target_membership(config, change)
     if state.policy.overlapping_changes:  # injected bug: go straight to the final configuration

@@ -103,7 +103,6 @@ class WriteTracker:
         return self._last_token
 
     def is_write_pending(self, token: int) -> bool:
-        """Return whether write `token` is still in flight."""
         return bool(self.writes) and self.writes[0].token <= token
 
     def oldest_submission_us(self) -> Micros | None:

@@ -140,7 +140,6 @@ class Write(msgspec.Struct, frozen=True, array_like=True, tag="W"):
 
     Attributes:
         values: The new value of each column. None deletes the column.
-        level: The consistency level.
         timestamp: The client's timestamp. With 0, the coordinator assigns one when it handles the request, so a write
             that was delayed in a socket can overwrite later writes.
         read_timestamps: For each column, the timestamp of the cell that the client had read before this write.

@@ -84,7 +84,6 @@ class Placement:
         return self._replicas[number] if self._replicas else Replicas(())
 
     def of(self, key: str) -> Replicas:
-        """Return the replicas of `key`."""
         return self.replicas(self.range_of(key))
 
     def dc_of(self, node: NodeId) -> str:

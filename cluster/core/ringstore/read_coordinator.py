@@ -46,8 +46,6 @@ class PendingRead(msgspec.Struct):
 
 
 class ReadCoordinator:
-    """Tracks the reads that this node coordinates."""
-
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._pending_reads: dict[int, PendingRead] = {}
@@ -246,5 +244,4 @@ class ReadCoordinator:
 
 
 def build_fetch_response(fetch: Fetch, row: Row) -> Fetched:
-    """Build a replica's response to `fetch`."""
     return Fetched(fetch.id, digest(row), None if fetch.digest_only else dict(row))

@@ -77,7 +77,6 @@ class Rows:
         )
 
     def leaf_hashes(self, range_index: int) -> tuple[int, ...]:
-        """Return the hash of each leaf of a range."""
         return tuple(self._leaves[range_index])
 
     def rows_in_leaves(self, range_index: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:

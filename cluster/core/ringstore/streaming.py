@@ -27,7 +27,6 @@ class RangeTransfer(msgspec.Struct):
     Attributes:
         span: The token bounds of the range: start (exclusive) and end (inclusive).
         replicas_required: The minimum number of replicas that must finish.
-        on_complete: The completion callback.
         last_keys: For each source replica, the last key received.
         finished_replicas: The replicas that have sent their last page.
         row_count: The number of rows received.

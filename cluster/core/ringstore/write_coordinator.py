@@ -30,7 +30,6 @@ class PendingWrite(msgspec.Struct):
     Attributes:
         client_request_id: The number that routes the reply to the client.
         cells: The new value of each written column, with its timestamp.
-        stamp: The write's timestamp.
         required: The acknowledgements that the consistency level requires.
         awaited_replicas: The replicas that have not responded yet.
         acked_by: The replicas that have acknowledged the write, in order.
@@ -48,8 +47,6 @@ class PendingWrite(msgspec.Struct):
 
 
 class WriteCoordinator:
-    """Tracks the writes that this node coordinates."""
-
     def __init__(self, state: NodeState, hints: HintedHandoff) -> None:
         self._state = state
         self._hints = hints

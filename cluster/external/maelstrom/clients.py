@@ -172,7 +172,6 @@ class Clients:
     # ---- responses --------------------------------------------------------------------------------------------------
 
     def receive(self, message: Message) -> None:
-        """Handle a message for a client."""
         name = message.dest
         if name in self._ignored:
             return

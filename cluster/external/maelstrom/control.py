@@ -75,7 +75,6 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def adapter_process_name(server: str) -> str:
-    """Return the name of a server's adapter process."""
     return f"{server}-adapter"
 
 

@@ -51,7 +51,7 @@ class _RawEnvelope(msgspec.Struct, gc=False):
 
 
 class Message(msgspec.Struct, gc=False, eq=False):
-    """A message inside the router, the process that relays messages between nodes.
+    """A message inside the router.
 
     Attributes:
         line: The JSON text, without the newline.

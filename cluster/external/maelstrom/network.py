@@ -177,7 +177,6 @@ class Network:
         return 2 * self._reads_with_messages > self._reads
 
     def next_id(self) -> int:
-        """Return a new message ID."""
         self._last_id += 1
         return self._last_id
 

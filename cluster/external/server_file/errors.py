@@ -1,4 +1,4 @@
-"""The error for an invalid key in a server file, the TOML file that describes a lab's servers."""
+"""The error for an invalid key in a server file."""
 
 from __future__ import annotations
 

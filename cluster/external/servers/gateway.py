@@ -170,5 +170,4 @@ class Gateway:
         self._update_ready(node)
 
     def _report_adapter(self, node: NodeId, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
-        """Report a problem with the adapter of `node`."""
         self._outbox.report_problem(node, f"adapter {severity}", f"adapter of {self._names[node]}: {text}", severity)

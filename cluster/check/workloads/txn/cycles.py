@@ -115,7 +115,6 @@ class _CycleSearch:
         return cycle
 
     def _build_product(self, nodes: list[int], automaton: Automaton) -> Successors:
-        """Build the product of the graph's `nodes` and `automaton`."""
         members = set(nodes)
         product: Successors = {}
         for state, transitions in enumerate(automaton):
@@ -205,7 +204,6 @@ class _CycleSearch:
 
 
 def _nodes_of(product: Successors) -> list[int]:
-    """Return the graph nodes that occur in `product`."""
     return sorted({pair // 2 for pair in product})
 
 

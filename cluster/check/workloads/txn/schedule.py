@@ -53,8 +53,6 @@ def search_for_schedule(
 
 
 class _SlotWrite(NamedTuple):
-    """A write to a slot, and the number of events that read it."""
-
     slot: int
     reader_count: int
 
