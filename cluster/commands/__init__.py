@@ -6,6 +6,9 @@
 - `complete` provides tab completion.
 - `parse_script` reads timed commands, and `unrolled` expands their repetitions.
 - `VERBS` is the table from which help is generated.
+
+A command's first word is its *verb*. A *target* is what it acts on: a node, or a role such as `leader`. A *script* is a
+file of timed commands.
 """
 
 from __future__ import annotations

@@ -36,7 +36,6 @@ class BaseCommand(msgspec.Struct, frozen=True):
         return self.canonical().split(" ", 1)[0]
 
     def target_expressions(self) -> tuple[Targets, ...]:
-        """Return all target expressions of the command."""
         return ()
 
     @property

@@ -1,7 +1,7 @@
-"""Tab completion for the commands that a user types to control a lab (a local cluster), such as `crash n2`.
+"""Tab completion for the commands that a user types to control a lab, such as `crash n2`.
 
-A command's first word is its *verb*. The candidates come from the `Verb` definitions, from a `Roster` (a snapshot of
-the cluster's nodes and faults), and from a `Dialect` (the commands and targets that this kind of lab accepts).
+The candidates come from the `Verb` definitions, from a `Roster` (a snapshot of the cluster's nodes and faults), and
+from a `Dialect` (the commands and targets that this kind of lab accepts).
 
 Invariant: every completion is a valid command or the prefix of one, and none is offered twice.
 """
@@ -83,7 +83,6 @@ def _complete_after_every(every_prefix: str, rest: str, roster: Roster, dialect:
 
 
 def _is_command_or_prefix(line: str, dialect: Dialect) -> bool:
-    """Return whether `line` is a valid command or the prefix of one."""
     try:
         parse(f"{line} 3s" if line.endswith(" for") else line, dialect)
     except IncompleteCommand:

@@ -1,13 +1,12 @@
-"""Defines which targets and settings an operator's command may name in each kind of lab (local test cluster).
+"""Defines which targets and settings an operator's command may name in each kind of lab.
 
-A *target* is what a command acts on, such as `n1` or `leader` in `crash leader`. The command syntax is always the same,
-but the valid targets and settings differ. A `Dialect` lists them for one kind of lab:
+The command syntax is always the same, but the valid targets and settings differ. A `Dialect` lists them for one kind of
+lab:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
 - `USER_NODE_LAB` is for node programs that the user supplies. It also accepts n0.
-- `server_dialect` is for real servers, such as etcd, that the user declares in a *server file*. It also accepts the
+- `server_dialect` is for real servers, such as etcd, that the user declares in a server file. It also accepts the
   servers' names.
-- `incident_dialect` is for an *incident run*, which reproduces a known failure with application processes instead of a
-  lab. A target is one of those processes.
+- `incident_dialect` is for an incident run. A target is one of its processes.
 
 The parser in `grammar` also uses the dialect to decide which verbs are available.
 """
@@ -49,7 +48,6 @@ class Dialect(msgspec.Struct, frozen=True):
         target_noun_with_examples: The same text with examples: "a node (n1, n2 …) or a role (leader …)".
         suggested_targets: The candidates for "did you mean" hints.
         check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.
-        is_incident: Whether this is the dialect of an incident run.
         failpoints: The places in an incident's code at which the `arm` command can inject a fault.
         editors: The incident's text editor processes, into which the `type` command can insert text.
         has_user_nodes: Whether the user supplies the nodes, either as node programs or as servers.

@@ -1,10 +1,10 @@
 """Parses one line of operator input, such as `pause leader 2s`, into a `Command`.
 
-The first word is the *verb*. A `Dialect` determines which verbs and targets are valid. There are dialects for:
+A `Dialect` determines which verbs and targets are valid. There are dialects for:
 
 - faultline's built-in nodes (`LAB`).
 - Node programs that the user supplies ("own" nodes).
-- Real servers, such as etcd, that the user declares in a *server file*.
+- Real servers, such as etcd, that the user declares in a server file.
 - The processes that reproduce an incident.
 
 Invariants:
@@ -185,7 +185,6 @@ def _take_duration_at_end(line: Line) -> None:
 
 
 def _parse_fault_duration(word: Word) -> Micros:
-    """Parse the duration of a fault."""
     duration = parse_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] in "+-":
         raise invalid_quantity(word, "a duration such as 3s or 500ms", "s", "ms")

@@ -1,7 +1,6 @@
 """`Line`, a cursor over the words of a command, and the shared parsers for its targets, links and durations.
 
-In the command `crash n1,leader for 3s`, the *verb* is `crash`, and the *targets* are `n1` and `leader`. A target is a
-node name or a role. A *link* is the network path from one node to another, written as `n1 > n2`.
+A link is written as `n1 > n2`.
 
 A missing or surplus word raises `UsageError` with its column.
 """
@@ -103,7 +102,6 @@ def parse_target_list(line: Line, word: Word) -> Targets:
 
 
 def starts_with_target(line: Line, word: Word) -> bool:
-    """Return whether `word` starts with a valid target."""
     return bool(line.dialect.parse_target(word.text.split(",")[0].strip()))
 
 

@@ -1,7 +1,6 @@
 """`Command`, the union of all operator command types, and its categories, such as `Fault` and `TimeCommand`.
 
-Each command type is declared in `cluster.commands.verbs`, and re-exported here. A *lab* is a local cluster that the
-user controls with these commands.
+Each command type is declared in `cluster.commands.verbs`, and re-exported here.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
-"""Parses scripts: files of timed commands such as `at 3.0 pause leader 2s`.
+"""Parses scripts, with lines such as `at 3.0 pause leader 2s`.
 
 Times count from the moment when all nodes are up and a leader is known.
 
 A line such as `every 1s crash any 200ms` repeats a command. It starts at time 0 unless it begins with `at TIME`. The
-line parses to a single `Repeat` command, which a lab (a live cluster) repeats by itself. Other callers expand the
-`Repeat` with `unrolled`.
+line parses to a single `Repeat` command, which a lab repeats by itself. Other callers expand the `Repeat` with
+`unrolled`.
 
 Invariants:
 - All invalid lines are reported together, each with its file, line, column and reason. An invalid script does not run.

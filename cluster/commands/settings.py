@@ -1,7 +1,7 @@
 """Validates and applies the protocol settings that `set NAME VALUE` changes.
 
-A setting is a field of a `Policy`, the configuration of Raft, gossip, failure detection and clients. Some settings
-inject a bug: for example, `--break pre_vote` sets `pre_vote` to "off".
+A setting is a field of a `Policy`. Some settings inject a bug: for example, `--break pre_vote` sets `pre_vote` to
+"off".
 
 Invariants:
 - A value of the wrong type or out of range is rejected before anything changes.
@@ -119,7 +119,6 @@ def with_bugs(policy: Policy, names: Iterable[str]) -> Policy:
 
 
 def bugs_in(policy: Policy) -> tuple[str, ...]:
-    """Return the names of the bugs that `policy` injects."""
     sections = setting_sections()
     return tuple(
         name

@@ -1,8 +1,7 @@
 """Parses and applies changes to the parameters of gossip and the failure detector, such as `threshold`.
 
 A user changes a parameter with the `tune` command, or with the `--set` option at startup. The change is applied to a
-`Policy`, the complete configuration of a node. A `Tuning` is a copy of just these parameters, for display and for
-recordings.
+`Policy`. A `Tuning` is a copy of just these parameters, for display and for recordings.
 
 Invariant: an unknown parameter or an invalid value is rejected, with the valid choices, before anything changes.
 """

@@ -1,10 +1,10 @@
-"""The table of active faults in a lab (a local test cluster): who injected each fault, and when it expires.
+"""The table of active faults in a lab: who injected each fault, and when it expires.
 
 For example, pausing n2 for five seconds adds a fault that ends after five seconds, or earlier if it is healed. An
 `every` command, which repeats another command, is listed too.
 
-Faults age with the lab's clock. They do not age while the whole lab is stopped (*frozen*), and they last twice as long
-when the lab runs at half speed (a *pace* of 0.5).
+Faults age with the lab's clock. They do not age while the whole lab is frozen, and they last twice as long when the lab
+runs at half speed.
 
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all faults, never from the latest change alone.

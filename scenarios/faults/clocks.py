@@ -1,7 +1,6 @@
 """Injects clock skew faults: sends each process its wall clock offset and waits for the acknowledgement.
 
-A skew fault shifts the wall clock of a process. The process's *offset* is the sum of its active skews. Each fault is
-represented by a `FaultStep`, an entry of the run's fault schedule.
+A skew fault shifts the wall clock of a process. The process's *offset* is the sum of its active skews.
 
 Invariants:
 - Only the wall clock that a process reads changes. Its timers and all record timestamps use true time.

@@ -1,11 +1,10 @@
 """Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
-A link is the network path from one process to another, such as ("w1", "payd"). All current faults on a link combine
-into one `LinkRule`. The rule is enforced by the link's *injector*: its proxy, or, within a cluster that faultline
-implements itself, the servers at its ends.
+All current faults on a link combine into one `LinkRule`. The rule is enforced by the link's *injector*: its proxy, or,
+within a cluster that faultline implements itself, the servers at its ends.
 
-Each fault is a `FaultStep`, an entry of the run's fault schedule. When it starts or ends, `LinkFaults` sends a new
-version of the rules to the affected injectors. It logs the start or end once they have all acknowledged that version.
+When a fault starts or ends, `LinkFaults` sends a new version of the rules to the affected injectors. It logs the start
+or end once they have all acknowledged that version.
 """
 
 from __future__ import annotations

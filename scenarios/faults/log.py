@@ -1,7 +1,6 @@
 """Writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
-A *step* (`FaultStep`) is one fault of the run. It acts on *targets*, which are processes or proxies. The log has a line
-for each phase that a fault reaches:
+A step acts on *targets*, which are processes or proxies. The log has a line for each phase that a fault reaches:
 
 - "chosen": the user approved it, in a run that prompts before each fault.
 - "landed": all targets have confirmed that it is in effect. A fault that never took effect has no such line.
@@ -116,7 +115,7 @@ class FaultLog:
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:
     """Return the fault log sorted by step, without the fields that vary between runs.
 
-    `scale` is the factor by which the run stretched its durations. The returned durations are divided by it.
+    The returned durations are divided by `scale`.
     """
     lines = [
         {field: value for field, value in line.data.items() if field not in _FIELDS_VARYING_BETWEEN_RUNS}

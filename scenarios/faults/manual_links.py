@@ -1,7 +1,6 @@
 """Executes the user's network fault commands, such as `partition w1 | redis`, during an incident run.
 
-Each command adds a `FaultStep`, which is one entry of the run's fault schedule. A *link* is the connection from one
-process to another. A command must select at least one link that supports the requested fault:
+Each command adds a `FaultStep`. A command must select at least one link that supports the requested fault:
 - A link with an RPC proxy supports every fault.
 - A link with a TCP proxy cannot lose messages, or drop or hold responses.
 - A link between two servers that faultline implements itself cannot drop or hold responses.

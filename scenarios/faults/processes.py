@@ -1,8 +1,8 @@
 """Injects the process faults of an incident run: sends signals, and tracks the state changes that the kernel reports.
 
-A step (`FaultStep`) is one fault of the run. This module handles four types: pause (SIGSTOP), kill (SIGKILL), term
-(SIGTERM) and restart. `begin` requests the state change, and the `on_*` methods receive the kernel's confirmation. A
-step with a duration is undone afterwards, by resuming or restarting the process.
+This module handles four types: pause (SIGSTOP), kill (SIGKILL), term (SIGTERM) and restart. `begin` requests the state
+change, and the `on_*` methods receive the kernel's confirmation. A step with a duration is undone afterwards, by
+resuming or restarting the process.
 
 Invariants:
 - A step is logged only when the kernel has reported the state change, or the process is already in that state.

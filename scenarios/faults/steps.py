@@ -1,8 +1,7 @@
 """Turns the faults of an incident spec into the steps of one run.
 
-A spec's `Fault` may depend on settings: "pause w1 for `ttl_ms * 2.5`". Its *step* has the numbers for this run: "pause
-w1 for 2,500 ms". A fault that the user enters during the run is a *manual* step. Steps have no order; each starts on
-its own trigger.
+A spec's `Fault` may depend on settings: "pause w1 for `ttl_ms * 2.5`". Its step has the numbers for this run: "pause w1
+for 2,500 ms". Steps have no order; each starts on its own trigger.
 """
 
 from __future__ import annotations

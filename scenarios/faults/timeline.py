@@ -1,12 +1,11 @@
 """Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-A *step* (`FaultStep`) is one fault to inject, with its durations computed from the run's settings. A *manual* step is
-one that the user enters during the run. The other steps come from the incident spec, and start in one of three ways:
+The steps from the incident spec start in one of three ways:
 
 - At a time, such as 2 s after the workload starts. A step at time 0 is in effect before the workload starts.
-- After a trace event, in which a process reports something about itself, such as acquiring a lock.
-- At a failpoint, a named place in a process's code. Before the workload starts, the process is sent an `Arm` message.
-  When the process then hits (reaches) the failpoint, it pauses, kills or delays itself.
+- After a trace event, such as acquiring a lock.
+- At a failpoint. Before the workload starts, the process is sent an `Arm` message. When the process then hits the
+  failpoint, it pauses, kills or delays itself.
 
 Some steps affect a fixed number of operations: they delay the next few hits, or drop the next few RPC responses. The
 timeline counts these operations, also across restarts.
@@ -86,7 +85,6 @@ class Timeline:
     Args:
         faults: The faults of the incident spec.
         settings: The run's settings, which select the faults and supply their durations.
-        scale: The time scale, by which all durations are multiplied.
         file: The fault log, `faults.jsonl`.
 
     Attributes:

@@ -1,7 +1,6 @@
 """Commands that exist only in incident runs: drop or delay responses, arm failpoints, and type into a text editor.
 
-An *incident run* executes a scripted failure scenario. A *failpoint* is a named place in a process's code at which a
-fault can be triggered.
+A *failpoint* is a named place in a process's code at which a fault can be triggered.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The `keep` command, which lets a lab (a local cluster) outlive its dashboard."""
+"""The `keep` command, which lets a lab outlive its dashboard."""
 
 from __future__ import annotations
 

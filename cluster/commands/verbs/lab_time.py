@@ -1,7 +1,4 @@
-"""Commands that control lab time: freeze, resume, run until an event, and slow motion.
-
-*Lab time* is the clock of all nodes, clients and faults. Its speed is the *pace*, where 1 is real time.
-"""
+"""Commands that control lab time: freeze, resume, run until an event, and slow motion."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The commands that inject network faults, such as partitions, latency, loss and bandwidth limits.
 
-A *link* is the one-way path from one node to another. In every command, `for_us` is the fault's duration. If it is 0,
-the fault lasts for `cluster.commands.model.FAULT_DEFAULT_US`.
+In every command, `for_us` is the fault's duration. If it is 0, the fault lasts for
+`cluster.commands.model.FAULT_DEFAULT_US`.
 """
 
 from __future__ import annotations

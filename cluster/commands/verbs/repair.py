@@ -75,7 +75,6 @@ def _parse_heal(line: Line) -> Heal:
 
 
 def _parser_without_arguments(command: Undo | Reset) -> Callable[[Line], Undo | Reset]:
-    """Return the parser of a verb that takes no arguments."""
     return lambda line: line.end_with(command)
 
 

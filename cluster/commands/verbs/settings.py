@@ -38,7 +38,6 @@ class Tune(BaseCommand, frozen=True):
 
 
 def _parse_tune(line: Line) -> Tune:
-    """Parse the arguments of `tune`."""
     changes: dict[str, str] = {}
     while line.words:
         name = line.words.pop(0).text
@@ -53,7 +52,6 @@ def _parse_tune(line: Line) -> Tune:
 
 
 def _parse_set(line: Line) -> SetSetting:
-    """Parse the arguments of `set`."""
     setting = line.take("a setting")
     value = line.take("a value")
     return line.end_with(SetSetting(*line.dialect.check_setting(setting, value)))

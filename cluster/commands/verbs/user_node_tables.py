@@ -1,7 +1,6 @@
-"""The verbs (command names) that are available in a lab of user-supplied nodes (`faultline own`).
+"""The verbs that are available in a lab of user-supplied nodes (`faultline own`).
 
-There are two kinds of such nodes, each with its own table of verbs. *Message nodes* exchange JSON messages through
-faultline. *Servers*, such as etcd, connect to each other over TCP.
+There are two kinds of such nodes, message nodes and servers, each with its own table of verbs.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The commands that exist only in a lab of user-supplied nodes: `finish`, and those that intercept single messages.
 
-A *lab* is a local cluster. A lab of built-in nodes never imports this module, so these commands are not part of
-`model.Command`. Each command's `canonical` method formats it as a line that the user could type.
+A lab of built-in nodes never imports this module, so these commands are not part of `model.Command`. Each command's
+`canonical` method formats it as a line that the user could type.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """`IncidentBrowser`: selects incidents, and loads the catalog and the runs that are stored on disk.
 
-An incident is identified by its *slug*, such as "stale-lock-holder". Its *view* (`IncidentView`) is the data that the
-screens show for it, and is kept while another incident is selected. The *catalog* lists all incidents.
+An incident's *view* (`IncidentView`) is the data that the screens show for it, and is kept while another incident is
+selected.
 
-An incident has two *variants*: the broken one has the bug, and the fixed one does not. A *pair* is one run of each.
+A *pair* is one run of each variant.
 """
 
 from __future__ import annotations

@@ -39,8 +39,7 @@ PREVIEW_WIDTH = 79
 def command_dialect(view: IncidentView, variant: str) -> Dialect:
     """Return the names that the command parser accepts for a run: processes, live settings, failpoints and editors.
 
-    A failpoint is a named place in a process's code at which the `arm` command can trigger a fault. Editors are the
-    processes of a collaborative editing incident that accept the `type` command.
+    Editors are the processes of a collaborative editing incident that accept the `type` command.
     """
     live_settings = {setting.name: setting.values for setting in view.settings if setting.is_live}
     return incident_dialect(

@@ -1,7 +1,6 @@
 """Handles the keys and commands of the two incident screens: the catalog of incidents, and the run screen.
 
-An incident has two *variants*: broken, which has the bug, and fixed. The run screen shows one run of each variant of
-the selected incident. Commands go to the run of the selected variant.
+The run screen shows one run of each variant of the selected incident. Commands go to the run of the selected variant.
 
 Invariants:
 - A command is not reported as done until the run responds.
@@ -364,7 +363,6 @@ class IncidentController(Controller):
         self._dashboard.run_in_background(self.runs.run(self._state.slug, variants, manual=manual), "run")
 
     def _stop_runs(self) -> None:
-        """Stop the runs of the selected incident."""
         view = self._view
         if view.background_view is not None:
             self._dashboard.show_toast(

@@ -1,8 +1,4 @@
-"""The parts of an incident's spec that the screens show, as immutable values.
-
-An incident is a reproducible failure, identified by a *slug* such as "stale-lock-holder". Its broken and fixed variants
-differ only in their settings, such as `fencing=off` and `fencing=on`.
-"""
+"""The parts of an incident's spec that the screens show, as immutable values."""
 
 from __future__ import annotations
 
@@ -18,7 +14,6 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     """An entry in the incident catalog.
 
     Attributes:
-        number: The incident's number in the catalog.
         mechanism: The technique that the incident is about, such as fencing tokens.
         implemented: False if the incident has only a written description and no spec, or its spec is invalid.
         last_verdicts: The latest verdict of each variant.
@@ -41,8 +36,6 @@ class SettingInfo(msgspec.Struct, frozen=True):
     """A setting from the incident spec.
 
     Attributes:
-        broken_value: The value in the broken variant.
-        fixed_value: The value in the fixed variant.
         is_live: Whether the setting can change during a run.
         former_values: Maps old value names, as found in stored runs, to current ones.
         mid_run_limitation: What the fixed value cannot repair if it is set in the middle of a run.
@@ -63,8 +56,6 @@ class SettingInfo(msgspec.Struct, frozen=True):
 
 
 class IncidentDetails(msgspec.Struct, frozen=True):
-    """The description and settings of one incident."""
-
     slug: str
     number: int
     title: str

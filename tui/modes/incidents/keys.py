@@ -1,4 +1,4 @@
-"""The key bindings (*actions*) and the footer of the screens that list and run incidents."""
+"""The key bindings and the footer of the screens that list and run incidents."""
 
 from __future__ import annotations
 
@@ -260,7 +260,6 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    """Return the active scopes. A scope is a named group of actions that are available together, such as "catalog"."""
     if ui.screen != "run":
         return SHELL_SCOPES | {"incidents", "catalog"}
     state = ui.mode_state(IncidentState)

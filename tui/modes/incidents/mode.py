@@ -1,4 +1,4 @@
-"""The dashboard plug-in (a `Mode`) for browsing and running incidents: its screens, panes, keys and controller."""
+"""The mode for browsing and running incidents: its screens, panes, keys and controller."""
 
 from __future__ import annotations
 

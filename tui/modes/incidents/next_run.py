@@ -1,9 +1,6 @@
 """Decides what an incident's next run reuses from the runs on screen: seed, time scale, settings and faults.
 
-An incident has two *variants*, which are run separately: the broken one, and the fixed one, whose settings prevent the
-failure. *Overrides* are the settings that the user changed for a variant's next run.
-
-In a *manual run*, the user is asked before each planned fault whether to inject it, skip it or inject another.
+*Overrides* are the settings that the user changed for a variant's next run.
 """
 
 from __future__ import annotations

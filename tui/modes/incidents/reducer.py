@@ -3,8 +3,7 @@
 `IncidentView` holds an incident and its runs, and `IncidentState` holds what the user has selected in it. When the view
 changes, the selection is adjusted. For example, if the selected process no longer exists, another one is selected.
 
-An incident has two *variants*: broken (with the bug) and fixed. The screen that shows the runs has one pane for each
-variant. Focusing a pane selects its variant.
+The screen that shows the runs has one pane for each variant. Focusing a pane selects its variant.
 """
 
 from __future__ import annotations

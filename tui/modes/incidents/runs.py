@@ -1,8 +1,5 @@
 """`IncidentRuns`: starts, controls and stops the dashboard's incident runs.
 
-An incident, identified by its *slug*, has a broken and a fixed variant, and each variant gets its own run. A run's
-*time scale* multiplies all of its timers, so that the incident also reproduces on a busy machine.
-
 Invariants:
 - Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
 - The two variants run in parallel, unless the spec marks the incident as timing-sensitive.

@@ -30,7 +30,6 @@ class IncidentSearch:
         self._store.dispatch(r.PromptOpened(Prompt(SEARCH_PROMPT_KIND, "/", "", hints(SEARCH_HINT))))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
-        """Handle a key press in the prompt."""
         if key == "enter":
             self._store.dispatch(r.PromptClosed())
             return

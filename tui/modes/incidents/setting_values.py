@@ -1,6 +1,6 @@
 """The values of an incident's settings, as the run screen shows and changes them.
 
-An incident runs in two *variants*, broken and fixed. Each variant has two sets of values:
+Each variant has two sets of values:
 - The *displayed* values belong to the run whose results are on screen.
 - The *editable* values are the ones that the user changes. They belong to the run in progress, or else to the next run.
 

@@ -1,8 +1,4 @@
-"""The UI state of the incidents mode, and the names of an incident's variants.
-
-An incident has a broken and a fixed *variant*, which differ in their settings. In a *manual run*, the run freezes
-before each of the incident's faults, and the user chooses what to inject.
-"""
+"""The UI state of the incidents mode, and the names of an incident's variants."""
 
 from __future__ import annotations
 
@@ -23,10 +19,7 @@ class IncidentState(ModeState, frozen=True):
 
     Attributes:
         slug: The name of the selected incident.
-        variant: The selected variant.
         process: The selected process of that variant's run.
-        setting: The name of the selected setting.
-        violation_index: The index of the selected violation.
         setting_key_labels: Alternative footer labels for the key that changes the selected setting, in order of
             preference, such as "fencing → on", "→ on" and "fencing".
         editor: In an incident about collaborative editing, the editor process that the `w` key types into. It is "" if

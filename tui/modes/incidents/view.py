@@ -25,10 +25,8 @@ class IncidentView(ModeView, frozen=True):
     """The catalog and the state of one incident.
 
     Attributes:
-        catalog: All incidents.
         incident: The selected incident.
         runs: The latest run of each variant.
-        running_variants: The variants that are running.
         queued_variants: The variants that have been requested but have not started yet.
         overrides: For each variant, the settings that the user changed for its next run.
         manual_variants: The variants whose runs ask the user before each fault.
@@ -157,7 +155,6 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def settings(self) -> tuple[SettingInfo, ...]:
-        """The settings of the selected incident."""
         return self.incident.settings if self.incident is not None else ()
 
     def urgent_parts(self) -> tuple[object, ...]:

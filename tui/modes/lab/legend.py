@@ -128,5 +128,4 @@ LEGENDS: dict[str, Legend] = {
 
 
 def legend_for_screen(ui: UiState) -> Legend:
-    """Return the legend of the current screen."""
     return {**LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else LEGENDS[ui.screen]

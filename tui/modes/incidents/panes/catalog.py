@@ -1,7 +1,7 @@
 """The incident catalog pane: incidents by family, with their latest verdicts and a marker on the running one.
 
-A *family* is a group of related incidents, and a *verdict* is the result of a run, such as a pass or a violation. If
-the latest run ended without a verdict, the pane keeps the previous verdict and shows the error beside it.
+A *family* is a group of related incidents. If the latest run ended without a verdict, the pane keeps the previous
+verdict and shows the error beside it.
 """
 
 from __future__ import annotations

@@ -3,8 +3,7 @@
 The incident spec defines each chart as a `Curve` (see `scenarios.spec.view`). A value is highlighted as *bad* if it
 meets the curve's condition, such as `bad = "> 1"`. The value of a `Sample` holds until the next sample.
 
-An incident can be run with its bug and with the fix. The charts of both runs have the same time and value scales, so
-that they can be compared.
+The charts of the broken and the fixed run have the same time and value scales, so that they can be compared.
 """
 
 from __future__ import annotations

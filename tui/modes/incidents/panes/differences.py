@@ -1,4 +1,4 @@
-"""The differences pane, which compares an incident's *broken* run (with the bug) and *fixed* run (with the fix).
+"""The differences pane, which compares an incident's broken and fixed runs.
 
 Once both runs have finished, the pane shows, from top to bottom:
 - The root cause.

@@ -1,7 +1,4 @@
-"""Draws the lanes of an incident run's timeline that show the faults and the vulnerable window.
-
-A *lane* is one line of the timeline. The *vulnerable window* is the interval in which a fault triggers the bug.
-"""
+"""Draws the lanes of an incident run's timeline that show the faults and the vulnerable window."""
 
 from __future__ import annotations
 

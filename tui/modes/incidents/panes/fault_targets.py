@@ -3,7 +3,7 @@
 A target is one of:
 - A process, such as `w1`.
 - A *role*, which selects processes by function or location, such as `kv.leader` or the rack `db.r3`.
-- The network links between groups of nodes, such as `n1 n2 | n3`. Each group is a *side*.
+- The network links between groups of nodes, such as `n1 n2 | n3`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Describes a run's faults in short phrases, such as "paused w1 for 2.5 s, inside the window".
 
 A fault has a *kind*, such as "pause" or "cut" (a partition), and a target (see `fault_targets`). "The window" is the
-*vulnerable window*: the interval in which a fault triggers the incident's bug.
+vulnerable window.
 """
 
 from __future__ import annotations
@@ -58,7 +58,6 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
 
 
 def _sort_by_injection(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
-    """Order faults by injection time."""
     simultaneous: list[list[ObservedFault]] = []
     for fault in faults:
         if simultaneous and fault.started_ns - simultaneous[-1][0].started_ns <= SIMULTANEOUS_NS:

@@ -1,7 +1,6 @@
 """The comparison pane's excerpts of the final document in a collaborative editing incident.
 
-The pane compares a run with the bug (the *broken* run) and a run without it (the *fixed* run). Each editor process has
-its own copy of the document, and the copies diverge in the broken run.
+Each editor process has its own copy of the document, and the copies diverge in the broken run.
 
 The pane shows the part of each copy around the point of divergence, with one aligned line per distinct text. Characters
 that the fixed run's text lacks are shown in reverse video. Above the excerpts, the pane shows what each user typed.

@@ -4,10 +4,6 @@ A manual run freezes before each fault that the incident spec plans. The first r
 stopped. The second row lists the keys that inject the planned fault, choose another fault or skip it. Each row uses the
 longest wording that fits the width. The module also provides the sentence that summarizes the user's faults after the
 run.
-
-Terms:
-- An offer is a planned fault that awaits the user's answer (an item of `RunView.pending_faults`).
-- The vulnerable window ("the window") is the interval in which a fault triggers the incident's bug.
 """
 
 from __future__ import annotations

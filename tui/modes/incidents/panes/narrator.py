@@ -1,7 +1,5 @@
 """Draws the narration of the incident screens: a sentence or two on the current state, and what to press next.
 
-The user selects an incident in the *catalog*, and runs its broken or its fixed *variant*.
-
 This module chooses what to narrate, and builds the text for the catalog and the next run. `progress_text` describes a
 run in progress, and `result_text` describes finished runs.
 """

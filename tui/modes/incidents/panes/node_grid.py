@@ -5,8 +5,7 @@ A box shows the node's name and the value in the first column of the node's row.
 such as `bad = "> 1"`, determine the color. If the value does not fit, the box shows a glyph such as ✓, so that
 color is never the only signal.
 
-An incident can run twice, once with its bug and once with the fix. Parameters named `all_runs` hold these runs, so that
-a node has the same position in both grids.
+Parameters named `all_runs` hold the broken and the fixed run, so that a node has the same position in both grids.
 """
 
 from __future__ import annotations

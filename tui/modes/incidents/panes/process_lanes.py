@@ -1,4 +1,4 @@
-"""Draws the *lanes* of an incident's timeline, one row per process.
+"""Draws the lanes of an incident's timeline, one row per process.
 
 A lane shows when the process was up, paused or down, and when it wrote log records.
 """

@@ -1,8 +1,6 @@
 """Describes an incident run in progress in one sentence, such as "Broken run: w1 is paused for 1.2 s of 2.5 s".
 
 If a fault is active, the sentence describes it. Otherwise, it says what the user did last or what to watch for.
-
-`variant` names the run's set of settings. The "broken" variant reproduces the incident.
 """
 
 from __future__ import annotations

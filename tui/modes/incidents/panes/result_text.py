@@ -1,10 +1,9 @@
 """Describes the result of an incident's finished runs, and suggests what to press next.
 
-An incident has two *variants*: the broken one reproduces a failure, and the fixed one has settings that prevent it. A
-typical description is: "The broken run had 10 violations. Press v to run both variants with the same seed."
+A typical description is: "The broken run had 10 violations. Press v to run both variants with the same seed."
 
 A run is *inconclusive* (VACUOUS) if it lacks a precondition for passing or failing, for example because its fault was
-skipped. In a *manual run*, the user chose the faults.
+skipped.
 """
 
 from __future__ import annotations

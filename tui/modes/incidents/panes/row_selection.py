@@ -1,7 +1,6 @@
 """Chooses which rows of an incident's table to show when they do not all fit. A row is, for example, one order.
 
-The screen can compare two runs of the incident, one without the fix and one with it. The choice considers both
-(`all_runs`), so that their panels show the same rows.
+The choice considers the broken and the fixed run (`all_runs`), so that their panels show the same rows.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """Draws the panel of one incident run: its progress or verdict, counters, a table or diagram, and charts.
 
-The incident spec defines the content (`scenarios.spec.view`). An incident has two *variants*: the broken one reproduces
-the failure, and the fixed one applies the fix. Their panels are shown side by side. To line the panels up, a function
-that draws one `run` also takes `all_runs`, which holds the runs of both variants.
+The incident spec defines the content (`scenarios.spec.view`). The panels of the two variants are shown side by side. To
+line the panels up, a function that draws one `run` also takes `all_runs`, which holds the runs of both variants.
 """
 
 from __future__ import annotations
@@ -153,7 +152,7 @@ def _render_state_line(view: IncidentView, variant: str) -> Line:
 
 
 def _render_counters(run: RunView, max_width: int = 10_000) -> list[Span]:
-    """Render the counters: labelled values that each summarize the whole run.
+    """Render the counters.
 
     If not all fit, first omit those for which the spec defines no condition, such as `good` or `bad`.
     """

@@ -1,7 +1,6 @@
 """Text and glyphs for the state of incident runs and their processes, shared by the incident panes.
 
-An incident has two *variants*, broken and fixed, which differ in their settings. Each is run separately and ends with a
-*verdict*, such as PASS or FAIL. A run in progress shows only its elapsed time, never a provisional verdict.
+A run in progress shows only its elapsed time, never a provisional verdict.
 """
 
 from __future__ import annotations

@@ -82,7 +82,6 @@ def describe_activity(run: RunView, name: str) -> Span:
 
 
 def _last_start_ns(process: ObservedProcess) -> int:
-    """Return the time of the process's latest start."""
     before = ("gone", *(span.state for span in process.spans))
     return max(
         (

@@ -1,7 +1,5 @@
 """The settings pane of the run screen: each setting's value in the broken and fixed variants.
 
-A *variant* is a configuration of the incident's system: the broken one fails, and the fixed one does not.
-
 An arrow (→) marks a value that the user has chosen for the next run. A star (*) marks a value that the displayed run
 used instead of the spec's default.
 """

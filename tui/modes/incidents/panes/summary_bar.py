@@ -2,8 +2,6 @@
 
 In the catalog of incidents, the line lists the main keys. During a run, it shows one state glyph per process.
 Afterward, it explains the result where possible.
-
-An incident can have two runs on screen: one of its broken variant, which has the bug, and one of its fixed variant.
 """
 
 from __future__ import annotations
@@ -29,7 +27,6 @@ INDIVIDUAL_GLYPHS_MAX = 20  # up to this many processes always get a glyph each
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the summary row."""
     if ui.screen == "incidents":
         return fit(
             [[(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]],

@@ -1,7 +1,7 @@
 """A diagram for the run panel that condenses a table with too many rows to list, such as 100 keys on three replicas.
 
 Each table column (a replica) becomes a tile: a grid with one glyph per table row (a key). A key has the same position
-in every tile, even across the runs that are compared (an incident with and without its fix). The glyphs are:
+in every tile, even across the runs that are compared. The glyphs are:
 - ✖ or ✓ if the value meets the column's `bad` or `good` condition (see `scenarios.spec.view`).
 - A dot if there is no value.
 - Otherwise, the value's first letter.
@@ -64,7 +64,6 @@ def render_tiles(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: 
 
 
 def _tile_width(width: int, tile_count: int, gap: int) -> int:
-    """Return the width of each of `tile_count` tiles."""
     return (width - 1 - gap * (tile_count - 1)) // tile_count
 
 

@@ -1,6 +1,6 @@
 """The horizontal layout of the timeline of an incident run.
 
-Each *lane* (line) has a label, followed by character cells. Each cell represents an equal interval of time.
+Each lane has a label, followed by character cells. Each cell represents an equal interval of time.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Draws the timeline pane of an incident run, as horizontal *lanes* in which time runs from left to right.
+"""Draws the timeline pane of an incident run.
 
 From top to bottom, the lanes show:
 - The injected faults, such as "pause w1".
-- The *vulnerable window*, which is the interval in which a fault triggers the incident's bug.
+- The vulnerable window.
 - Each process: whether it was up, paused or down, with a mark wherever it wrote a record to its log files.
 
 If there is room below the lanes, the pane lists the selected process's latest *trace events*: the records in which it

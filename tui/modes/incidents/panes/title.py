@@ -1,8 +1,4 @@
-"""The title row of the incident screens: the incident, the state of its two runs, and the screen tabs.
-
-There is one run per *variant*: the broken variant has the bug, and the fixed variant has the fix. A run's *time scale*
-is the factor by which it is slowed down.
-"""
+"""The title row of the incident screens: the incident, the state of its two runs, and the screen tabs."""
 
 from __future__ import annotations
 

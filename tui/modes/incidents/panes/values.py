@@ -24,7 +24,6 @@ _MARK_BY_RATING = {Rating.BAD: ("✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.
 
 
 def cell_mark(run: RunView, row_name: str, column_index: int) -> Span:
-    """Return the mark of a table cell."""
     if is_fault_handled(run, row_name, column_index):
         return _MARK_BY_RATING[Rating.GOOD]
     return cell_mark_ignoring_row(run, row_name, column_index)
@@ -36,7 +35,7 @@ def cell_mark_ignoring_row(run: RunView, row_name: str, column_index: int) -> Sp
 
 
 def counter_mark(run: RunView, counter_index: int) -> Span:
-    """Return the mark of a counter, which is a single value for the whole run."""
+    """Return the mark of a counter."""
     counter = run.view_spec.counter[counter_index]
     rating = rate_value(counter, run.counters[counter_index].rated_value)
     if rating is Rating.BAD and not run.is_over and _has_required_minimum(counter):

@@ -14,8 +14,6 @@ from tui.state import Row, UiState
 
 
 class IncidentsScreen(ModeScreen):
-    """The list of incidents beside the details pane."""
-
     PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_details", "DETAILS"))
     VIEW = IncidentView
     TITLE_BAR_ID = "incident_title"

@@ -2,7 +2,7 @@
 
 From top to bottom, the screen shows:
 - One pane for each run. Once the runs can be compared, the differences pane can replace them.
-- The timeline, with one *lane* (a line) per process and up to three for faults.
+- The timeline, with one lane per process and up to three for faults.
 - The settings pane beside the verdict pane.
 
 A small terminal shows only the focused pane or, in the *stacked* layout, that pane and a second one.

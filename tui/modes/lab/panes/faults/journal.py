@@ -1,7 +1,4 @@
-"""The JOURNAL pane: all retained events of the cluster, with long lines wrapped.
-
-An entry (`LineGroup`) is one event, or several similar events that are shown as one.
-"""
+"""The JOURNAL pane: all retained events of the cluster, with long lines wrapped."""
 
 from __future__ import annotations
 
