@@ -16,7 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeAdded, NodeForgotten
 from cluster.telemetry.script.leader_request import LeaderCommand, encode_command
-from cluster.telemetry.script.preconditions import check_forget
+from cluster.telemetry.script.preconditions import check_forget, select_rumour_origins
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -109,10 +109,10 @@ def _undo(world: World, issuer: str) -> None:
 
 def _start_rumour(world: World, rumour: model.Rumour, roster: Roster) -> None:
     """Give one running node a text to spread by gossip."""
-    running = roster.running
+    running = select_rumour_origins(rumour, roster)
     if not running:
         raise UsageError("no node is running to receive the rumor")
-    origin = rumour.origin or running[roster.draw % len(running)]
+    origin = running[roster.draw % len(running)]
     world.hosts[origin].send_command("rumour", rumour.text or "a rumour")
 
 

@@ -326,7 +326,7 @@ class CommandExecutor:
 
     def _send_rumour(self, rumour: model.Rumour, issuer: str) -> str:
         self._check_not_frozen()
-        running = (rumour.origin,) if rumour.origin else build_roster(self._lab.event_hub.view).running
+        running = preconditions.select_rumour_origins(rumour, build_roster(self._lab.event_hub.view))
         down = self._down_nodes()  # the view lags behind a crash
         running = tuple(node for node in running if node not in down)
         text = rumour.text or f"rumor {self._numbered_rumours + 1}"

@@ -6,8 +6,6 @@ its campaign.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 from cluster.causes.claim_builders import build_gap_claim, build_turn_claim
 from cluster.causes.claims import Claim, MessageInput
 from cluster.causes.explainer import Causes
@@ -42,7 +40,7 @@ def explain_role_change(trace: RunTrace, turn: Turn) -> Causes | None:
     if role is not None and role.before == "leader" and not turn.sender:
         return Causes(list(explain_silent_peers(trace, turn, trace.change_before(turn, "role"))))
     if is_election_timeout(turn):
-        return Causes(list(_explain_timeout(trace, turn)))
+        return _explain_timeout(trace, turn)
     return None
 
 
@@ -130,7 +128,7 @@ def _earlier_votes(
     return votes[::-1]
 
 
-def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Iterator[Claim]:
+def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Causes:
     """Explain an election timeout: what last reset the timer, and what happened to the leader's messages since."""
     node = timeout_turn.node
     first = timeout_turn
@@ -140,17 +138,20 @@ def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Iterator[Claim]:
         first = reset
         count += 1
         reset = trace.change_before(reset, "election_due_us")
+    found: list[Claim] = []
     if count:
-        yield RepeatedElectionTimeouts(first.step, node, count, timeout_turn.step)
-        yield from explain_missing_votes(trace, node, first.step, timeout_turn.step)
+        found.append(RepeatedElectionTimeouts(first.step, node, count, timeout_turn.step))
+        found += explain_missing_votes(trace, node, first.step, timeout_turn.step)
     if reset is None:
-        return
+        return Causes(found)
     if isinstance(reset, Gap):
-        yield build_gap_claim(reset, timeout_turn.step)
-        return
-    yield TimerReset(reset.step, build_turn_claim(trace, reset), first.step, first.at_us - reset.at_us)
-    awaited = trace.value(node, "leader", reset.step) or trace.value(node, "vote", reset.step)
+        return Causes([*found, build_gap_claim(reset, timeout_turn.step)])
+    found.append(TimerReset(reset.step, build_turn_claim(trace, reset), first.step, first.at_us - reset.at_us))
+    leader = trace.value(node, "leader", reset.step)
+    awaited = leader or trace.value(node, "vote", reset.step)
     if reset.input_kind == TIMER:  # the node was leader and stepped down
-        yield from list(follow_causes(trace, reset))[1:]
+        found += list(follow_causes(trace, reset))[1:]
     elif isinstance(awaited, str) and awaited != node:
-        yield from explain_silence(trace, node, awaited, reset, first)
+        found += explain_silence(trace, node, awaited, reset, first)
+    # Without a leader, only an earlier election sends messages that reset the timer. Its cause is the real one.
+    return Causes(found, reset if reset.sender and not leader else None)

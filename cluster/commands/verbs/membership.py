@@ -93,9 +93,6 @@ class Rumour(BaseCommand, frozen=True):
         if not self.origin:
             return self
         (node,) = resolve((self.origin,), roster)
-        if node not in roster.running:
-            state, remedy = ("down", "restart") if node in roster.down else ("paused", "resume")
-            raise UsageError(f"{node} is {state} and cannot start a rumor: run '{remedy} {node}', or name another node")
         return msgspec.structs.replace(self, origin=node)
 
     @property

@@ -113,6 +113,15 @@ def check_forget(forget: model.Forget, down: Container[NodeId], members: Contain
         raise UsageError(f"{_subject_with_verb(remaining)} still in the Raft membership: run {remove} first")
 
 
+def select_rumour_origins(rumour: model.Rumour, roster: Roster) -> tuple[NodeId, ...]:
+    """Return the nodes at which a resolved rumor may start. Raise `UsageError` if its origin is not running."""
+    node = rumour.origin
+    if node and node not in roster.running:
+        state, remedy = ("down", "restart") if node in roster.down else ("paused", "resume")
+        raise UsageError(f"{node} is {state} and cannot start a rumor: run '{remedy} {node}', or name another node")
+    return (node,) if node else roster.running
+
+
 def _subject_with_verb(nodes: Sequence[NodeId]) -> str:
     """Return "n1 is" or "n1, n2 are"."""
     return f"{', '.join(nodes)} {'are' if len(nodes) > 1 else 'is'}"

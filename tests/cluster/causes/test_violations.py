@@ -98,7 +98,7 @@ def test_stale_leader_explanation_names_the_silent_peer_and_the_injected_bug() -
 # The ids of the faults that expose each bug in its stored repro, read from the repro's events.
 EXPOSING_FAULTS = {
     "ack_before_fsync": {1, 2},  # the failing disk, and the crash that loses its writes
-    "append_without_prev_check": {2},  # the pause, but not the earlier drift or partition
+    "append_without_prev_check": {2, 3},  # the pause, and the partition that started the elections; not the drift
     "apply_before_commit": set(),
     "check_quorum": {16, 18, 22},  # the crashes of two followers, and the drift of the leader's clock
     "commit_old_terms_by_counting": {49, 50, 52},

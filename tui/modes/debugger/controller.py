@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram_rows import FOLD, is_violation_row
+from cluster.causes.gossip.claims import RumourCoverage
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
 from tui.modes.debugger.copy_text import format_selected_message
@@ -168,7 +169,10 @@ class DebuggerController(Controller):
         self._navigator.go_to(step)
         await self._execute_and_show_result(command, step, focus_output=True)
         if self._view.command == command:
-            self._navigator.go_to(self._view.reasons[0].step, self._view.reasons[0].message_id)
+            # A rumor's coverage is a summary as of `step`, where the diagram has an unrelated message.
+            events = [reason for reason in self._view.reasons if not isinstance(reason.claim, RumourCoverage)]
+            first = (events or self._view.reasons)[0]
+            self._navigator.go_to(first.step, first.message_id)
             self._navigator.show_notice(notice)
         else:
             self._navigator.show_notice(f"{self._state.notice}. Press esc to go back.")

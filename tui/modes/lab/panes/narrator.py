@@ -365,7 +365,7 @@ def _narrate_nodes_down(view: ClusterView) -> Sentence | None:
         return None
     verb = "is" if len(down) == 1 else "are"
     if view.group is not None and view.group.is_committed and not {*down} & {*current_members(view)}:
-        forget = f"To stop gossip about {'it' if len(down) == 1 else 'them'}, run 'forget {','.join(down)}'."
+        forget = f"The command 'forget {','.join(down)}' stops the gossip about {'it' if len(down) == 1 else 'them'}."
         return f"{join_names(down)} {verb} down, and not in the Raft membership. {forget}", "warn"
     return (
         f"{join_names(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_describe_fault_tolerance(view)}",

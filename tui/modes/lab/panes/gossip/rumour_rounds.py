@@ -269,6 +269,6 @@ def _describe_unreached(view: ClusterView, spread: RumourSpread, missing: list[N
 def _render_legend(ui: UiState) -> list[Span]:
     spans: list[Span] = []
     for state, (shape, plain, style) in CELL_GLYPHS.items():
-        if shape.strip():
+        if state != "uncounted":  # the summary names these nodes
             spans += [(plain if ui.ascii else shape, style), (f" {LEGEND_LABELS.get(state, state)}  ", "dim")]
     return spans

@@ -24,7 +24,8 @@ def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_suspect(view, ui, width)) if row
     ] or [((" no node is suspected", "dim"),)]
-    lines.extend(clip(_describe_verdict(view, verdict, width), width) for verdict in reversed(view.verdicts[-4:]))
+    recent = [verdict for verdict in view.verdicts[-4:] if verdict.subject not in view.forgotten]
+    lines.extend(clip(_describe_verdict(view, verdict, width), width) for verdict in reversed(recent))
     return lines
 
 
