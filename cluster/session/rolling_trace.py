@@ -33,7 +33,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.view import ClusterView
 
-STORED_BYTES_MAX: Final = 16 << 20  # about five minutes of a default lab
+STORED_BYTES_MAX: Final = 16 << 20  # about seven minutes of a default lab
 # A segment ends after one second of lab time, or earlier at this size before compression.
 _SEGMENT_BYTES_MAX: Final = 1 << 20
 _EVENT_BYTES: Final = 200  # an estimate
