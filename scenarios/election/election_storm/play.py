@@ -45,8 +45,8 @@ METAMORPHIC = (
         ),
     ),
     MetamorphicCase(
-        name="longer timeout, narrow range, heartbeat just below the timeout",
-        overrides={"election_ms": "300", "heartbeat": "T*0.9"},
+        name="longer timeout, wide range, heartbeat just below the timeout",
+        overrides={"election_ms": "300", "spread": "wide", "heartbeat": "T*0.9"},
         expect="PASS",
         why=(
             "every AppendEntries request also acts as a heartbeat, so a long heartbeat interval matters only when "
