@@ -212,7 +212,8 @@ def test_stderr_can_be_redirected(terminal: OpenTerminal, runtime: Path) -> None
     t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
     t.press("q", "q")
     assert "over 0" in t.wait_for_exit()
-    assert (runtime / "errors").read_text().startswith("faultline: ran ")
+    # A run that ends before its first operation succeeds has warnings above the summary.
+    assert (runtime / "errors").read_text().splitlines()[-1].startswith("faultline: ran ")
 
 
 @pytest.mark.parametrize("name", exhaustive_except(["dumb", "unknown"], ["dumb"]))
