@@ -1,0 +1,1 @@
+"""Deterministic simulation of the user's own message nodes, in virtual time."""

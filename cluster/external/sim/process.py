@@ -1,0 +1,351 @@
+"""One simulated node's process, driven in virtual time through the tick/idle protocol.
+
+The simulator writes a tick, followed by `lines` ordinary messages. The node writes its own messages, and then `idle`.
+It also writes `idle` once at startup. Times are microseconds, and `wake` is -1 if the node has no timer.
+
+    {"src":"clock","body":{"type":"tick","now":1500000,"lines":2}}
+    {"dest":"clock","body":{"type":"idle","wake":1550000}}
+
+Invariants:
+- A node runs only between a tick and its `idle`, which follows its output on the same pipe. Nothing races.
+- Real time decides only whether a node is reported as hung. It never affects a `Turn`.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import select
+import signal
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final, Literal, NamedTuple, Self
+
+import msgspec
+import psutil
+
+from cluster.core.errors import UNDECODABLE, FaultlineError
+from cluster.core.types import Micros
+from cluster.external.router.process_groups import Activity, measure_activity
+from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
+from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
+from cluster.external.sim.runtimes import SHIMS_DIR, USE_OWN, Runtime, build_environment, describe_unsupported
+from cluster.processes.exits import describe_exit, signal_name
+
+BUSY_LIMIT_S: Final = 5.0
+_TURN_BYTES_MAX: Final = 64 * 1024 * 1024
+_READ_BYTES: Final = 64 * 1024
+_POLL_MS: Final = 250
+_STACK_POLLS_MAX: Final = 40
+# The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
+_REPORT_START: Final = b'{"dest":"clock",'
+
+
+class Turn(NamedTuple):
+    """The complete lines that a node wrote before it became idle, and the time of its next timer."""
+
+    lines: list[bytes]
+    stderr: list[str]
+    wake: Micros | None
+
+
+class NodeError(FaultlineError):
+    """The node cannot continue, and its process is closed. `turn` is its output since the last tick."""
+
+    def __init__(self, message: str, node: str, turn: Turn) -> None:
+        super().__init__(message, node, turn)  # all of them, so that the error can be pickled
+        self.node = node
+        self.turn = turn
+
+    def __str__(self) -> str:
+        return str(self.args[0])
+
+
+class NodeExited(NodeError):
+    """The process exited. `status` is its exit code, or its negated signal number."""
+
+    status: int = 0
+
+
+class NodeRefused(NodeError):
+    """The program uses a feature or a runtime that cannot be simulated."""
+
+
+class NodeHung(NodeError):
+    """The node did not become idle. `stack` shows where it was, if its runtime can report that."""
+
+    stack: tuple[str, ...] = ()
+
+
+class _Body(msgspec.Struct):
+    type: Literal["idle", "refused"]
+    wake: int = -1
+    feature: str = ""
+
+
+class _Envelope(msgspec.Struct):
+    dest: str
+    body: msgspec.Raw
+
+
+class NodeProcess:
+    """A node in virtual time. The constructor launches it; call `start` once, then `tick`, and finally `close`.
+
+    Args:
+        seed: The run's seed. The node's own seed also depends on its name and on `now_us`.
+        stall_threads: Suspend Python threads briefly at random calls, to expose races.
+        fresh: Do not use a fork server. Its children share their memory addresses, which can hide nondeterminism.
+        now_us: The virtual time at which the process starts.
+        busy_limit_s: How long one turn may compute or block. Time spent waiting for a CPU does not count.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        node: str,
+        seed: int,
+        *,
+        stall_threads: bool = False,
+        fresh: bool = False,
+        data_dir: str = "",
+        now_us: Micros = 0,
+        busy_limit_s: float = BUSY_LIMIT_S,
+    ) -> None:
+        self._runtime = runtime
+        self._node = node
+        self._now_us = now_us
+        self._busy_limit_s = busy_limit_s
+        self._has_started = False
+        self._status: int | None = None
+        self._input = bytearray()
+        self._lines: list[bytes] = []
+        settings = {
+            "FAULTLINE_SEED": str(int.from_bytes(hashlib.sha256(f"{seed} {node} {now_us}".encode()).digest()[:8])),
+            "FAULTLINE_NOW": str(now_us),
+            "FAULTLINE_STALL_THREADS": str(int(stall_threads)),
+            "FAULTLINE_DATA": data_dir,
+        }
+        stdin, self._stdin = os.pipe()
+        self._stdout, stdout = os.pipe()
+        self._stderr, stderr = os.pipe()
+        try:
+            self._child = _launch(runtime, node, settings, (stdin, stdout, stderr), fresh)
+        except BaseException:
+            _close_all(self._stdin, self._stdout, self._stderr)
+            raise
+        finally:
+            _close_all(stdin, stdout, stderr)
+        self.pid = self._child.pid
+        os.set_blocking(self._stdin, False)
+        self._output = {self._stdout: bytearray(), self._stderr: bytearray()}
+        self._open_outputs = set(self._output)
+        self._poll = select.poll()
+        for descriptor in self._output:
+            self._poll.register(descriptor, select.POLLIN)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_exception: object) -> None:
+        self.close()
+
+    def start(self) -> Turn:
+        """Wait until the node is idle for the first time."""
+        turn = self._read_turn()
+        self._has_started = True
+        return turn
+
+    def tick(self, now_us: Micros, lines: Sequence[bytes]) -> Turn:
+        """Advance the node's clock, deliver `lines` (without line ends), and wait until the node is idle."""
+        assert self._status is None, f"{self._node} is closed"
+        self._now_us = now_us
+        tick = b'{"src":"clock","body":{"type":"tick","now":%d,"lines":%d}}' % (now_us, len(lines))
+        self._input += b"\n".join((tick, *lines, b""))
+        self._write_input()
+        return self._read_turn()
+
+    def close(self) -> None:
+        """Kill the process, if it is still running."""
+        if self._status is None:
+            self._status = -signal.SIGKILL
+            try:
+                self._status = self._child.kill()
+            finally:
+                _close_all(self._stdin, self._stdout, self._stderr)
+
+    def _read_turn(self) -> Turn:
+        busy = _BusyTime(self.pid)
+        received_bytes = 0
+        while self._open_outputs:
+            stdout_bytes = len(self._output[self._stdout])
+            received_bytes += self._transfer(_POLL_MS)
+            if self._output[self._stdout].find(b"\n", stdout_bytes) >= 0 and (report := self._take_report()):
+                return self._end_turn(report)
+            if received_bytes > _TURN_BYTES_MAX:
+                raise self._describe_hang(f"wrote more than {_TURN_BYTES_MAX >> 20} MiB without becoming idle")
+            if busy.measure_s() > self._busy_limit_s:
+                raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
+        raise self._describe_exit()
+
+    def _transfer(self, timeout_ms: int) -> int:
+        """Write pending input and read available output. Return the number of bytes read."""
+        received_bytes = 0
+        for descriptor, _ in self._poll.poll(timeout_ms):
+            if descriptor == self._stdin:
+                self._poll.unregister(descriptor)
+                self._write_input()
+            elif data := os.read(descriptor, _READ_BYTES):
+                self._output[descriptor] += data
+                received_bytes += len(data)
+            else:
+                self._poll.unregister(descriptor)
+                self._open_outputs.remove(descriptor)
+        return received_bytes
+
+    def _write_input(self) -> None:
+        try:
+            del self._input[: os.write(self._stdin, self._input)]
+        except BlockingIOError:
+            pass
+        except BrokenPipeError:  # the exit is reported when the output ends
+            self._input.clear()
+        if self._input:
+            self._poll.register(self._stdin, select.POLLOUT)
+
+    def _take_report(self) -> _Body | None:
+        """Move complete lines from stdout to the turn, up to the first one that is addressed to the clock."""
+        buffer = self._output[self._stdout]
+        lines = bytes(buffer).split(b"\n")
+        buffer[:] = lines.pop()
+        for index, line in enumerate(lines):
+            start = max(0, line.rfind(_REPORT_START))
+            if b'"clock"' in line and (report := self._decode_report(line[start:])):
+                buffer[:0] = line[:start] + b"".join(later + b"\n" for later in lines[index + 1 :])
+                return report
+            self._lines.append(line)
+        return None
+
+    def _decode_report(self, line: bytes) -> _Body | None:
+        try:
+            envelope = msgspec.json.decode(line, type=_Envelope)
+        except UNDECODABLE:  # the engine reports malformed messages
+            return None
+        try:
+            return msgspec.json.decode(envelope.body, type=_Body) if envelope.dest == "clock" else None
+        except UNDECODABLE as error:
+            raise self._refuse(f"{self._node} sent an invalid idle message: {error}") from None
+
+    def _end_turn(self, report: _Body) -> Turn:
+        if report.type == "refused":
+            raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated; {USE_OWN}")
+        self._transfer(0)  # stderr was written before the report, and one read empties a pipe
+        return self._take_turn(None if report.wake < 0 else max(report.wake, self._now_us + 1))
+
+    def _take_turn(self, wake: Micros | None = None) -> Turn:
+        lines, self._lines = self._lines, []
+        buffer = self._output[self._stderr]
+        end = len(buffer) if self._status is not None else buffer.rfind(b"\n") + 1
+        stderr = buffer[:end].decode(errors="replace").splitlines()
+        del buffer[:end]
+        return Turn(lines, stderr, wake)
+
+    def _refuse(self, message: str) -> NodeRefused:
+        self.close()
+        return NodeRefused(message, self._node, self._take_turn())
+
+    def _describe_exit(self) -> NodeExited:
+        self.close()
+        assert self._status is not None
+        turn = self._take_turn()
+        if self._status > 0:
+            how = describe_exit(self._status, _trim_to_error(turn.stderr)).description
+        else:
+            how = f"was killed by {signal_name(-self._status)}" if self._status else "exited with 0"
+        error = NodeExited(f"{self._node} {how}", self._node, turn)
+        error.status = self._status
+        return error
+
+    def _describe_hang(self, problem: str) -> NodeError:
+        if not self._has_started and self._runtime.name == "protocol":
+            return self._refuse(describe_unsupported(self._runtime))
+        turn = self._take_turn()
+        message = f"{self._node} {problem}: it loops without waiting, or blocks in a call that is not simulated"
+        error = NodeHung(message, self._node, turn)
+        error.stack = self._request_stack()
+        self.close()
+        return error
+
+    def _request_stack(self) -> tuple[str, ...]:
+        """Signal the runtime to print its stack, and return the frames of the user's code."""
+        if self._runtime.name == "protocol":
+            return ()
+        is_python = self._runtime.name == "python"
+        with suppress(ProcessLookupError):
+            os.kill(self.pid, signal.SIGUSR1 if is_python else signal.SIGINT)
+        start = b"(most recent call first)" if is_python else b"KEYBOARD_INTERRUPT"
+        stderr = self._output[self._stderr]
+        with suppress(KeyError):  # a node that floods stdout now blocks on it
+            self._poll.unregister(self._stdout)
+        for _ in range(_STACK_POLLS_MAX):
+            if not self._transfer(_POLL_MS) and start in stderr:
+                break
+        text = stderr.decode(errors="replace")
+        # Python lists every thread. All but the hung one are parked by the shim.
+        threads = [
+            thread for thread in re.split(r"(?m)^(?:Current t|T)hread 0x.*$", text) if " in park\n" not in thread
+        ]
+        frames = re.findall(r'(?m)^ +((?:File "|at ).*)$', "".join(threads))
+        return tuple(frame for frame in frames if str(SHIMS_DIR) not in frame)
+
+
+class _BusyTime:
+    """Measures how long a process has computed or been blocked. A loaded machine must not make a node look hung."""
+
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
+        self._measured_s = time.monotonic()
+        self._activity: Activity | None = None
+        self._total_s = 0.0
+
+    def measure_s(self) -> float:
+        now_s = time.monotonic()
+        if now_s - self._measured_s >= _POLL_MS / 1e3:
+            activity = measure_activity(_list_tree(self._pid))
+            if self._activity is not None:
+                self._total_s += activity.cpu_s - self._activity.cpu_s if activity.is_running else _POLL_MS / 1e3
+            self._activity = activity
+            self._measured_s = now_s
+        return self._total_s
+
+
+def _list_tree(pid: int) -> list[psutil.Process]:
+    try:
+        process = psutil.Process(pid)
+        return [process, *process.children(recursive=True)]
+    except psutil.Error:
+        return []
+
+
+def _launch(
+    runtime: Runtime, node: str, settings: dict[str, str], streams: tuple[int, int, int], fresh: bool
+) -> GuardedProcess | ForkedProcess:
+    environment = build_environment(runtime, node)
+    if runtime.name == "python" and not fresh:
+        return ForkedProcess(find_fork_server(runtime.command, runtime.cwd, environment), settings, streams)
+    stdin, stdout, stderr = streams
+    return GuardedProcess(
+        runtime.command, cwd=runtime.cwd, env=environment | settings, stdin=stdin, stdout=stdout, stderr=stderr
+    )
+
+
+def _trim_to_error(stderr: list[str]) -> tuple[str, ...]:
+    """Drop the lines after the last error message. Node.js and Go print the stack after the message."""
+    errors = [index for index, line in enumerate(stderr) if re.match(r"[\w.]*Error\b|panic: |fatal error: ", line)]
+    return tuple(stderr[: errors[-1] + 1] if errors else stderr)
+
+
+def _close_all(*descriptors: int) -> None:
+    for descriptor in descriptors:
+        os.close(descriptor)

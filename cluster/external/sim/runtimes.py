@@ -1,0 +1,232 @@
+"""Recognizes the language of the user's program, and decides how to launch it under that language's shim."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import zlib
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+import platformdirs
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.external.lab.options import resolve_command, user_python_path
+from cluster.external.sim.children import GuardedProcess
+from cluster.processes.rundir import base_dir
+from cluster.processes.state_dir import user_dir
+
+SHIMS_DIR: Final = Path(__file__).with_name("shims")
+SHIM_VERSION: Final = 1  # increase it when a change to a shim can change a trace
+USE_OWN: Final = "run it in real time with faultline own"
+
+_PYTHON_NAME: Final = re.compile(r"python[0-9.]*")
+_PYTHON_PROBE: Final = "import sys; print('%d.%d.%d %s' % (sys.version_info[:3] + (sys.executable,)))"
+_JAVASCRIPT_SUFFIXES: Final = (".js", ".mjs", ".cjs")
+# Interpreter -> language. A program in one of these must speak tick/idle itself.
+_OTHER_LANGUAGES: Final = {"ruby": "Ruby", "java": "Java", "bb": "Babashka", "deno": "Deno", "bun": "Bun"}
+# Under WASI, these Go packages compile but do not work.
+_REFUSED_GO_IMPORTS: Final = {"net": "sockets", "net/http": "sockets", "net/rpc": "sockets", "os/exec": "subprocesses"}
+_CACHED_BUILDS_MAX: Final = 32
+
+
+class Runtime(msgspec.Struct, frozen=True):
+    """How to launch a program in virtual time.
+
+    Attributes:
+        name: "python", "node" or "go", or "protocol" for any other program. Such a program must either speak tick/idle
+            or be a wrapper that starts Python or Node.js.
+        program: The path of the main script or the executable, or "" if there is none, as with `python -m`.
+    """
+
+    name: str
+    version: str
+    shim_version: int
+    command: tuple[str, ...]
+    program: str
+    cwd: str
+
+
+def resolve_runtime(argv: Sequence[str]) -> Runtime:
+    """Return the runtime for a command line as the user typed it. This builds a Go program.
+
+    Raise `UsageError` if the program is missing or unsupported, and `EnvironmentFailed` if its toolchain is missing.
+    """
+    words = list(argv)
+    if not words or not words[0]:
+        raise UsageError("no program given; for example: faultline sim ./node.py -w echo")
+    if words[:2] == ["go", "run"] and len(words) > 2:
+        return _resolve_go(words[2:])
+    if os.path.exists(words[0]) and (words[0].endswith(".go") or any(Path(words[0]).glob("*.go"))):
+        return _resolve_go(words)
+    interpreter, *arguments = _add_interpreter(words)
+    name = os.path.basename(interpreter)
+    if _PYTHON_NAME.fullmatch(name):
+        return _resolve_python(interpreter, arguments)
+    if name in ("node", "nodejs"):
+        path, version = _find_node(interpreter, "JavaScript nodes")
+        return Runtime("node", version, SHIM_VERSION, (path, *arguments), _find_script(arguments), os.getcwd())
+    command = tuple(map(os.fsdecode, resolve_command(words)))
+    program = _find_script(command) or shutil.which(command[0]) or ""
+    return Runtime("protocol", "", 0, command, program, os.getcwd())
+
+
+def build_environment(runtime: Runtime, node: str) -> dict[str, str]:
+    """Return a node's environment. It loads the Python or Node.js shim, even if a wrapper starts the interpreter."""
+    node_options = "--trace-sigint"  # prints the stack of a hung node
+    if runtime.name != "go":
+        node_shim = msgspec.json.encode(str(SHIMS_DIR / "node.cjs")).decode()
+        node_options += f" --require {node_shim} {os.environ.get('NODE_OPTIONS', '')}"
+    return {
+        **os.environ,
+        "FAULTLINE_NODE": node,
+        "PYTHONPATH": os.pathsep.join(filter(None, (str(SHIMS_DIR), os.fsdecode(user_python_path())))),
+        # Real processes hash strings differently, and one shared value would hide bugs in sharding.
+        "PYTHONHASHSEED": str(zlib.crc32(node.encode())),
+        "NODE_OPTIONS": node_options,
+        "UV_THREADPOOL_SIZE": "1",  # Node.js then completes file operations in the order in which they began
+    }
+
+
+def describe_unsupported(runtime: Runtime) -> str:
+    """Explain why a program without a shim did not report that it was idle."""
+    name = os.path.basename(runtime.program or runtime.command[0])
+    content = Path(runtime.program).read_bytes() if os.access(runtime.program, os.R_OK) else b""
+    if b"\xff Go buildinf:" in content:
+        return f"{name} is a compiled Go program; pass its source directory instead, or {USE_OWN}"
+    language = _OTHER_LANGUAGES.get(os.path.basename(_add_interpreter(list(runtime.command))[0]))
+    subject = f"{name} ({language})" if language else name
+    return f"{subject} does not speak tick/idle, and only Python, Node.js and Go are simulated without it; {USE_OWN}"
+
+
+def _add_interpreter(words: list[str]) -> list[str]:
+    """If the command starts with a script, prepend the interpreter that its #! line or its suffix names."""
+    if not os.path.isfile(words[0]) or not os.access(words[0], os.R_OK) or _PYTHON_NAME.fullmatch(Path(words[0]).name):
+        return words
+    with open(words[0], "rb") as file:
+        first_line = os.fsdecode(file.readline(256))
+    interpreter = first_line[2:].split() if first_line.startswith("#!") else []
+    if interpreter and os.path.basename(interpreter[0]) == "env":
+        interpreter = interpreter[2:] if interpreter[1:2] == ["-S"] else interpreter[1:]
+    if not interpreter and words[0].endswith(".py"):
+        interpreter = ["python3"]
+    if not interpreter and words[0].endswith(_JAVASCRIPT_SUFFIXES):
+        interpreter = ["node"]
+    return interpreter + words
+
+
+def _find_script(words: Sequence[str]) -> str:
+    return next((os.path.abspath(word) for word in words if os.path.isfile(word)), "")
+
+
+def _resolve_python(interpreter: str, arguments: list[str]) -> Runtime:
+    for argument in arguments:
+        if not argument.startswith("-") or argument in ("-m", "-c"):
+            break
+        if re.fullmatch(r"-[a-zA-Z]*[IES][a-zA-Z]*", argument) and argument[1] not in "WX":
+            raise UsageError(f"python {argument} would not load the simulator's shim; remove the option, or {USE_OWN}")
+    # The probe also bypasses launchers such as pyenv's, which take longer than the interpreter itself.
+    path = _require_tool(interpreter, "Python nodes", "Python 3.9 or later")
+    version, _, executable = _run_tool([path, "-c", _PYTHON_PROBE]).splitlines()[-1].partition(" ")
+    _require_version(interpreter, version, (3, 9))
+    return Runtime("python", version, SHIM_VERSION, (executable, *arguments), _find_script(arguments), os.getcwd())
+
+
+def _find_node(interpreter: str, subject: str) -> tuple[str, str]:
+    """Return the path and version of Node.js."""
+    path = _require_tool(interpreter, subject, "Node.js 18 or later")
+    version, _, executable = _run_tool([path, "-p", "process.versions.node + ' ' + process.execPath"]).partition(" ")
+    _require_version(interpreter, version, (18,))
+    return executable, version
+
+
+def _resolve_go(words: list[str]) -> Runtime:
+    go = _require_tool("go", "Go nodes", "Go 1.21 or later")
+    node, _ = _find_node("node", "Go nodes, which run as WebAssembly")
+    source_count = next((index for index, word in enumerate(words) if not word.endswith(".go")), len(words)) or 1
+    sources, arguments = words[:source_count], words[source_count:]
+    directory = os.getcwd()
+    if os.path.isdir(sources[0]):
+        directory, sources = sources[0], ["."]
+    elif os.path.isfile(sources[0]):
+        directory, sources = os.path.dirname(os.path.abspath(sources[0])), list(map(os.path.abspath, sources))
+    version = _run_tool([go, "env", "GOVERSION"], directory).removeprefix("go")
+    _require_version("go", version, (1, 21))
+    module = _build_go(go, directory, sources)
+    command = (node, str(SHIMS_DIR / "wasi.cjs"), module, *arguments)
+    return Runtime("go", version, SHIM_VERSION, command, module, os.getcwd())
+
+
+def _build_go(go: str, directory: str, sources: list[str]) -> str:
+    """Build a program for WASI, and return the path of the module in the cache."""
+    wasi = {"GOOS": "wasip1", "GOARCH": "wasm"}
+    own_imports = '{{if or (not .DepOnly) (and .Module .Module.Main)}}{{join .Imports " "}}{{end}}'
+    for name in _run_tool([go, "list", "-e", "-deps", "-f", own_imports, *sources], directory, wasi).split():
+        if name in _REFUSED_GO_IMPORTS:
+            raise UsageError(
+                f"the program imports {name}, but {_REFUSED_GO_IMPORTS[name]} cannot be simulated; {USE_OWN}"
+            )
+    cache = _create_build_cache()
+    with tempfile.TemporaryDirectory(dir=cache) as build_dir:
+        built = Path(build_dir, "node.wasm")
+        try:
+            _run_tool([go, "build", "-trimpath", "-buildvcs=false", "-o", str(built), *sources], directory, wasi)
+        except EnvironmentFailed as error:
+            raise UsageError(f"{error}; the program must build with GOOS=wasip1, or else {USE_OWN}") from None
+        content = built.read_bytes()
+        if not content.startswith(b"\0asm"):
+            raise UsageError(f"{directory} is not a Go program; pass the directory of its main package")
+        module = built.replace(cache / f"{hashlib.sha256(content).hexdigest()[:16]}.wasm")
+    for old in sorted(cache.glob("*.wasm"), key=os.path.getmtime)[:-_CACHED_BUILDS_MAX]:
+        old.unlink(missing_ok=True)
+    return str(module)
+
+
+def _create_build_cache() -> Path:
+    if (home := user_dir(platformdirs.user_cache_path)) is not None:
+        with suppress(OSError):
+            (home / "wasm").mkdir(mode=0o700, parents=True, exist_ok=True)
+        if os.access(home / "wasm", os.W_OK):
+            return home / "wasm"
+    return base_dir(purpose="wasm")
+
+
+def _require_tool(name: str, subject: str, requirement: str) -> str:
+    path = shutil.which(name)
+    if path is None:
+        raise EnvironmentFailed(f"{name} was not found; install {requirement} to simulate {subject}")
+    return os.path.abspath(path)
+
+
+def _require_version(name: str, version: str, oldest: tuple[int, ...]) -> None:
+    if tuple(map(int, re.findall(r"\d+", version))) < oldest:
+        needed = ".".join(map(str, oldest))
+        raise EnvironmentFailed(f"{name} is version {version}, but simulation needs {needed} or later; {USE_OWN}")
+
+
+def _run_tool(command: list[str], cwd: str | None = None, variables: dict[str, str] | None = None) -> str:
+    """Return a command's output. Raise `EnvironmentFailed` with its first error message if it fails."""
+    tool = GuardedProcess(
+        command,
+        cwd=cwd,
+        env={**os.environ, **(variables or {})},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
+    try:
+        output, errors = map(os.fsdecode, tool.popen.communicate())
+    finally:
+        status = tool.kill()
+    if status != 0:
+        messages = (line.strip() for line in errors.splitlines() if not line.startswith(("#", "go: downloading")))
+        name = f"{os.path.basename(command[0])} {command[1]}"
+        raise EnvironmentFailed(f"{name} failed: {next(filter(None, messages), f'exit code {status}')}")
+    return output.strip()

@@ -1,0 +1,216 @@
+"""Runs the node's threads one at a time in virtual time, and reports to the simulator when all of them are blocked.
+
+Invariants:
+- Threads are real, but every thread except `Scheduler.current` waits at its own gate. No state needs a lock.
+- Random choices depend on the seed and the tick's time, not on earlier choices. Removing one operation from a run
+  therefore leaves the later schedule mostly unchanged, which shrinking relies on.
+"""
+
+from __future__ import annotations
+
+import _thread
+import gc
+import heapq
+import itertools
+import json
+import math
+import os
+import random
+from collections import deque
+from collections.abc import Sequence
+from select import select
+from typing import Any, BinaryIO, NoReturn
+
+_STALL_CHANCE = 0.05
+_STALL_MAX_S = 0.005
+_STALLS_MAX = 2  # between two waits of a thread, so that a long computation does not look like a pause
+# A thread that reads the clock or takes a lock this often without waiting is in a busy loop.
+_BUSY_CALLS = 1_000
+_BUSY_SLEEP_MIN_S = 0.001
+_BUSY_SLEEP_MAX_S = 0.025
+# A thread that keeps polling for input sleeps for this long, doubling each time. Input ends the sleep.
+_POLL_SLEEP_MIN_S = 0.0125
+_POLL_SLEEP_MAX_S = 0.2
+
+
+class Task:
+    """The scheduler's record of one thread."""
+
+    def __init__(self, ident: int) -> None:
+        self.ident = ident
+        self.gate = _thread.allocate_lock()
+        self.gate.acquire()
+        self.wakeups = 0  # a timer or a place in a queue is stale once this has changed
+        self.timed_out = False
+        self.reset_activity()
+
+    def reset_activity(self) -> None:
+        self.stalls = 0
+        self.busy_calls = 0
+        self.busy_sleep_s = _BUSY_SLEEP_MIN_S
+        self.empty_polls = 0
+        self.poll_sleep_s = _POLL_SLEEP_MIN_S
+
+
+class Scheduler:
+    """The virtual clock, the run queue and the connection to the simulator. Call `connect` first."""
+
+    def __init__(self) -> None:
+        self.now_us = 0
+        self.skew_ns = 0  # so that two nodes do not read the same nanosecond
+        self.current = Task(1)
+        self.stalls_threads = False
+        self._seed = 0
+        self._rng = random.Random(0)
+        self._has_ticked = False
+        self._is_switching = False
+        self._ready: deque[Task] = deque()
+        self._timers: list[tuple[int, int, Task, int]] = []  # a heap of (deadline, number, task, task.wakeups)
+        self._timer_numbers = itertools.count()
+        self._io_waits: dict[Task, tuple[Sequence[Any], Sequence[Any]]] = {}
+        self._unread_input = bytearray()
+        self._ticks: BinaryIO
+        self._reports_fd = 1
+        self._input_fd = -1
+
+    def connect(self, seed: int, now_us: int, stalls_threads: bool) -> None:
+        """Take over the real stdin, and give the program a private pipe that carries only its messages."""
+        self._seed = seed
+        self._rng.seed(seed)
+        self.now_us = now_us
+        self.skew_ns = seed % 1_000
+        self.stalls_threads = stalls_threads
+        self._ticks = open(os.dup(0), "rb")
+        self._reports_fd = os.dup(1)
+        read_end, self._input_fd = os.pipe()
+        os.dup2(read_end, 0)
+        os.close(read_end)
+        os.set_blocking(self._input_fd, False)
+
+    def read_clock_us(self) -> int:
+        # A frozen clock would produce false duplicate IDs. Imports read it too, and must not shift the run.
+        if self._has_ticked:
+            self.now_us += 1
+        self.count_busy_call()
+        return self.now_us
+
+    def wait(self, timeout_s: float | None = None) -> bool:
+        """Block the current thread until `wake` is called for it. Return False if the timeout expired first."""
+        self.current.reset_activity()
+        return self._suspend(timeout_s)
+
+    def wait_for_io(self, readers: Sequence[Any], writers: Sequence[Any], timeout_s: float | None) -> None:
+        self._io_waits[self.current] = (readers, writers)
+        self.wait(timeout_s)
+
+    def wake(self, task: Task, *, timed_out: bool = False) -> None:
+        task.wakeups += 1
+        task.timed_out = timed_out
+        self._io_waits.pop(task, None)
+        self._ready.append(task)
+
+    def yield_turn(self) -> None:
+        """Let the other runnable threads run, without advancing the clock."""
+        self.wake(self.current)
+        self._suspend(None)
+
+    def count_busy_call(self) -> None:
+        """Charge time for a loop such as `while time() < deadline` or `while queue.empty()`."""
+        task = self.current
+        task.busy_calls += 1
+        if task.busy_calls > _BUSY_CALLS and not self._is_switching:
+            task.busy_calls = 0
+            self._suspend(task.busy_sleep_s)
+            task.busy_sleep_s = min(2 * task.busy_sleep_s, _BUSY_SLEEP_MAX_S)
+
+    def count_empty_poll(self, readers: Sequence[Any], writers: Sequence[Any], free_polls: int) -> None:
+        """Charge time for a loop that polls without a timeout, once it has polled `free_polls` times in vain."""
+        task = self.current
+        task.empty_polls += 1
+        if task.empty_polls > free_polls:
+            task.empty_polls -= 2
+            task.busy_calls = 0
+            self._io_waits[task] = (readers, writers)
+            self._suspend(task.poll_sleep_s)
+            task.poll_sleep_s = min(2 * task.poll_sleep_s, _POLL_SLEEP_MAX_S)
+
+    def maybe_stall(self) -> None:
+        """Sometimes suspend the current thread briefly, as an operating system's scheduler would."""
+        task = self.current
+        if not self._is_switching and task.stalls < _STALLS_MAX and self._rng.random() < _STALL_CHANCE:
+            task.stalls += 1
+            self._suspend(self._rng.random() ** 3 * _STALL_MAX_S)
+
+    def park(self, task: Task) -> None:
+        """Hold the calling thread until `task` is scheduled. The simulator omits parked threads from stacks."""
+        task.gate.acquire()
+        self._is_switching = False
+
+    def exit_thread(self) -> None:
+        self._choose_next().gate.release()
+
+    def refuse(self, feature: str) -> NoReturn:
+        """Report that the program uses a feature that cannot be simulated, and exit."""
+        self._report(json.dumps({"type": "refused", "feature": feature}).encode())
+        os._exit(1)
+
+    def _suspend(self, timeout_s: float | None) -> bool:
+        task = self.current
+        if timeout_s is not None and timeout_s != math.inf:
+            deadline_us = self.now_us + max(1, math.ceil(timeout_s * 1e6))
+            heapq.heappush(self._timers, (deadline_us, next(self._timer_numbers), task, task.wakeups))
+        self._choose_next().gate.release()
+        self.park(task)
+        return not task.timed_out
+
+    def _choose_next(self) -> Task:
+        self._is_switching = True
+        while not self._ready:
+            self._wake_for_io()
+            self._wake_for_timers()
+            if not self._ready:
+                self._await_tick()
+        if self.stalls_threads and len(self._ready) > 1:
+            self._ready.rotate(self._rng.randrange(len(self._ready)))
+        self.current = self._ready.popleft()
+        return self.current
+
+    def _wake_for_io(self) -> None:
+        if self._unread_input:
+            try:
+                del self._unread_input[: os.write(self._input_fd, self._unread_input)]
+            except (BlockingIOError, BrokenPipeError):  # the program is not reading its input
+                pass
+        for task, (readers, writers) in list(self._io_waits.items()):
+            if any(select(readers, writers, (), 0)):
+                self.wake(task)
+
+    def _wake_for_timers(self) -> None:
+        while self._timers:
+            deadline_us, _, task, wakeups = self._timers[0]
+            if task.wakeups == wakeups:
+                if deadline_us > self.now_us:
+                    return
+                self.wake(task, timed_out=True)
+            heapq.heappop(self._timers)
+
+    def _await_tick(self) -> None:
+        if not self._has_ticked:
+            self._has_ticked = True
+            gc.freeze()  # resets the collector's counters, which depend on whether the imports were cached
+        self._report(b'{"type":"idle","wake":%d}' % (self._timers[0][0] if self._timers else -1))
+        line = self._ticks.readline()
+        if not line:
+            os._exit(0)
+        tick = json.loads(line.decode())["body"]
+        self.now_us = max(self.now_us, tick["now"])
+        if self.stalls_threads:
+            self._rng.seed(self._seed + tick["now"])
+        for _ in range(tick["lines"]):
+            self._unread_input += self._ticks.readline()
+
+    def _report(self, body: bytes) -> None:
+        os.write(self._reports_fd, b'{"dest":"clock","body":%b}\n' % body)
+
+
+SCHEDULER = Scheduler()

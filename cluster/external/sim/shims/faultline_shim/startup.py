@@ -1,0 +1,66 @@
+"""Installs the shim before the user's program starts, either in a fresh process or in a child of a fork server.
+
+A *fork server* pays once for the interpreter's startup and the standard imports. Its children return from here into
+the interpreter's normal startup, so they run the program and exit exactly as a fresh process does.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import gc
+import importlib
+import json
+import os
+import signal
+import socket
+
+from . import clocks, streams, threads
+from .scheduler import SCHEDULER
+
+_PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
+_REQUEST_BYTES_MAX = 16 * 1024
+
+
+def start() -> None:
+    clocks.install()
+    threads.install()
+    streams.install()
+    # Only now, because asyncio and logging create locks and copy functions when they are imported.
+    from . import entropy, refusals
+
+    entropy.install()
+    for name in _PRELOADED_MODULES:
+        importlib.import_module(name)
+    if "FAULTLINE_FORK_FD" in os.environ:
+        gc.freeze()  # a collection in a child would copy every page
+        _serve_forks(socket.socket(fileno=int(os.environ.pop("FAULTLINE_FORK_FD"))))
+    seed = int(os.environ["FAULTLINE_SEED"])
+    threads.adopt_main_thread()
+    entropy.set_seed(seed)
+    refusals.install()
+    faulthandler.register(signal.SIGUSR1, all_threads=True, chain=False)
+    SCHEDULER.connect(seed, int(os.environ["FAULTLINE_NOW"]), os.environ["FAULTLINE_STALL_THREADS"] == "1")
+    gc.freeze()
+
+
+def _serve_forks(connection: socket.socket) -> None:
+    """Serve requests to fork or to kill a child. Return only in a new child."""
+    while True:
+        data, descriptors, _, _ = socket.recv_fds(connection, _REQUEST_BYTES_MAX, 3)
+        if not data:
+            os._exit(0)
+        request = json.loads(data)
+        if "kill" in request:
+            os.kill(request["kill"], signal.SIGKILL)
+            connection.sendall(b"%d" % os.waitstatus_to_exitcode(os.waitpid(request["kill"], 0)[1]))
+            continue
+        pid = os.fork()
+        for standard, descriptor in enumerate(descriptors):
+            if pid == 0:
+                os.dup2(descriptor, standard)
+            os.close(descriptor)
+        if pid == 0:
+            connection.close()
+            os.environ.update(request["environment"])
+            return
+        connection.sendall(b"%d" % pid)

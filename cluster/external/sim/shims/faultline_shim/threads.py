@@ -1,0 +1,159 @@
+"""Puts locks and threads under the scheduler. Conditions, queues, timers and thread pools are built on them."""
+
+from __future__ import annotations
+
+import _thread
+import importlib
+import itertools
+import os
+import queue
+import sys
+import threading
+from _thread import start_new_thread
+from collections import deque
+from collections.abc import Callable
+from types import FrameType
+from typing import Any
+
+from . import patch
+from .scheduler import SCHEDULER, Task
+
+_threading: Any = threading  # for its private names
+_import_locks = importlib.import_module("importlib._bootstrap")._module_locks
+_LIBRARY_PATHS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<frozen")
+_idents = itertools.count(2)
+
+
+class Lock:
+    """A `threading.Lock` that blocks in virtual time, and passes to its waiters in order."""
+
+    def __init__(self) -> None:
+        self._is_held = False
+        self._waiters: deque[tuple[Task, int]] = deque()
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        SCHEDULER.count_busy_call()
+        if not self._is_held:
+            self._is_held = True
+            return True
+        if not blocking or timeout == 0:
+            return False
+        self._waiters.append((SCHEDULER.current, SCHEDULER.current.wakeups))
+        return SCHEDULER.wait(None if timeout < 0 else timeout)
+
+    def release(self, *_exception: object) -> None:
+        if not self._is_held:
+            raise RuntimeError("release unlocked lock")
+        while self._waiters:
+            task, wakeups = self._waiters.popleft()
+            if task.wakeups == wakeups:
+                SCHEDULER.wake(task)
+                return
+        self._is_held = False
+
+    def locked(self) -> bool:
+        SCHEDULER.count_busy_call()
+        return self._is_held
+
+    __enter__ = acquire
+    __exit__ = release
+    _at_fork_reinit = __init__
+
+
+def _start(thread: Any) -> None:
+    if thread._started.is_set():
+        raise RuntimeError("threads can only be started once")
+    task = Task(next(_idents))
+    thread._ident = thread._native_id = task.ident
+    thread._faultline_running = Lock()
+    thread._faultline_running.acquire()
+    thread._started.set()
+    _threading._active[task.ident] = thread
+    start_new_thread(_run, (task,))
+    _enable_stalls()
+    SCHEDULER.wake(task)
+    SCHEDULER.yield_turn()
+
+
+def _run(task: Task) -> None:
+    SCHEDULER.park(task)
+    thread = _threading._active[task.ident]
+    _enable_stalls()
+    try:
+        thread.run()
+    except BaseException:  # noqa: BLE001 - reported as `threading` reports it
+        thread._invoke_excepthook(thread)
+    sys.settrace(None)
+    thread._faultline_running.release()
+    del _threading._active[task.ident], thread  # finalizers must run before the next thread does
+    SCHEDULER.exit_thread()
+
+
+def _join(thread: Any, timeout: float | None = None) -> None:
+    if not thread._started.is_set():
+        raise RuntimeError("cannot join thread before it is started")
+    if thread is threading.current_thread():
+        raise RuntimeError("cannot join current thread")
+    if thread._faultline_running.acquire(timeout=-1 if timeout is None else max(timeout, 0)):
+        thread._faultline_running.release()
+
+
+def _is_alive(thread: Any) -> bool:
+    return bool(thread._started.is_set() and thread._faultline_running.locked())
+
+
+def _is_set(event: Any) -> bool:
+    SCHEDULER.count_busy_call()
+    return bool(event._flag)
+
+
+def _start_bare_thread(function: Callable[..., object], args: tuple[Any, ...], kwargs: Any = None) -> int | None:
+    thread = threading.Thread(target=function, args=args, kwargs=kwargs, daemon=True)
+    thread.start()
+    return thread.ident
+
+
+def _shut_down() -> None:
+    """Wait for the other threads after the main thread has finished. The interpreter calls this."""
+    _threading._SHUTTING_DOWN = True
+    for callback in reversed(_threading._threading_atexits):
+        callback()
+    main = _threading.main_thread()
+    main._faultline_running.release()
+    while others := [thread for thread in _threading._active.values() if thread is not main and not thread.daemon]:
+        others[0].join()
+
+
+def _enable_stalls() -> None:
+    if SCHEDULER.stalls_threads:
+        sys.settrace(_stall_at_call)
+
+
+def _stall_at_call(frame: FrameType, _event: str, _argument: object) -> None:
+    """Offer a stall at calls into or out of the user's code. CPython can switch threads at any such call."""
+    if frame.f_code.co_filename.startswith(_LIBRARY_PATHS):
+        caller = frame.f_back
+        if caller is None or caller.f_code.co_filename.startswith(_LIBRARY_PATHS):
+            return
+    # An import holds a real lock, on which a second importing thread would block the whole process.
+    if len(_threading._active) > 1 and not _import_locks:
+        SCHEDULER.maybe_stall()
+
+
+def install() -> None:
+    patch(threading, Lock=Lock, _allocate_lock=Lock, RLock=_threading._PyRLock, _shutdown=_shut_down)
+    patch(threading, get_ident=lambda: SCHEDULER.current.ident, get_native_id=lambda: SCHEDULER.current.ident)
+    patch(threading.Thread, start=_start, join=_join, is_alive=_is_alive)
+    patch(threading.Event, is_set=_is_set)
+    patch(_thread, start_new_thread=_start_bare_thread)
+    patch(queue, SimpleQueue=vars(queue)["_PySimpleQueue"])
+
+
+def adopt_main_thread() -> None:
+    """Give the main thread a repeatable identifier. Call this after a fork, which resets it."""
+    main = _threading.main_thread()
+    main._ident = main._native_id = SCHEDULER.current.ident
+    main._faultline_running = Lock()
+    main._faultline_running.acquire()
+    _threading._active.clear()
+    _threading._active[main._ident] = main

@@ -1,0 +1,132 @@
+// Runs a Go program that was built for WASI preview 1, in virtual time. Usage: node wasi.cjs MODULE [ARGUMENT...]
+//
+// A WebAssembly module has one thread and reaches the outside only through these calls, so it is deterministic.
+// Goroutines are not preempted, and there are no files.
+'use strict';
+
+const { readFileSync } = require('fs');
+const simulator = require('./simulator.cjs');
+
+const { state } = simulator;
+const ERRNO = { success: 0, again: 6, badf: 8 };
+const EVENT = { clock: 0, read: 1 };
+const CLOCK_REALTIME = 0;
+const FLAG_NONBLOCK = 4;
+const ROOT_FD = 3;
+const SUBSCRIPTION_BYTES = 48;
+const EVENT_BYTES = 32;
+const MONOTONIC_START_US = 1_000_000; // Go treats a monotonic time of zero as a failure
+const YIELD_COST = 20; // in busy calls
+
+let memory;
+// Views are created on each use, because growing the memory invalidates them.
+const bytesAt = (address, length) => Buffer.from(memory.buffer, address, length);
+const readU32 = (address) => bytesAt(address, 4).readUInt32LE();
+const writeU32 = (address, value) => bytesAt(address, 4).writeUInt32LE(value);
+const readVector = (address) => bytesAt(readU32(address), readU32(address + 4));
+
+// Returns the two calls through which a program reads a list of strings.
+function exportStrings(prefix, strings) {
+  const encoded = strings.map((text) => Buffer.from(`${text}\0`));
+  return {
+    [`${prefix}_sizes_get`](countAddress, sizeAddress) {
+      writeU32(countAddress, encoded.length);
+      writeU32(sizeAddress, Buffer.concat(encoded).length);
+      return ERRNO.success;
+    },
+    [`${prefix}_get`](pointers, address) {
+      for (const [index, text] of encoded.entries()) {
+        writeU32(pointers + 4 * index, address);
+        address += text.copy(bytesAt(address, text.length));
+      }
+      return ERRNO.success;
+    },
+  };
+}
+
+function pollOneoff(subscriptionsAddress, eventAddress, count, eventCountAddress) {
+  const subscriptions = Array.from({ length: count }, (_, index) =>
+    bytesAt(subscriptionsAddress + index * SUBSCRIPTION_BYTES, SUBSCRIPTION_BYTES),
+  );
+  const clock = subscriptions.find((subscription) => subscription[8] === EVENT.clock);
+  const read = subscriptions.find((subscription) => subscription[8] === EVENT.read);
+  const deadlineUs = clock ? state.nowUs + Math.ceil(Number(clock.readBigUInt64LE(24)) / 1000) : Infinity;
+  const canRead = () => read !== undefined && state.input.length > 0;
+  while (!canRead() && state.nowUs < deadlineUs) simulator.wait(deadlineUs);
+  const ready = canRead() ? read : clock;
+  const event = bytesAt(eventAddress, EVENT_BYTES).fill(0);
+  ready.copy(event, 0, 0, 8); // the program's own tag
+  event[10] = ready[8];
+  writeU32(eventCountAddress, 1);
+  return ERRNO.success;
+}
+
+const variables = Object.entries(process.env).map(([name, value]) => `${name}=${value}`);
+const calls = {
+  ...exportStrings('args', ['node', ...process.argv.slice(3)]),
+  // The size of the environment shifts the heap, so leave out the variables that differ between runs of one seed.
+  ...exportStrings('environ', variables.filter((text) => !/^(FAULTLINE_DATA|PWD|OLDPWD|_)=/.test(text)).sort()),
+  poll_oneoff: pollOneoff,
+  proc_exit: (code) => process.exit(code),
+  fd_close: () => ERRNO.success,
+  fd_fdstat_set_flags: () => ERRNO.success,
+  fd_filestat_get: () => ERRNO.badf,
+  fd_sync: () => ERRNO.success,
+
+  sched_yield() {
+    simulator.countBusyCalls(YIELD_COST);
+    return ERRNO.success;
+  },
+
+  clock_time_get(clock, _precision, address) {
+    const startUs = clock === CLOCK_REALTIME ? simulator.EPOCH_US : MONOTONIC_START_US;
+    bytesAt(address, 8).writeBigUInt64LE(BigInt(startUs + simulator.readClockUs()) * 1000n);
+    return ERRNO.success;
+  },
+
+  random_get(address, length) {
+    simulator.randomBytes(length).copy(bytesAt(address, length));
+    return ERRNO.success;
+  },
+
+  fd_fdstat_get(fd, address) {
+    // If stdin were blocking, one read would stop every goroutine.
+    bytesAt(address, 24).fill(0).writeUInt16LE(fd === 0 ? FLAG_NONBLOCK : 0, 2);
+    return ERRNO.success;
+  },
+
+  fd_read(fd, vectors, _count, lengthAddress) {
+    if (fd !== 0) return ERRNO.badf;
+    if (state.input.length === 0) return ERRNO.again;
+    writeU32(lengthAddress, simulator.takeInput(readVector(vectors)));
+    return ERRNO.success;
+  },
+
+  fd_write(fd, vectors, count, lengthAddress) {
+    if (fd !== 1 && fd !== 2) return ERRNO.badf;
+    const data = Buffer.concat(Array.from({ length: count }, (_, index) => readVector(vectors + 8 * index)));
+    simulator.write(fd, data);
+    writeU32(lengthAddress, data.length);
+    return ERRNO.success;
+  },
+
+  // Without a root directory, Go would fail each file operation itself, and the program might ignore the error.
+  fd_prestat_get(fd, address) {
+    if (fd !== ROOT_FD) return ERRNO.badf;
+    bytesAt(address, 8).fill(0).writeUInt32LE('/'.length, 4);
+    return ERRNO.success;
+  },
+
+  fd_prestat_dir_name(_fd, address) {
+    bytesAt(address, 1).write('/');
+    return ERRNO.success;
+  },
+};
+
+const program = new WebAssembly.Module(readFileSync(process.argv[2]));
+for (const { name } of WebAssembly.Module.imports(program)) {
+  calls[name] ??= () => simulator.refuse(name.startsWith('path_') ? 'a file from Go' : `the WASI call ${name}`);
+}
+const instance = new WebAssembly.Instance(program, { wasi_snapshot_preview1: calls });
+memory = instance.exports.memory;
+instance.exports._start();
