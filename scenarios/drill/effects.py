@@ -23,6 +23,7 @@ from cluster.text.input_limits import STATE_BYTES_MAX
 from scenarios.catalog import incident_file
 from scenarios.drill.engine.batch_result import SERVED_MIN
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.drill.scoring.ground_truth import MITIGATION_SERVED_RATIO_MIN, weigh_violations
 from scenarios.drill.scoring.rating import Rating
 from scenarios.record_writer import write_atomically
 from scenarios.records import Records
@@ -43,17 +44,18 @@ class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
 
 
-class Measurement(msgspec.Struct, frozen=True):
+class Measurement(msgspec.Struct, frozen=True, omit_defaults=True):
     """The result of one run with `changes`.
 
     `served` is the *served share*: the work that the run completed, divided by the work that the fixed variant
-    completes, and capped at 1.
+    completes, and capped at 1. `side_effects` counts the violations that the spec lists as `[[drill.side_effect]]`.
     """
 
     changes: Changes = msgspec.field(name="settings")
     verdict: str
     violations: int
     served: float
+    side_effects: int = 0
 
     @property
     def is_fix(self) -> bool:
@@ -102,10 +104,12 @@ class Effects(msgspec.Struct, frozen=True):
 
     @property
     def helpful_changes(self) -> Changes:
-        """The changes that fix the incident, are part of its minimal fix, or reduce its impact."""
+        """The changes that fix the incident, are part of its minimal fix, or reduce its impact without side effects."""
         helpful = (Rating.FIXES, Rating.PART_OF_FIX, Rating.MITIGATES)
         return tuple(
-            measurement.changes[0] for measurement in self.single_change_runs if self.classify(measurement) in helpful
+            measurement.changes[0]
+            for measurement in self.single_change_runs
+            if self.classify(measurement) in helpful and measurement.side_effects <= self.unmitigated.side_effects
         )
 
     def _matches_unmitigated(self, measurement: Measurement) -> bool:
@@ -131,6 +135,8 @@ class Effects(msgspec.Struct, frozen=True):
         # A part of the fix gets this rating even if it makes the incident worse on its own.
         if {*measurement.changes} & {*self.minimal_fix}:
             return Rating.PART_OF_FIX
+        if self._is_trade_off(measurement):
+            return Rating.MITIGATES
         lowest, highest = self._unmitigated_violation_range
         if (
             measurement.violations >= (1 + SIGNIFICANT_CHANGE) * max(1, highest)
@@ -138,6 +144,16 @@ class Effects(msgspec.Struct, frozen=True):
         ):
             return Rating.WORSENS
         return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
+
+    def _is_trade_off(self, measurement: Measurement) -> bool:
+        """Return whether a change does clearly less harm, even counting its side effects and unserved requests."""
+        before = self.unmitigated
+        harm_before = weigh_violations(self._unmitigated_violation_range[0], before.side_effects)
+        return (
+            weigh_violations(measurement.violations, measurement.side_effects) <= (1 - SIGNIFICANT_CHANGE) * harm_before
+            and harm_before > 0
+            and measurement.served >= MITIGATION_SERVED_RATIO_MIN * before.served
+        )
 
     def describe_served(self, measurement: Measurement) -> str:
         """Compare the served share with and without a change: "71% served, 41% without it"; "" if insignificant."""
@@ -169,7 +185,8 @@ def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
 
 def measure_run(spec: IncidentSpec, changes: Changes, outcome: Outcome) -> Measurement:
     """Build the measurement of a finished run with `changes`."""
-    return Measurement(changes, outcome.verdict, outcome.violations.count, served_share(spec, outcome))
+    side_effects = sum(outcome.violations.by_rule.get(unit.rule, 0) for unit in spec.drill.side_effects)
+    return Measurement(changes, outcome.verdict, outcome.violations.count, served_share(spec, outcome), side_effects)
 
 
 def changes_to_fixed_variant(spec: IncidentSpec) -> Changes:

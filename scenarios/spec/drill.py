@@ -95,6 +95,19 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
     expression: str = msgspec.field(default="", name="is")
 
 
+class SideEffectUnit(SpecTable, frozen=True, kw_only=True):
+    """A `[[drill.side_effect]]` table: a lesser failure that a stopgap causes in place of the incident's own.
+
+    Attributes:
+        rule: The rule whose violations are the side effect.
+        one, many: Its name in the singular and in the plural, such as "unconfirmed refund".
+    """
+
+    rule: str
+    one: str
+    many: str
+
+
 class ActionItem(SpecTable, frozen=True, kw_only=True):
     """A `[[drill.action_item]]` table: follow-up work for the post-mortem.
 
@@ -137,6 +150,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         trigger: The event that started the incident, in one sentence.
         severity: The severity that the incident deserves, from 1 (most severe) to 3.
         impact: How to count the customer impact.
+        side_effects (key `side_effect`): The violations that are the cost of a partial mitigation.
         action_items (key `action_item`): The follow-up work.
         reference: Sources and further reading.
 
@@ -170,6 +184,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     accepts_cited_records: bool = msgspec.field(default=True, name="cited_evidence")
     detail: DetailQuestion | None = None
     action_items: tuple[ActionItem, ...] = msgspec.field(default=(), name="action_item")
+    side_effects: tuple[SideEffectUnit, ...] = msgspec.field(default=(), name="side_effect")
 
     @property
     def root_cause(self) -> Diagnosis:
@@ -208,6 +223,10 @@ def drill_errors(
         yield from _service_errors(drill.service, processes)
     if drill.impact is not None:
         yield from _impact_errors(drill.impact, processes)
+    yield from duplicate_errors("drill.side_effect", (unit.rule for unit in drill.side_effects))
+    for i, unit in enumerate(drill.side_effects):
+        for key, text in (("rule", unit.rule), ("one", unit.one), ("many", unit.many)):
+            yield from empty_text_errors(f"drill.side_effect[{i}].{key}", text)
     for i, rule in enumerate(drill.evidence_rules):
         yield from evidence_errors(f"drill.evidence[{i}]", rule, processes)
     if drill.detail is not None:

@@ -12,6 +12,10 @@ from collections.abc import Iterable
 
 import msgspec
 
+SIDE_EFFECT_WEIGHT = 1 / 3  # relative to one of the incident's own violations
+# A change that serves less than this share of the requests served before it is an outage, not a mitigation.
+MITIGATION_SERVED_RATIO_MIN = 0.5
+
 # Words that are ignored in an answer, so that "I think it was worker w1" is read as "w1".
 _FILLER_WORDS = frozenset(
     re.findall(
@@ -61,6 +65,19 @@ def distinct_examples(examples: Iterable[EvidenceExample]) -> tuple[EvidenceExam
     return tuple(first.values())
 
 
+class SideEffect(msgspec.Struct, frozen=True):
+    """The violations of one `[[drill.side_effect]]` in a batch. `one` and `many` are its singular and plural name."""
+
+    count: int
+    one: str
+    many: str
+
+
+def weigh_violations(violations: int, side_effects: int) -> float:
+    """Return the harm of `violations`, of which `side_effects` are side effects and therefore weigh less."""
+    return violations - (1 - SIDE_EFFECT_WEIGHT) * side_effects
+
+
 class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     """The facts of one batch.
 
@@ -75,6 +92,11 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     impact: int | None = None
     faults: tuple[InjectedFault, ...] = ()
     examples: tuple[EvidenceExample, ...] = ()
+    side_effects: tuple[SideEffect, ...] = ()
+
+    @property
+    def side_effect_count(self) -> int:
+        return sum(effect.count for effect in self.side_effects)
 
 
 def matches_detail(answer: str, details: Iterable[str], question: str = "") -> bool:

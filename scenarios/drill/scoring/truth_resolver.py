@@ -13,7 +13,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from scenarios.catalog import load_incident
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, distinct_examples
+from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, SideEffect, distinct_examples
 from scenarios.drill.scoring.injected_faults import INTERRUPTING_FAULTS, describe_faults, read_fault_periods
 from scenarios.drill.trainee.observer import observe_run
 from scenarios.records import Records, RecordsDamaged
@@ -93,6 +93,11 @@ class TruthResolver:
             faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
             examples=distinct_examples(
                 self._choose_example(rule, lines) for rule, lines in selected if lines and rule.shows
+            ),
+            side_effects=tuple(
+                SideEffect(count, unit.one, unit.many)
+                for unit in drill.side_effects
+                if (count := self._outcome.violations.by_rule.get(unit.rule))
             ),
         )
 

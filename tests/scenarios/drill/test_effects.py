@@ -37,11 +37,17 @@ FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
         (7, 1.0, Rating.MITIGATES),
         (13, 1.0, Rating.WORSENS),
         (0, 0.1, Rating.WORSENS),
+        (0, 0.6, Rating.MITIGATES),
         (0, 1.0, Rating.FIXES),
     ],
 )
 def test_effect_of_a_setting_is_derived_from_its_metrics(violations: int, served: float, does: Rating) -> None:
     assert FOUND.classify(Measurement(("c=1",), "FAIL" if violations else "PASS", violations, served)) == does
+
+
+def test_change_that_trades_violations_for_side_effects_reduces_the_impact() -> None:
+    assert FOUND.classify(Measurement(("c=1",), "FAIL", 10, 0.9, side_effects=10)) == Rating.MITIGATES
+    assert FOUND.classify(Measurement(("c=1",), "FAIL", 20, 1.0, side_effects=10)) == Rating.WORSENS
 
 
 def test_throughput_is_shown_with_the_violations() -> None:

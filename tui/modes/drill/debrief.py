@@ -128,6 +128,8 @@ def _explain_served(effects: Effects, measurement: Measurement) -> str:
     # served. That rating needs an explanation.
     if effects.classify(measurement) is Rating.WORSENS and measurement.violations < effects.unmitigated.violations:
         return f"fewer violations, but fewer requests are served ({shares})"
+    if measurement.side_effects > effects.unmitigated.side_effects:
+        return "; ".join(filter(None, (f"{measurement.side_effects} of these are lesser side effects", shares)))
     return shares
 
 

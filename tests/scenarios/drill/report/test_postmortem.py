@@ -216,8 +216,8 @@ def test_needless_change_is_to_be_reverted() -> None:
 
 
 def test_rollback_that_worsens_the_impact_is_not_listed_as_done() -> None:
-    drill = build_drill("..✖✖½", (25, Verb.MITIGATE, "fingerprint=on"), slug="idempotency-key-collision")
-    assert [item.done for item in follow_ups(drill) if "fingerprint=on" in item.text] == [False]
+    drill = build_drill("..✖✖½", (25, Verb.MITIGATE, "merge=checked"), slug="hll-bad-merge")
+    assert {item.done for item in follow_ups(drill) if "merge=checked" in item.text} == {False}
 
 
 def test_rolled_back_decoy_release_is_to_be_reconsidered() -> None:
