@@ -3,6 +3,8 @@
 The search runs *candidates*: copies of the setup with fewer simulation steps, fewer faults, a uniform network or fewer
 clients. One run is smaller than another if it has fewer faults, or as many faults and an earlier violation.
 
+`Search` works with any kind of setup, and also shrinks the runs of users' programs.
+
 Invariants:
 - The result violates the same invariant. A different violation found during the search is another bug, and is ignored.
 - The number of runs and the steps of each run are bounded.
@@ -11,7 +13,9 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
@@ -21,56 +25,87 @@ from cluster.sim.setup import Setup
 RUNS_MAX = 150
 
 
-class _Search:
-    """The smallest failing outcome so far, and the remaining budget of runs."""
+class _Run(Protocol):
+    @property
+    def setup(self) -> Any: ...
 
-    def __init__(self, failing: Outcome, runs_max: int) -> None:
-        assert failing.violation is not None, "only a failing run can be shrunk"
+
+RunT = TypeVar("RunT", bound=_Run)
+
+
+class Search(Generic[RunT]):
+    """The smallest failing outcome so far, and the remaining budget of runs.
+
+    Args:
+        run_candidate: Runs a setup. It returns None unless the run fails in the same way as `failing`.
+        size: Returns the key by which outcomes are compared.
+    """
+
+    def __init__(
+        self,
+        failing: RunT,
+        run_candidate: Callable[[Any], RunT | None],
+        size: Callable[[RunT], tuple[int, ...]],
+        runs_max: int,
+    ) -> None:
         self.best = failing
-        self._monitor = failing.violation.check_name
+        self._run_candidate = run_candidate
+        self._size = size
         self._runs_left = runs_max
 
     @property
     def is_finished(self) -> bool:
         return self._runs_left <= 0
 
-    def keep_if_smaller(self, setup: Setup) -> bool:
-        """Run a candidate, and return whether its outcome was kept as the new best one.
-
-        The outcome is kept if it violates the same invariant and is no larger than the best outcome so far.
-        """
+    def try_changes(self, **changes: object) -> bool:
+        """Run the best setup with `changes`. Keep the outcome, and return True, if it still fails and is no larger."""
         if self.is_finished:
             return False
         self._runs_left -= 1
-        outcome = run(setup)
-        if (
-            outcome.violation is None
-            or outcome.violation.check_name != self._monitor
-            or _size(outcome) > _size(self.best)
-        ):
+        outcome = self._run_candidate(msgspec.structs.replace(self.best.setup, **changes))
+        if outcome is None or self._size(outcome) > self._size(self.best):
             return False
         self.best = outcome
         return True
 
-    def best_setup_with(self, **changes: object) -> Setup:
-        """Return the setup of the best outcome with `changes` applied."""
-        return msgspec.structs.replace(self.best.setup, **changes)
+    def repeat(self, *simplifications: Callable[[Search[RunT]], None]) -> None:
+        """Apply the simplifications in turn, until a whole round makes the outcome no smaller."""
+        is_shrinking = True
+        while is_shrinking and not self.is_finished:
+            before = self._size(self.best)
+            for simplify in simplifications:
+                simplify(self)
+            is_shrinking = self._size(self.best) < before
+
+    def remove_items(self, field: str) -> None:
+        """Try removing each half of a tuple in the setup, then each quarter, down to single items (delta debugging)."""
+        items = getattr(self.best.setup, field)
+        size = max(1, len(items) // 2)
+        while items and not self.is_finished:
+            candidates = (items[:start] + items[start + size :] for start in range(0, len(items), size))
+            if not any(self.try_changes(**{field: rest}) for rest in candidates):
+                if size == 1:
+                    return
+                size //= 2
+            items = getattr(self.best.setup, field)
+            size = min(size, max(1, len(items)))
 
 
 def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:
     """Return the smallest failing outcome found within `runs_max` runs."""
-    search = _Search(failing, runs_max)
+    assert failing.violation is not None, "only a failing run can be shrunk"
+    search = Search(failing, partial(_run_expecting, failing.violation.check_name), _size, runs_max)
     # An explicit schedule reproduces the same run, and allows single faults to be removed.
-    if not search.keep_if_smaller(search.best_setup_with(schedule=failing.schedule)):
+    if not search.try_changes(schedule=failing.schedule):
         return failing
-    is_shrinking = True
-    while is_shrinking and not search.is_finished:
-        before = _size(search.best)
-        for simplify in (_reduce_steps, _reduce_faults, _try_uniform_environment, _reduce_clients):
-            simplify(search)
-        is_shrinking = _size(search.best) < before
+    search.repeat(_reduce_steps, _reduce_faults, _try_uniform_environment, _reduce_clients)
     _reduce_steps(search)
     return search.best
+
+
+def _run_expecting(check_name: str, setup: Setup) -> Outcome | None:
+    outcome = run(setup)
+    return outcome if outcome.violation is not None and outcome.violation.check_name == check_name else None
 
 
 def _size(outcome: Outcome) -> tuple[int, int]:
@@ -78,7 +113,7 @@ def _size(outcome: Outcome) -> tuple[int, int]:
     return len(outcome.schedule), outcome.at_step
 
 
-def _reduce_steps(search: _Search) -> None:
+def _reduce_steps(search: Search[Outcome]) -> None:
     """Cut `Setup.steps`, the length of the phase with faults, to end at the violation.
 
     If the violation occurs only after that phase, when all faults are healed, halve the phase repeatedly for as long as
@@ -86,47 +121,26 @@ def _reduce_steps(search: _Search) -> None:
     """
     steps = min(search.best.setup.steps, search.best.at_step)
     if steps < search.best.setup.steps:
-        search.keep_if_smaller(search.best_setup_with(steps=steps))
+        search.try_changes(steps=steps)
     while search.best.at_step > search.best.setup.steps > 1:
-        if not search.keep_if_smaller(search.best_setup_with(steps=search.best.setup.steps // 2)):
+        if not search.try_changes(steps=search.best.setup.steps // 2):
             break
 
 
-def _reduce_faults(search: _Search) -> None:
-    """Try removing each half of the fault schedule, then each quarter, down to single faults (delta debugging)."""
+def _reduce_faults(search: Search[Outcome]) -> None:
     if search.best.schedule != search.best.setup.schedule:
         # Drop the faults that were not applied.
-        search.keep_if_smaller(search.best_setup_with(schedule=search.best.schedule))
-    schedule = search.best.setup.schedule or ()
-    size = max(1, len(schedule) // 2)
-    while True:
-        for rest in _without_each_chunk(schedule, size):
-            is_shorter = len(rest) < len(search.best.setup.schedule or ())
-            if is_shorter and search.keep_if_smaller(search.best_setup_with(schedule=rest)):
-                break
-        else:
-            if size == 1:
-                return
-            size = max(1, size // 2)
-        schedule = search.best.setup.schedule or ()
-        size = min(size, max(1, len(schedule)))
-        if search.is_finished or not schedule:
-            return
+        search.try_changes(schedule=search.best.schedule)
+    search.remove_items("schedule")
 
 
-def _without_each_chunk(schedule: tuple[str, ...], size: int) -> Iterator[tuple[str, ...]]:
-    """Yield the schedule once for each chunk of `size` faults, with that chunk removed."""
-    for start in range(0, len(schedule), size):
-        yield schedule[:start] + schedule[start + size :]
-
-
-def _try_uniform_environment(search: _Search) -> None:
+def _try_uniform_environment(search: Search[Outcome]) -> None:
     """Try a fast, uniform network and fast disks instead of random ones (`Setup.uniform_environment`)."""
     if not search.best.setup.uniform_environment:
-        search.keep_if_smaller(search.best_setup_with(uniform_environment=True))
+        search.try_changes(uniform_environment=True)
 
 
-def _reduce_clients(search: _Search) -> None:
+def _reduce_clients(search: Search[Outcome]) -> None:
     for clients in (1, 2, 3):
-        if 0 < search.best.setup.clients <= clients or search.keep_if_smaller(search.best_setup_with(clients=clients)):
+        if 0 < search.best.setup.clients <= clients or search.try_changes(clients=clients):
             return

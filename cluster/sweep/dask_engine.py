@@ -21,8 +21,7 @@ from typing import TYPE_CHECKING
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime import extras
-from cluster.sim.run import Outcome
-from cluster.sweep.engines import Chunk, Engine, map_in_order, run_chunk
+from cluster.sweep.engines import Chunk, Engine, Outcome, map_in_order, run_chunk
 
 if TYPE_CHECKING:
     from distributed import Client, Future

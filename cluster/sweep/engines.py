@@ -11,32 +11,29 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator
-from typing import Protocol
-
-import msgspec
+from typing import Any, Protocol
 
 from cluster.runtime.process_pool import process_pool
-from cluster.sim.run import Outcome, run_whole_script
-from cluster.sim.setup import Setup
 
 # Large enough to amortize the cost of sending a chunk to a worker, and small enough for steady progress reports.
 SEEDS_PER_CHUNK = 4
 _CHUNKS_AHEAD_PER_WORKER = 4
 
-Chunk = tuple[Setup, int, int]  # (the setup apart from the seed, first seed, last seed)
+Outcome = Any  # the result of one seed, which an engine only passes on
+Chunk = tuple[Callable[[int], Outcome], int, int]  # (a picklable function that runs one seed, first seed, last seed)
 Engine = Callable[[Iterator[Chunk]], Iterator[list[Outcome]]]
 
 
-def split_into_chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
-    """Divide the seeds from `first` to `last` inclusive into chunks."""
-    for start in range(first, last + 1, SEEDS_PER_CHUNK):
-        yield template, start, min(start + SEEDS_PER_CHUNK - 1, last)
+def split_into_chunks(run_seed: Callable[[int], Outcome], first: int, last: int, size: int) -> Iterator[Chunk]:
+    """Divide the seeds from `first` to `last` inclusive into chunks of `size` seeds."""
+    for start in range(first, last + 1, size):
+        yield run_seed, start, min(start + size - 1, last)
 
 
 def run_chunk(chunk: Chunk) -> list[Outcome]:
     """Run the seeds of one chunk sequentially. This is the task that workers execute."""
-    template, first, last = chunk
-    return [run_whole_script(msgspec.structs.replace(template, seed=seed)) for seed in range(first, last + 1)]
+    run_seed, first, last = chunk
+    return [run_seed(seed) for seed in range(first, last + 1)]
 
 
 def serial_engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:

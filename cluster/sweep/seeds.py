@@ -14,22 +14,34 @@ from __future__ import annotations
 import hashlib
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
+from functools import partial
 from itertools import chain
+from typing import Protocol, TypeVar
+
+from msgspec.structs import replace
 
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import EnvironmentFailed
-from cluster.sim.run import Outcome
+from cluster.sim.run import Outcome, run_whole_script
 from cluster.sim.setup import Setup
 from cluster.sim.shrink import RUNS_MAX, shrink
-from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
-from cluster.sweep.totals import Failure, SweepTotals
+from cluster.sweep.engines import SEEDS_PER_CHUNK, Engine, serial_engine, split_into_chunks
+from cluster.sweep.totals import BaseTotals, Failure, SweepTotals
 from cluster.telemetry.script.results import LineResult
 
 # The number of failing seeds to keep. More would only be repetitive.
 FAILURES_MAX = 100
 # Shrinking costs hundreds of runs, so only this many failures are shrunk for each checker that fails.
 SHRUNK_FAILURES_PER_CHECKER = 1
+
+
+class _HashedOutcome(Protocol):
+    @property
+    def trace_hash(self) -> str: ...
+
+
+OutcomeT = TypeVar("OutcomeT", bound=_HashedOutcome)
 
 
 def sweep(
@@ -46,25 +58,47 @@ def sweep(
     """Run the seeds from `first` to `last` inclusive, and shrink failures with at most `shrink_runs` runs each.
 
     `stop_after` ends the sweep after that many failing seeds (0: never). `script` holds the parsed lines of
-    `template.script`, and supplies their line numbers.
+    `template.script`, and supplies their line numbers. See `collect_outcomes` for interrupts.
+    """
+    totals = SweepTotals(template=template, script_results=[LineResult(line) for line in script])
 
-    On `KeyboardInterrupt`, return the totals so far with `interrupted` set. On `EnvironmentFailed`, do the same and
-    also set `error_message`, but raise the error again if no seed has finished.
+    def add(outcome: Outcome) -> None:
+        totals.add(outcome)
+        if outcome.violation is not None and len(totals.failures) < FAILURES_MAX:
+            totals.failures.append(Failure(outcome, outcome))
+
+    chunks = split_into_chunks(partial(_run_seed, template), first, last, SEEDS_PER_CHUNK)
+    collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=lambda: progress(totals))
+    if not totals.interrupted:
+        _shrink_first_failures(totals, shrink_runs)
+    return totals
+
+
+def _run_seed(template: Setup, seed: int) -> Outcome:
+    return run_whole_script(replace(template, seed=seed))
+
+
+def collect_outcomes(
+    chunks: Iterator[list[OutcomeT]],
+    totals: BaseTotals,
+    add: Callable[[OutcomeT], None],
+    *,
+    stop_after: int,
+    progress: Callable[[], None],
+) -> None:
+    """Pass each outcome of an engine's run to `add`, which counts it in `totals`, and then stop the engine.
+
+    On `KeyboardInterrupt`, set `totals.interrupted`. On `EnvironmentFailed`, also set `totals.error_message`, but raise
+    the error again if no seed has finished.
     """
     began_s = time.monotonic()
-    totals = SweepTotals(template=template)
     hashes = hashlib.blake2b(digest_size=16)
-    failing = list[Outcome]()
-    totals.script_results = [LineResult(line) for line in script]
-    outcomes = chain.from_iterable(engine(split_into_chunks(template, first, last)))
     try:
-        for outcome in outcomes:
-            totals.add(outcome)
+        for outcome in chain.from_iterable(chunks):
+            add(outcome)
             hashes.update(outcome.trace_hash.encode())
-            if outcome.violation is not None and len(failing) < FAILURES_MAX:
-                failing.append(outcome)
             totals.wall_s = time.monotonic() - began_s
-            progress(totals)
+            progress()
             if stop_after and totals.violating_seeds >= stop_after:
                 break
     except KeyboardInterrupt:
@@ -74,11 +108,10 @@ def sweep(
             raise
         totals.interrupted = True
         totals.error_message = str(error)
+    finally:
+        if isinstance(chunks, Generator):
+            chunks.close()
     totals.trace_hash = hashes.hexdigest()
-    totals.failures = [Failure(outcome, outcome) for outcome in failing]
-    if not totals.interrupted:
-        _shrink_first_failures(totals, shrink_runs)
-    return totals
 
 
 def _shrink_first_failures(totals: SweepTotals, runs_max: int) -> None:

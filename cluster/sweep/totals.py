@@ -6,6 +6,7 @@ A sweep that exercised nothing, or could not be checked, does not pass.
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 
 import msgspec
 
@@ -38,25 +39,35 @@ class Failure(msgspec.Struct, frozen=True):
     minimized: Outcome
 
 
-class SweepTotals(msgspec.Struct):
-    """The running totals of a sweep. `wall_s` is its elapsed real time. The other numbers are sums over seeds."""
+class BaseTotals(msgspec.Struct):
+    """The running totals of any sweep. `wall_s` is its elapsed real time. The other numbers are sums over seeds."""
 
     seed_count: int = 0
     steps: int = 0
     messages: int = 0
-    heartbeats: int = 0
-    gossip_messages: int = 0
     virtual_us: Micros = 0
     wall_s: float = 0.0
     violating_seeds: int = 0  # seeds with a violation
-    unchecked_seeds: int = 0  # seeds whose client history could not be fully checked
-    counters: RunCounters = msgspec.field(default_factory=RunCounters)
-    failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
     interrupted: bool = False
     error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
-    rejected_lines: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     script_results: list[LineResult] = []  # one for each script line, merged over all seeds
+
+    def merge_script_results(self, results: Sequence[LineResult]) -> None:
+        self.script_results = self.script_results or [LineResult(result.line) for result in results]
+        for total, result in zip(self.script_results, results, strict=True):
+            total.merge(result)
+
+
+class SweepTotals(BaseTotals):
+    """The running totals of a sweep of the built-in cluster."""
+
+    heartbeats: int = 0
+    gossip_messages: int = 0
+    unchecked_seeds: int = 0  # seeds whose client history could not be fully checked
+    counters: RunCounters = msgspec.field(default_factory=RunCounters)
+    failures: list[Failure] = msgspec.field(default_factory=list)
+    rejected_lines: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
     skips: Skips = msgspec.field(default_factory=Skips)
     template: Setup = Setup(seed=0, fault_kinds=())  # the setup of every run, apart from the seed
@@ -118,6 +129,4 @@ class SweepTotals(msgspec.Struct):
         self.unchecked_seeds += bool(outcome.unchecked_reason)
         self.rejected_lines.update(outcome.rejected_lines)
         self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
-        self.script_results = self.script_results or [LineResult(result.line) for result in outcome.lines]
-        for total, result in zip(self.script_results, outcome.lines, strict=True):
-            total.merge(result)
+        self.merge_script_results(outcome.lines)

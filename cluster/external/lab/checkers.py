@@ -21,6 +21,7 @@ from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.durability import DurabilityCheck
+from cluster.external.lab.final_result import FinalResult
 from cluster.external.lab.history_checks import create_history_check
 from cluster.external.lab.idle_faults import IdleFaults
 from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
@@ -61,9 +62,15 @@ _RECOVERY_US: Micros = 6 * SECOND  # a request that a fault lost can time out th
 
 class UserNodeCheckers(Checkers):
     def __init__(
-        self, options: UserNodeOptions, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
+        self,
+        options: UserNodeOptions,
+        publish: Publish,
+        record_line: Callable[[HistoryLine], None],
+        clock: LabClock,
+        read_time_us: Callable[[], Micros] = now_us,
     ) -> None:
         super().__init__(publish, record_line, clock)
+        self._read_time_us = read_time_us
         self._options = options
         self._check = create_history_check(options)
         self._servers = options.servers.servers if options.servers else ()
@@ -151,7 +158,7 @@ class UserNodeCheckers(Checkers):
         """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""
         suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
         text = problem.text.removeprefix(f"{problem.node}: ")
-        now = now_us()
+        now = self._read_time_us()
         key = (problem.node, problem.code or text)
         if key in self._warnings or len(self._warnings) < _WARNINGS_MAX or self._is_finishing:
             earlier = self._warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0)
@@ -169,7 +176,7 @@ class UserNodeCheckers(Checkers):
     def _fail_check(self, check: str, problem: Problem) -> None:
         first, count = self._violations.get(check, (problem, 0))
         self._violations[check] = (first, count + 1 + problem.suppressed)
-        self._emit_problem_statuses(now_us())
+        self._emit_problem_statuses(self._read_time_us())
 
     def tick(self, now: Micros, received_until_us: Micros | None = None) -> None:
         """Emit the statuses that changed. `received_until_us` is unused, because the history arrives in order."""
@@ -210,6 +217,16 @@ class UserNodeCheckers(Checkers):
         """Run the final checks, and publish their statuses and the run's summary (`RunChecked`), with these `notes`."""
         self._is_finishing = True
         result = await asyncio.to_thread(self._check.finish, were_requests_blocked=self._were_requests_blocked)
+        self._publish_result(result, notes)
+
+    def finish_blocking(self) -> FinalResult:
+        """Do the same as `finish` in this thread, and return the result of the history check."""
+        self._is_finishing = True
+        result = self._check.finish(were_requests_blocked=self._were_requests_blocked)
+        self._publish_result(result, ())
+        return result
+
+    def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
         for text in (*self.idle_faults.describe(), *result.warnings):
             self.report_problem(Problem("", ProblemKind.WARNING, text))
         for line in self._successes.last_failures.values():
@@ -217,7 +234,7 @@ class UserNodeCheckers(Checkers):
                 warning = self._warnings.get((line.node, line.f))
                 text = describe_failed_type(line) + (f": {warning.text}" if warning else "")
                 self._fail_check(PROTOCOL, Problem(line.node, ProblemKind.VIOLATION, text))
-        now = now_us()
+        now = self._read_time_us()
         self._publish(self.stats.build_event(now))
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)

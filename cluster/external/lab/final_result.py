@@ -23,6 +23,7 @@ class FinalResult(NamedTuple):
     cited: tuple[CitedOperation, ...] = ()
     warnings: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    anomaly: str = ""  # the name of the first anomaly, such as "lost", if the checker names them
 
 
 def format_message_ids(operation: CitedOperation) -> str:

@@ -111,7 +111,8 @@ class BatchCheck:
         )
         if result.verdict is Verdict.INVALID:
             witness, cited = self._build_witness(result.anomalies)
-            return checked._replace(status=CheckStatus(VIOLATED, count, summary), witness=witness, cited=cited)
+            status = CheckStatus(VIOLATED, count, summary)
+            return checked._replace(status=status, witness=witness, cited=cited, anomaly=result.anomalies[0].name)
         if result.verdict is Verdict.VALID or (result.reason is Reason.UNANSWERED_ECHO and were_requests_blocked):
             return checked
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""

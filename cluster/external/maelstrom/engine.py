@@ -62,8 +62,18 @@ class Engine:
         unconfirmed_finish_request: The request id of the `finish` command while it waits for `confirm_finish`, or None.
     """
 
-    def __init__(self, spec: RouterSpec, clock: Clock, outbox: Outbox, create_rng: Callable[[str], Rng]) -> None:
-        """`create_rng` returns an independent random stream for each name."""
+    def __init__(
+        self,
+        spec: RouterSpec,
+        clock: Clock,
+        outbox: Outbox,
+        create_rng: Callable[[str], Rng],
+        create_generator: Callable[..., Generator] = Generator,
+    ) -> None:
+        """`create_rng` returns an independent random stream for each name.
+
+        `create_generator` receives the arguments of `Generator`.
+        """
         options = spec.options
         self._nodes = frozenset(spec.nodes)
         self._latency_us = options.latency_us
@@ -83,7 +93,9 @@ class Engine:
         self._destinations = self._nodes | self._services.keys()
         self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
         self._clients = Clients(self._workload, self.network, clock, self.outbox)
-        self._generator = Generator(self._workload, self._clients, spec.nodes, spec.clients, clock, create_rng("rate"))
+        self._generator = create_generator(
+            self._workload, self._clients, spec.nodes, spec.clients, clock, create_rng("rate")
+        )
         self._initializer = Initializer(
             spec.nodes,
             self._workload.setup_request(),

@@ -43,10 +43,14 @@ class MessageLog:
         # (src, msg_id) -> dest -> (message ID, lab time). A sender may use one `msg_id` for several receivers.
         self._requests: dict[tuple[str, int], dict[str, tuple[int, Micros]]] = {}
         self._refilled_us: Micros = 0
+        self._records_per_s = RECORDS_PER_S_MAX
         self.budget = RECORDS_PER_S_MAX
         self.skipped = 0
         self.recent: dict[int, Message] = {}
         self.round_trip_us: dict[str, Micros] = {}
+
+    def set_rate_limit(self, records_per_s: int) -> None:
+        self._records_per_s = self.budget = records_per_s
 
     def add(self, message: Message, cause_id: int = 0, cause_kind: str = "") -> None:
         """Record a new message and its cause.
@@ -125,7 +129,8 @@ class MessageLog:
     def take_changes(self) -> list[MessagesLogged]:
         """Return the changes since the last call, and refill the budget."""
         now_us = self._clock.machine_us
-        self.budget = min(RECORDS_PER_S_MAX, self.budget + (now_us - self._refilled_us) * RECORDS_PER_S_MAX // SECOND)
+        refill = (now_us - self._refilled_us) * self._records_per_s // SECOND
+        self.budget = min(self._records_per_s, self.budget + refill)
         self._refilled_us = now_us
         if len(self.recent) > 2 * _RECENT_MESSAGES_MAX:
             self.recent = dict(list(self.recent.items())[-_RECENT_MESSAGES_MAX:])

@@ -132,6 +132,8 @@ class Network:
     Attributes:
         is_frozen: Whether deliveries are suspended. Messages that are sent meanwhile stay in flight.
         should_hold: If set, called before each delivery. The message is held if it returns True.
+        choose_delay: If set, called when a message is sent, before any random choice about it. It returns a delay to
+            add to the message's own, or None to drop the message.
         throttled: The throttled nodes, each with the full inbox that it sent to.
         writable: The nodes that have new data in their inbox's buffer. The caller removes a node from this set when it
             writes that data to the node's stdin.
@@ -164,6 +166,7 @@ class Network:
         self.log = MessageLog(clock)
         self.is_frozen = False
         self.should_hold: Callable[[Message], bool] | None = None
+        self.choose_delay: Callable[[Message], Micros | None] | None = None
         self.throttled: dict[NodeId, Inbox] = {}
         self.writable: set[NodeId] = set()
         self.overflowed: set[str] = set()  # the receivers that lost a message to a full queue; the caller removes them
@@ -249,12 +252,15 @@ class Network:
             self.overflowed.add(inbox.name)
             self._drop(message, link, "overflow")
             return
-        if link.fault is not None:
-            self._send_with_fault(message, link, link.fault)
+        added_us = 0 if self.choose_delay is None else self.choose_delay(message)
+        if added_us is None:
+            self._drop(message, link, "manual")
+        elif link.fault is not None:
+            self._send_with_fault(message, link, link.fault, added_us)
         elif self._latency_us and link.has_latency:
-            self._schedule(message, link, self._sample_latency())
-        elif self.is_frozen:
-            self._schedule(message, link, 0)
+            self._schedule(message, link, self._sample_latency() + added_us)
+        elif self.is_frozen or added_us:
+            self._schedule(message, link, added_us)
         else:
             message.due_us = self._clock.lab_us
             self._hold_or_deliver(message, link)
@@ -283,7 +289,7 @@ class Network:
     def _sample_latency(self) -> Micros:
         return sample_latency(self._latency_distribution, self._latency_us, self._rng)
 
-    def _send_with_fault(self, message: Message, link: Link, fault: LinkFault) -> None:
+    def _send_with_fault(self, message: Message, link: Link, fault: LinkFault, added_us: Micros) -> None:
         decision = decide(fault, len(message.line), self._rng)
         message.fault = decision.fault_id
         for effect in decision.effects:
@@ -293,7 +299,7 @@ class Network:
             return
         if fault.corrupt and self._rng.random() < fault.corrupt:
             self._corrupt(message, link)
-        base_us = self._sample_latency()
+        base_us = self._sample_latency() + added_us
         copies = [message, *(self.duplicate(message) for _ in decision.delays_us[1:])]
         for copy, delay_us in zip(copies, decision.delays_us, strict=True):
             wait_us = link.bandwidth.admit(len(copy.line) + 1, fault.bytes_per_s, self._clock.lab_us)
