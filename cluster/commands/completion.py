@@ -14,7 +14,7 @@ from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.settings import setting_sections, setting_values
-from cluster.commands.targets import ROLES
+from cluster.commands.targets import ROLES, without_port
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, find_parameter
 from cluster.commands.verb import ANY_FAULT_ID, ANY_NON_VOTER, ANY_TARGET, Verb
 from cluster.commands.verbs import VERBS, find_leading_verb
@@ -103,7 +103,8 @@ def _next_words(completions: tuple[str, ...], typed_words: list[str], roster: Ro
     for completion in completions:
         if completion == ANY_TARGET:
             named = {atom for word in typed_words[1:] for atom in re.split(r"[,|>]", word)}
-            offers += [atom for atom in (*ROLES, *dialect.server_names, *roster.nodes) if atom not in named]
+            endpoints = [name for name, _ in dialect.endpoints if without_port(name) not in (*roster.nodes, "clients")]
+            offers += [atom for atom in (*ROLES, *dialect.server_names, *endpoints, *roster.nodes) if atom not in named]
         elif completion == ANY_NON_VOTER:
             offers += [
                 node

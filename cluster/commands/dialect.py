@@ -5,7 +5,7 @@ lab:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
 - `USER_NODE_LAB` is for node programs that the user supplies. It also accepts n0.
 - `server_dialect` is for real servers, such as etcd, that the user declares in a server file. It also accepts the
-  servers' names.
+  servers' names, and in network faults their proxied ports and `client`.
 - `incident_dialect` is for an incident run. A target is one of its processes.
 
 The parser in `grammar` also uses the dialect to decide which verbs are available.
@@ -21,7 +21,7 @@ import msgspec
 
 from cluster.commands.normalization import match_name, match_value
 from cluster.commands.settings import validate_setting
-from cluster.commands.targets import ROLES
+from cluster.commands.targets import CLIENT, ROLES
 from cluster.commands.words import Word, invalid_word
 from cluster.core.types import NODE_ID_PATTERN, NODES_MAX, NodeId
 
@@ -52,6 +52,7 @@ class Dialect(msgspec.Struct, frozen=True):
         editors: The incident's text editor processes, into which the `type` command can insert text.
         has_user_nodes: Whether the user supplies the nodes, either as node programs or as servers.
         servers: Pairs of a name from the server file and the nodes that it stands for. A group name has several.
+        endpoints: The same for the targets that only network faults accept: `client`, and ports such as `db.peer`.
     """
 
     target_pattern: re.Pattern[str]
@@ -65,6 +66,7 @@ class Dialect(msgspec.Struct, frozen=True):
     editors: tuple[str, ...] = ()
     has_user_nodes: bool = False
     servers: tuple[tuple[str, tuple[NodeId, ...]], ...] = ()
+    endpoints: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
     @property
     def is_servers(self) -> bool:
@@ -87,7 +89,7 @@ class Dialect(msgspec.Struct, frozen=True):
         name = text.lower()
         if self.target_pattern.match(name):
             return (name,)
-        if nodes := dict(self.servers).get(name):
+        if nodes := dict(self.servers + self.endpoints).get(name):
             return nodes
         span = None if self.is_incident else _NODE_RANGE.match(name)
         if span is None or (span[1] == "0" and not self.target_pattern.match("n0")):
@@ -123,17 +125,32 @@ USER_NODE_LAB = msgspec.structs.replace(
 )
 
 
-def server_dialect(targets: Mapping[str, tuple[NodeId, ...]]) -> Dialect:
-    """Build the dialect of a server file. `targets` maps each lowercase server or group name to its nodes."""
+def server_dialect(
+    targets: Mapping[str, tuple[NodeId, ...]], proxied: Mapping[NodeId, tuple[str, ...]] | None = None
+) -> Dialect:
+    """Build the dialect of a server file.
+
+    `targets` maps each lowercase server or group name to its nodes, and `proxied` has the nodes' proxied ports.
+    """
+    endpoints: dict[str, tuple[str, ...]] = {}
+    if CLIENT not in targets:  # a server can have that name
+        endpoints[CLIENT] = (CLIENT,)
+        if "clients" not in targets:  # the label in the LINKS pane
+            endpoints["clients"] = (CLIENT,)
+    if proxied:
+        for name, nodes in (*targets.items(), *((node, (node,)) for node in proxied)):
+            for port in proxied[nodes[0]]:  # the servers of a group have the same ports
+                endpoints[f"{name}.{port}"] = tuple(f"{node}.{port}" for node in nodes)
     examples = ", ".join(list(targets)[:_EXAMPLE_NAMES_MAX]) + (" …" if len(targets) > _EXAMPLE_NAMES_MAX else "")
     return msgspec.structs.replace(
         LAB,
         target_noun="a server or a role",
         target_noun_in_list="a server, a role",
         target_noun_with_examples=f"a server ({examples}) or a role (leader, followers, rest …)",
-        suggested_targets=(*targets, *ROLES),
+        suggested_targets=(*targets, *ROLES, *endpoints),
         has_user_nodes=True,
         servers=tuple(targets.items()),
+        endpoints=tuple(endpoints.items()),
     )
 
 

@@ -82,6 +82,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
         accepts_duration=verb.lasts,
         parse=lambda part: parse(part, dialect),
     )
+    line.accepts_endpoints = verb.group == "network" or verb.verb == "heal"
     if verb.lasts:
         _take_duration_at_end(line)
     return cast("Command", verb.read(line))

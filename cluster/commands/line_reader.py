@@ -13,7 +13,7 @@ from typing import TypeVar
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import Dialect
 from cluster.commands.quantities import ambiguous_readings, parse_duration, parse_number
-from cluster.commands.targets import Links, Targets
+from cluster.commands.targets import CLIENT, Links, Targets, is_client_or_port
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -30,6 +30,7 @@ class Line:
         words: The words that have not been consumed.
         accepts_duration: Whether the verb accepts a trailing `for 3s`.
         for_us: That duration, or 0 if none was given.
+        accepts_endpoints: Whether a target can be `client` or a port.
         parse: Parses a nested command, as in `every 5s COMMAND`.
     """
 
@@ -50,6 +51,7 @@ class Line:
         self.accepts_duration = accepts_duration
         self.parse = parse
         self.for_us = 0
+        self.accepts_endpoints = False
 
     def take(self, expected: str) -> Word:
         """Consume the next word. If there is none, raise `IncompleteCommand`, which names what was `expected`."""
@@ -96,6 +98,9 @@ def parse_target_list(line: Line, word: Word) -> Targets:
         found = line.dialect.parse_target(atom.text)
         if not found:
             raise invalid_word(atom, line.dialect.target_noun_with_examples, line.dialect.suggestions_for(atom.text))
+        if line.dialect.is_servers and is_client_or_port(found[0]) and not line.accepts_endpoints:
+            example = f"reject {atom.text} | {'rest' if found[0] == CLIENT else CLIENT}"
+            raise ParseError(atom.column, f"{atom.text!r} is a target only in network faults, as in '{example}'")
         atoms += [name for name in found if name not in atoms]
         column += len(piece) + 1
     return tuple(atoms)

@@ -10,7 +10,7 @@ from collections.abc import Container, Iterable
 
 import msgspec
 
-from cluster.commands.targets import Targets
+from cluster.commands.targets import Targets, is_client_or_port, without_port
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, node_number, sorted_by_number
@@ -74,7 +74,7 @@ def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> t
             found += [node for node in _resolve_target(atom, roster) if node not in found]
     if "rest" not in targets:
         return tuple(found)
-    taken = {*found, *named}
+    taken = set(map(without_port, (*found, *named)))
     if not taken:
         raise UsageError("'rest' means all other nodes: specify at least one other target")
     rest = [node for node in roster.nodes if node not in taken]
@@ -84,6 +84,8 @@ def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> t
 
 
 def _resolve_target(target: str, roster: Roster) -> tuple[NodeId, ...]:
+    if is_client_or_port(target):  # the parser has checked that the lab has it
+        return (target,)
     word, plus, offset = target.partition("+")
     if plus:
         return (_resolve_leader_offset(int(offset), roster),)

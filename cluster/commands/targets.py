@@ -1,4 +1,7 @@
-"""Target expressions: the nodes, roles and network links that a command names, before they are resolved to node IDs."""
+"""Target expressions: the nodes, roles and network links that a command names, before they are resolved to node IDs.
+
+An *endpoint* is one end of a link: a node, or in a lab of servers also `CLIENT` or one proxied port ("n1.peer").
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ import re
 import msgspec
 
 ROLES = ("leader", "followers", "any", "minority", "majority", "rest", "all")
+CLIENT = "client"  # every process that connects to a proxy port and is not a server
 CLIENT_NAME_PATTERN = r"c(?:0|[1-9][0-9]{0,8})"  # a client of user-supplied nodes, such as c10
 
 # The targets of a command, in the order given. Each is a node ("n3"), one of `ROLES`, the Nth running follower
@@ -23,6 +27,19 @@ class Links(msgspec.Struct, frozen=True):
 
 def is_client_name(name: str) -> bool:
     return re.fullmatch(CLIENT_NAME_PATTERN, name) is not None
+
+
+def is_port(target: str) -> bool:
+    return re.match(r"n[0-9]+\.", target) is not None
+
+
+def is_client_or_port(target: str) -> bool:
+    return target == CLIENT or is_port(target)
+
+
+def without_port(endpoint: str) -> str:
+    """Return the server of a port, such as n1 for "n1.peer". Any other endpoint is returned unchanged."""
+    return endpoint.partition(".")[0]
 
 
 def format_targets(targets: Targets) -> str:

@@ -21,6 +21,7 @@ import msgspec
 from cluster.commands import display_command, model
 from cluster.commands.model import active_duration_us
 from cluster.commands.roster import Roster
+from cluster.commands.targets import CLIENT, is_port, without_port
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import CHANCE_FIELDS, FaultPlan, LinkFault, NodeFault, compose
@@ -57,6 +58,11 @@ class ActiveFault(msgspec.Struct, frozen=True, kw_only=True):
     def text(self) -> str:
         """The text of `command`, as in "pause n2 for 5s"."""
         return self.command.canonical()
+
+    @property
+    def ports(self) -> set[str]:
+        """The ports that the fault names, such as "n1.peer". `targets` has only their servers."""
+        return {end for link in self.plan.links for end in (link.source, link.target) if is_port(end)}
 
     @property
     def lasting_damage(self) -> str:
@@ -130,10 +136,11 @@ class FaultTable:
         for wanted in heal.ids:
             if wanted not in self._faults:
                 raise UsageError(f"fault #{wanted} is not active{self._describe_active_ids()}")
-        matches = (
-            fault for fault in self._faults.values() if fault.id in heal.ids or set(heal.targets) & set(fault.targets)
+        return tuple(
+            fault
+            for fault in self._faults.values()
+            if fault.id in heal.ids or set(heal.targets) & {*fault.targets, *fault.ports}
         )
-        return tuple(matches)
 
     def _describe_active_ids(self) -> str:
         if not self._faults:
@@ -169,7 +176,7 @@ class FaultTable:
             command=command,
             requested_text=requested_text,
             client_name=client_name,
-            targets=command.affected_nodes(roster),
+            targets=_list_targets(command, roster, plan),
             began_us=now,
             until_us=self._now_or_freeze_time(now) + round(duration_us / self.pace) if duration_us else 0,
             plan=plan,
@@ -259,6 +266,14 @@ def _build_plan(command: model.ExpiringCommand, roster: Roster, fault_id: int) -
         _build_link_fault(command, source, target, fault_id) for source, target in command.affected_links(roster)
     )
     return FaultPlan(links=links, nodes=nodes)
+
+
+def _list_targets(command: model.ExpiringCommand, roster: Roster, plan: FaultPlan) -> tuple[NodeId, ...]:
+    """Return the nodes that a fault names, and `CLIENT` if it affects clients."""
+    targets = [without_port(endpoint) for endpoint in command.affected_nodes(roster)]
+    if any(CLIENT in (link.source, link.target) for link in plan.links):
+        targets.append(CLIENT)
+    return tuple(dict.fromkeys(targets))
 
 
 def _is_node_fault(command: model.ExpiringCommand) -> bool:

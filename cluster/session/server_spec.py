@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect, server_dialect
+from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
@@ -20,7 +20,7 @@ from cluster.external.server_file.loading import load_server_file, require_progr
 from cluster.external.server_file.model import Server, ServerFile
 from cluster.processes.ports import PORTS_PER_LAB_MAX
 from cluster.processes.valkey import find_embedded_valkey
-from cluster.telemetry.servers import count_ports, nodes_by_target_name
+from cluster.telemetry.servers import build_server_dialect, count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 
 NO_WORKLOAD: Final = "none"
@@ -91,11 +91,7 @@ def dialect_of(spec: LabSpec) -> Dialect:
     """Return the command syntax that the lab will accept, so that a script can be parsed before the lab starts."""
     if spec.user_nodes is None:
         return LAB
-    return (
-        USER_NODE_LAB
-        if spec.user_nodes.servers is None
-        else server_dialect(nodes_by_target_name(spec.user_nodes.servers.servers))
-    )
+    return USER_NODE_LAB if spec.user_nodes.servers is None else build_server_dialect(spec.user_nodes.servers.servers)
 
 
 def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:

@@ -50,13 +50,13 @@ def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.Fault
         case "isolate":
             return f"{subject} {are} isolated"
         case "cut" | "reject":
-            return _without_duration(event.text)
+            return _without_duration(event.text, view)
         case "disk":
-            command = _parse_fault(event.text)
+            command = _parse_fault(event.text, view)
             return f"disk {_DISK_VERBS[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
         case "wipe":
             return f"disk wiped on {subject}"
-    return f"{_without_duration(event.text)} starts"
+    return f"{_without_duration(event.text, view)} starts"
 
 
 def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
@@ -74,8 +74,8 @@ def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.Fault
         case "disk":
             return f"disk recovers on {subject}"
         case "cut" | "reject":
-            return f"{_without_duration(previous.fault.text)} heals"
-    return f"{_without_duration(previous.fault.text)} ends"
+            return f"{_without_duration(previous.fault.text, view)} heals"
+    return f"{_without_duration(previous.fault.text, view)} ends"
 
 
 def _describe_restart(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
@@ -134,15 +134,15 @@ def _subject_and_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str
     return subject, "is" if len(nodes) == 1 else "are"
 
 
-def _without_duration(text: str) -> str:
-    command = _parse_fault(text)
+def _without_duration(text: str, view: ClusterView) -> str:
+    command = _parse_fault(text, view)
     return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())
 
 
-def _parse_fault(text: str) -> model.ExpiringCommand | None:
+def _parse_fault(text: str, view: ClusterView) -> model.ExpiringCommand | None:
     """Parse a fault command. Return None if `text` is not one, which happens only in a damaged recording."""
     try:
-        command = parse(text)
+        command = parse(text, view.dialect)
     except UsageError:
         return None
     return command if isinstance(command, model.ExpiringCommand) else None

@@ -6,11 +6,12 @@ IDs to the names and addresses. Recordings decode these structs by position: app
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 import msgspec
 
+from cluster.commands.dialect import Dialect, server_dialect
 from cluster.core.types import NodeId
 from cluster.external.server_file.model import LOOPBACK, Server, ServerFile
 
@@ -34,10 +35,7 @@ class ServerPort(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def proxy_address(self) -> str:
-        """The address of the proxy, or "" if there is none.
-
-        During a partition, the proxy blocks only connections from other servers. Clients can still connect.
-        """
+        """The address of the proxy, or "" if there is none."""
         return f"{LOOPBACK}:{self.proxy_port}" if self.proxy_port else ""
 
 
@@ -63,10 +61,19 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     has_role: bool = False
     client_address: str = ""
 
+    @property
+    def proxied(self) -> tuple[str, ...]:
+        """The names of the ports that have a proxy."""
+        return tuple(port.name for port in self.ports if port.proxy_port)
+
 
 def count_ports(file: ServerFile) -> int:
     """Return the number of ports that a file's servers and their proxies need."""
     return sum(len(server.ports) + len(server.proxied) for server in file.servers)
+
+
+def build_server_dialect(servers: Sequence[ServerInfo | Server]) -> Dialect:
+    return server_dialect(nodes_by_target_name(servers), {server.node: server.proxied for server in servers})
 
 
 def nodes_by_target_name(servers: Iterable[ServerInfo | Server]) -> dict[str, tuple[NodeId, ...]]:

@@ -179,6 +179,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         stale_leaders: The nodes that still act as leader although another has succeeded them, with their terms.
         drops_by_fault: The number of messages that each fault has dropped, by fault ID.
         cpu_us: The router's own CPU time.
+        effective_faults: For servers, the faults other than partitions that affected data since the previous event.
     """
 
     at_us: Micros
@@ -195,6 +196,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     drops_by_fault: dict[int, int] = {}
     cpu_us: Micros = 0
     memory_bytes: int = 0
+    effective_faults: tuple[int, ...] = ()
 
     def count_effects(self, verb: str) -> int:
         """Return the number of messages that faults with this verb have affected (see `LinkTraffic.effects`)."""

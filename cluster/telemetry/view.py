@@ -16,7 +16,7 @@ from functools import lru_cache
 
 import msgspec
 
-from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect, server_dialect
+from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -34,7 +34,7 @@ from cluster.telemetry.events import (
     VoteReported,
 )
 from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.servers import ServerInfo, nodes_by_target_name
+from cluster.telemetry.servers import ServerInfo, build_server_dialect
 from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.telemetry.traffic_view import TrafficView
 
@@ -393,4 +393,4 @@ EMPTY = ClusterView()
 
 @lru_cache(maxsize=1)
 def _build_server_dialect(servers: tuple[ServerInfo, ...]) -> Dialect:
-    return server_dialect(nodes_by_target_name(servers))
+    return build_server_dialect(servers)

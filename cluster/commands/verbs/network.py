@@ -2,10 +2,13 @@
 
 In every command, `for_us` is the fault's duration. If it is 0, the fault lasts for
 `cluster.commands.model.FAULT_DEFAULT_US`.
+
+Invariant: a fault affects the clients of servers only if it names `client`, or a port without a second side.
 """
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Self
 
 import msgspec
@@ -30,7 +33,7 @@ from cluster.commands.quantities import (
     parse_percent,
 )
 from cluster.commands.roster import Pair, Roster, resolve
-from cluster.commands.targets import Links, Targets, format_targets
+from cluster.commands.targets import CLIENT, Links, Targets, format_targets, is_port, without_port
 from cluster.commands.verb import (
     ANY_TARGET,
     EVERY_LAB,
@@ -230,11 +233,22 @@ def _without_rest(targets: Targets) -> Targets:
 
 
 def _links_between(sources: tuple[NodeId, ...], targets: tuple[NodeId, ...]) -> tuple[Pair, ...]:
-    return tuple((source, target) for source in sources for target in targets if source != target)
+    links: list[Pair] = []
+    for source, target in product(sources, targets):
+        if without_port(source) == without_port(target):
+            continue
+        if is_port(source) and is_port(target):  # a connection has a named port at one end only
+            links += [(source, without_port(target)), (without_port(source), target)]
+        else:
+            links.append((source, target))
+    return tuple(dict.fromkeys(links))
 
 
 def _links_touching(targets: tuple[NodeId, ...], nodes: tuple[NodeId, ...]) -> tuple[Pair, ...]:
-    return tuple((a, b) for a in nodes for b in nodes if a != b and (a in targets or b in targets))
+    links = [(a, b) for a in nodes for b in nodes if a != b and (a in targets or b in targets)]
+    endpoints = tuple(target for target in targets if target not in nodes)
+    links += _links_between(endpoints, (*nodes, CLIENT)) + _links_between((*nodes, CLIENT), endpoints)
+    return tuple(dict.fromkeys(links))
 
 
 def blocked_links_of_shape(

@@ -23,7 +23,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.durability import DurabilityCheck
 from cluster.external.lab.final_result import FinalResult
 from cluster.external.lab.history_checks import create_history_check
-from cluster.external.lab.idle_faults import IdleFaults
+from cluster.external.lab.idle_faults import CLIENT_ADVICE, IdleFaults
 from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
 from cluster.external.maelstrom.control import Problem, ProblemKind
@@ -95,7 +95,7 @@ class UserNodeCheckers(Checkers):
         self._recovered_us: Micros = 0
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
-        self.idle_faults = IdleFaults()
+        self.idle_faults = IdleFaults(has_servers=bool(self._servers))
 
     def add_history(self, history: HistoryBatch, now: Micros) -> None:
         # The router sends the whole history in real-time order, so the lines need no sorting.
@@ -287,8 +287,12 @@ class UserNodeCheckers(Checkers):
             return "the run ended before the nemesis injected a fault; use a longer --for"
         if self._first_bypass:
             return self._first_bypass
+        if reason := self.idle_faults.explain_vacuity():
+            return reason
+        number = self._partitions.find_without_drops(self._traffic.drops_by_fault)
+        if number in self._partitions.on_clients:
+            return f"partition #{number} blocked no traffic; {CLIENT_ADVICE}"
         if self._traffic.node_messages:
-            number = self._partitions.find_without_drops(self._traffic.drops_by_fault)
             effect = "blocked no traffic between servers" if self._servers else "dropped no message between nodes"
             return "" if number is None else f"partition #{number} {effect}"
         if self._servers and self._partitions.has_partitions:

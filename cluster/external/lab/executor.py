@@ -8,6 +8,7 @@ from functools import partial
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
+from cluster.commands.targets import is_client_or_port
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.external.lab.lab import UserNodeLab
@@ -39,6 +40,7 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Workload) and parsed.rate != 0 and not self._lab.options.workload:
             raise UsageError(_NO_WORKLOAD)
         self._check_phase(parsed)
+        self._check_single_server(parsed)
         if isinstance(parsed, user_nodes.Finish):
             self._expectations.cancel_all_repeated()
             self._lab.finish()
@@ -69,6 +71,18 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(command, user_nodes.Finish):
             raise AlreadySatisfied("the run has already finished")
         raise UsageError(self._lab.target.finished_error)
+
+    def _check_single_server(self, command: BaseCommand) -> None:
+        """Raise `UsageError` for a fault between servers if there is only one, and show how to affect its clients."""
+        is_network_fault = isinstance(command, model.Fault) and not isinstance(command, model.Pause | model.Crash)
+        if len(self._lab.target.servers) != 1 or not is_network_fault:
+            return
+        if not any(is_client_or_port(target) for side in command.target_expressions() for target in side):
+            name = self._lab.target.servers[0].name
+            raise UsageError(
+                f"{name} is the only server: to affect its clients, name them, "
+                f"as in 'latency client>{name} 500ms' or 'partition client | {name}'"
+            )
 
     def _check_client_operation(self, command: model.Put | model.Get) -> None:
         """Raise `UsageError` if this `put` or `get` cannot run, for example because the workload is not key-value."""

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from cluster.commands import display_command
+from cluster.commands.targets import CLIENT
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.traffic import LINKS_MAX, LinkTraffic, TrafficCounted
+
+CLIENT_ADVICE = "clients must connect to a proxy port and use it during the fault"
 
 
 class IdleFaults:
@@ -14,19 +18,22 @@ class IdleFaults:
 
     The counters arrive twice per second, so traffic just before or after a fault can count for it. That can hide an
     idle fault, but cannot blame an effective one. Faults with the same text, as from `every`, count as one.
+
+    With servers, the proxy reports the effective faults itself.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_servers: bool = False) -> None:
+        self._has_servers = has_servers
         self._watched: dict[int, ActiveFault] = {}
         self._ended: list[int] = []  # since the previous counters
-        self._idle: dict[str, int] = {}  # text -> the first fault's ID
+        self._idle: dict[str, ActiveFault] = {}  # the first fault with each text
         self._effective: set[str] = set()
         self._previous: dict[tuple[str, str], LinkTraffic] = {}
 
     def record_active(self, fault: ActiveFault) -> None:
         if any(not link.cut for link in fault.plan.links) and fault.text not in self._effective:
             self._watched[fault.id] = fault
-            self._idle.setdefault(fault.text, fault.id)
+            self._idle.setdefault(fault.text, fault)
 
     def record_ended(self, fault_id: int) -> None:
         self._ended.append(fault_id)
@@ -34,16 +41,18 @@ class IdleFaults:
     def record_traffic(self, traffic: TrafficCounted) -> None:
         current = {(link.source, link.target): link for link in traffic.links}
         for fault in self._watched.values():
-            ends = ((link.source, link.target) for link in fault.plan.links)
-            has_traffic = any(
-                self._count(fault, current.get(each)) > self._count(fault, self._previous.get(each)) for each in ends
-            )
-            if has_traffic or len(current) >= LINKS_MAX:  # at the limit, the counters omit some links
+            if fault.id in traffic.effective_faults or (not self._has_servers and self._has_traffic(fault, current)):
                 self._effective.add(fault.text)
                 self._idle.pop(fault.text, None)
         self._previous = current
         while self._ended:
             self._watched.pop(self._ended.pop(), None)
+
+    def _has_traffic(self, fault: ActiveFault, current: dict[tuple[str, str], LinkTraffic]) -> bool:
+        ends = ((link.source, link.target) for link in fault.plan.links)
+        return len(current) >= LINKS_MAX or any(  # at the limit, the counters omit some links
+            self._count(fault, current.get(each)) > self._count(fault, self._previous.get(each)) for each in ends
+        )
 
     def _count(self, fault: ActiveFault, link: LinkTraffic | None) -> int:
         if link is None:
@@ -51,4 +60,16 @@ class IdleFaults:
         return link.effects.get(fault.kind, 0) if fault.kind in CHANCE_FIELDS else link.sent
 
     def describe(self) -> list[str]:
-        return [f"fault #{number} ({text}) affected no traffic between nodes" for text, number in self._idle.items()]
+        return [self._describe(fault) for fault in self._idle.values()]
+
+    def explain_vacuity(self) -> str:
+        """Describe an idle fault on clients, or return "". Such a run did not test the application."""
+        return next((self._describe(fault) for fault in self._idle.values() if CLIENT in fault.targets), "")
+
+    def _describe(self, fault: ActiveFault) -> str:
+        if not self._has_servers:
+            return f"fault #{fault.id} ({fault.text}) affected no traffic between nodes"
+        subject = f"fault #{fault.id} ({display_command(fault.text)})"
+        if CLIENT in fault.targets:
+            return f"{subject} affected no traffic; {CLIENT_ADVICE}"
+        return f"{subject} affected no traffic between servers; to affect an application, name the target 'client'"

@@ -236,8 +236,8 @@ class UserNodeLab(Lab):
         self.time.handle_event(event)
         match event:
             case e.FaultPlanChanged(plan=plan):
-                partitions = tuple(link for fault in self.fault_table.active() for link in fault.plan.links if link.cut)
-                self.router.send(control.SetPlan(plan, partitions))
+                links = tuple(link for fault in self.fault_table.active() for link in fault.plan.links)
+                self.router.send(control.SetPlan(plan, links))
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
             case e.FaultBegan() | e.FaultEnded():

@@ -68,7 +68,7 @@ class UserNodeLauncher(ProcessLauncher):
             names={process: program.name for process, program in self.target.programs.items()},
             servers=self.target.servers,
             proxies=tuple(
-                (server.node, port.proxy_port, port.port)
+                (server.node, port.name, port.proxy_port, port.port)
                 for server in self.target.server_infos
                 for port in server.ports
                 if port.proxy_port

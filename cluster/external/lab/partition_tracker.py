@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from cluster.commands.targets import CLIENT
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.script.results import repetition_client_name
 
@@ -26,19 +27,22 @@ class PartitionTracker:
     def __init__(self, *, blames_one_partition: bool) -> None:
         self._blames_one_partition = blames_one_partition
         self._partitions: dict[int, FaultBegan] = {}
+        self.on_clients: set[int] = set()  # the IDs of the partitions that apply to the clients of servers
         self._active: set[int] = set()
         self._overlapped: set[int] = set()  # partitions whose drops may be attributed to another one
 
     @property
     def has_partitions(self) -> bool:
-        """Whether any partition was injected, active or not."""
-        return bool(self._partitions)
+        """Whether any partition between nodes was injected, active or not."""
+        return bool(self._partitions.keys() - self.on_clients)
 
     def record_began(self, fault: FaultBegan) -> None:
         if fault.kind not in _PARTITION_KINDS:
             return
         self._partitions[fault.id] = fault
         self._active.add(fault.id)
+        if CLIENT in fault.targets:
+            self.on_clients.add(fault.id)
         if len(self._active) > 1 and self._blames_one_partition:
             self._overlapped |= self._active
 

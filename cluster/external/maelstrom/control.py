@@ -32,7 +32,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
         names: The name of each process in messages and log files, by process name.
         servers: The servers, with placeholders such as `{data}` in their configuration replaced by values.
-        proxies: One (server, proxy's port, server's port) tuple for each proxied port.
+        proxies: One (server, port name, proxy's port, server's port) tuple for each proxied port.
     """
 
     options: UserNodeOptions
@@ -46,7 +46,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     records_stdin: bool = False
     names: dict[str, str] = {}
     servers: tuple[Server, ...] = ()
-    proxies: tuple[tuple[NodeId, int, int], ...] = ()
+    proxies: tuple[tuple[NodeId, str, int, int], ...] = ()
 
 
 class ServerSetup(msgspec.Struct, frozen=True):
@@ -98,12 +98,11 @@ class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
     Attributes:
         plan: The combined fault on each link.
-        partitions: The links of each partition separately, so that blocked traffic can be attributed to every
-            partition that covers a link.
+        links: The links of each fault separately, so that traffic can be attributed to every fault on a link.
     """
 
     plan: FaultPlan
-    partitions: tuple[LinkFault, ...]
+    links: tuple[LinkFault, ...]
 
 
 class RunCommand(msgspec.Struct, frozen=True, array_like=True, tag=True):

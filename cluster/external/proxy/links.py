@@ -1,6 +1,7 @@
-"""Keeps the proxy's current faults and traffic counters for each link between servers. Does no I/O.
+"""Keeps the proxy's current faults and traffic counters for each link. Does no I/O.
 
-A connection that n1 opens to n2 uses two links: n1 to n2 for its requests, and n2 to n1 for the responses.
+A connection that n1 opens to the port n2.peer uses two links: n1 to n2.peer for its requests, and n2.peer to n1 for the
+responses. A fault that names the server n2 applies to the links of all its ports.
 
 An ordinary partition *holds* the bytes of open connections and *stalls* new connections until it heals. A partition
 created by the `reject` command resets or refuses connections instead.
@@ -10,19 +11,15 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
-from typing import Final
+from functools import reduce
 
 import msgspec
 
+from cluster.commands.roster import Pair
+from cluster.commands.targets import without_port
 from cluster.core.types import NodeId
 from cluster.faults.bandwidth import Throttle
-from cluster.faults.plan import FaultPlan, LinkFault
-
-# Stands for all processes that are not servers. No fault applies to its links.
-CLIENT: Final[NodeId] = "client"
-
-# The links of all active partitions. A link that several partitions cover occurs once for each of them.
-Partitions = Iterable[LinkFault]
+from cluster.faults.plan import LinkFault, compose_links
 
 
 class LinkCounters(msgspec.Struct):
@@ -52,30 +49,47 @@ class LinkCounters(msgspec.Struct):
         """The sum of held bytes and of stalled and rejected connections. It shows whether partitions had any effect."""
         return self.held_bytes + self.stalled_connections + self.rejected_connections
 
+    def add(self, other: LinkCounters) -> None:
+        for name in self.__struct_fields__:
+            if name not in ("source", "target", "fault_id"):
+                setattr(self, name, getattr(self, name) + getattr(other, name))
+        self.fault_id = max(self.fault_id, other.fault_id)
+
 
 class Link:
     """The fault and counters of one directed link, which all connections on the link share."""
 
-    def __init__(self, source: NodeId, target: NodeId, blocked_by_fault: Counter[int]) -> None:
-        self._blocked_by_fault = blocked_by_fault
+    def __init__(self, source: str, target: str, table: LinkTable) -> None:
+        self._table = table
         self._partition_ids: set[int] = set()
+        self._degradation_ids: set[int] = set()
         self._blocked_since_healthy = 0
-        self.counters = LinkCounters(source, target)
+        self.counters = LinkCounters(without_port(source), without_port(target))
         self.fault = LinkFault(source, target)
         self.throttle: Throttle | None = None
 
-    def set_fault(self, fault: LinkFault, partition_ids: set[int]) -> None:
-        if not fault.cut:
+    def set_faults(self, faults: list[LinkFault]) -> None:
+        combined = reduce(compose_links, faults, LinkFault(self.fault.source, self.fault.target))
+        # A byte stream cannot lose, duplicate or reorder data.
+        self.fault = msgspec.structs.replace(combined, loss=0.0, duplicate=0.0, reorder=0.0)
+        partition_ids = {fault.fault_id for fault in faults if fault.cut}
+        if not partition_ids:
             self._blocked_since_healthy = 0
         elif self._blocked_since_healthy:
             # The senders may already be stalled, so a further partition takes over the traffic that is being held.
-            self._blocked_by_fault.update(
+            self._table.blocked_by_fault.update(
                 dict.fromkeys(partition_ids - self._partition_ids, self._blocked_since_healthy)
             )
         self._partition_ids = partition_ids
-        if fault.bytes_per_s != self.fault.bytes_per_s:
-            self.throttle = Throttle() if fault.bytes_per_s else None
-        self.fault = fault
+        self._degradation_ids = {fault.fault_id for fault in faults if fault.delay_us or fault.bytes_per_s}
+
+    def count_read(self, size_bytes: int) -> None:
+        self.counters.reads += 1
+        self.counters.sent_bytes += size_bytes
+        if self._degradation_ids:
+            self._table.effective_faults |= self._degradation_ids
+        if self.fault.cut:
+            self.count_blocked(held_bytes=size_bytes)
 
     def count_blocked(self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0) -> None:
         """Count held bytes and stalled or rejected connections, for every partition that covers this link."""
@@ -85,49 +99,68 @@ class Link:
         self.counters.fault_id = self.fault.fault_id
         blocked = held_bytes + stalled + rejected
         self._blocked_since_healthy += blocked
-        self._blocked_by_fault.update(dict.fromkeys(self._partition_ids, blocked))
+        self._table.blocked_by_fault.update(dict.fromkeys(self._partition_ids, blocked))
 
 
 class LinkTable:
-    """The links that have been used, with their faults from the current plan."""
+    """The links that have been used, with their current faults.
+
+    Attributes:
+        blocked_by_fault: The bytes plus connections that each partition has blocked, by fault ID.
+        effective_faults: The IDs of the other faults that have affected any data.
+    """
 
     def __init__(self) -> None:
         self.blocked_by_fault: Counter[int] = Counter()
-        self._links: dict[tuple[NodeId, NodeId], Link] = {}
-        self._faults: dict[tuple[NodeId, NodeId], LinkFault] = {}
-        self._partition_ids: defaultdict[tuple[NodeId, NodeId], set[int]] = defaultdict(set)
+        self.effective_faults: set[int] = set()
+        self._links: dict[Pair, Link] = {}
+        self._faults: dict[Pair, list[LinkFault]] = {}
+        self._throttles: defaultdict[LinkFault, Throttle] = defaultdict(Throttle)
 
-    def get(self, source: NodeId, target: NodeId) -> Link:
-        """Return a link, creating it on first use."""
+    def get(self, source: str, target: str) -> Link:
+        """Return the link between two endpoints, creating it on first use."""
         pair = (source, target)
         if pair not in self._links:
-            self._links[pair] = Link(source, target, self.blocked_by_fault)
+            self._links[pair] = Link(source, target, self)
             self._update(pair)
         return self._links[pair]
 
-    def has_partition_to(self, target: NodeId) -> bool:
-        """Return whether a new connection from any server to `target` would be stalled or rejected."""
+    def has_partition_to(self, port: str) -> bool:
+        """Return whether a new connection from any caller to `port` would be stalled or rejected."""
+        names = (port, without_port(port))
         return any(
-            (fault.cut and fault.target == target) or (fault.reject and fault.source == target)
-            for fault in self._faults.values()
+            (fault.cut and fault.target in names) or (fault.reject and fault.source in names)
+            for faults in self._faults.values()
+            for fault in faults
         )
 
-    def set_plan(self, plan: FaultPlan, partitions: Partitions) -> None:
-        self._partition_ids = defaultdict(set)
-        for fault in (*plan.links, *partitions):
-            if fault.cut:
-                self._partition_ids[fault.source, fault.target].add(fault.fault_id)
-        # A byte stream cannot lose, duplicate or reorder data.
-        self._faults = {
-            (fault.source, fault.target): msgspec.structs.replace(fault, loss=0.0, duplicate=0.0, reorder=0.0)
-            for fault in plan.links
-        }
+    def find_faults(self, source: str, target: str) -> list[LinkFault]:
+        """Return the faults between two endpoints, including those that name the server of a port."""
+        pairs = dict.fromkeys([(source, target), (without_port(source), without_port(target))])
+        return [fault for pair in pairs for fault in self._faults.get(pair, ())]
+
+    def set_faults(self, faults: Iterable[LinkFault]) -> None:
+        self._faults = {}
+        for fault in faults:
+            self._faults.setdefault((fault.source, fault.target), []).append(fault)
+        for fault in list(self._throttles):
+            if fault not in self.find_faults(fault.source, fault.target):
+                del self._throttles[fault]
         for pair in self._links:
             self._update(pair)
 
     def counters(self) -> tuple[LinkCounters, ...]:
-        """Return a copy of every link's counters."""
-        return tuple(msgspec.structs.replace(link.counters) for link in self._links.values())
+        """Return the counters of each pair of servers or clients, summed over the ports."""
+        totals: dict[Pair, LinkCounters] = {}
+        for link in self._links.values():
+            pair = (link.counters.source, link.counters.target)
+            totals.setdefault(pair, LinkCounters(*pair)).add(link.counters)
+        return tuple(totals.values())
 
-    def _update(self, pair: tuple[NodeId, NodeId]) -> None:
-        self._links[pair].set_fault(self._faults.get(pair) or LinkFault(*pair), self._partition_ids[pair])
+    def _update(self, pair: Pair) -> None:
+        link = self._links[pair]
+        faults = self.find_faults(*pair)
+        link.set_faults(faults)
+        # The throttle belongs to the fault, so that the ports of a throttled server share its bandwidth.
+        slowest = next((fault for fault in faults if 0 < fault.bytes_per_s == link.fault.bytes_per_s), None)
+        link.throttle = None if slowest is None else self._throttles[slowest]

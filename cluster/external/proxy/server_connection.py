@@ -84,10 +84,7 @@ class ServerConnection(Relay):
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
         link = self.forward if end is self.caller_end else self.backward
-        link.counters.reads += 1
-        link.counters.sent_bytes += len(data)
-        if link.fault.cut:
-            link.count_blocked(held_bytes=len(data))
+        link.count_read(len(data))
         super().on_data(end, data)
 
     def should_read(self, end: RelayEnd) -> bool:

@@ -4,11 +4,11 @@ For example, the server n1 reaches n2 by connecting to n2's proxy port. The prox
 the connection, finds n1, and relays the data subject to the faults between n1 and n2.
 
 The kernel knows the caller as the owner of the connecting socket. A caller that is not a server but runs as the same
-user is a *client*, and no fault applies to it. Connections from other users are refused.
+user is a *client*. Connections from other users are refused.
 
 Faults and traffic counters are kept per link.
 
-Invariant: the proxy listens and connects only on 127.0.0.1.
+Invariant: the proxy listens only on 127.0.0.1.
 """
 
 from __future__ import annotations
@@ -16,25 +16,26 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from enum import StrEnum
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 
 from cluster.clock import monotonic
+from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
-from cluster.external.proxy.links import CLIENT, Link, LinkCounters, LinkTable, Partitions
+from cluster.external.proxy.links import Link, LinkCounters, LinkTable
 from cluster.external.proxy.owners import NonNodeOwner, find_owner
 from cluster.external.proxy.relay import RelayEnd, reset_on_close
 from cluster.external.proxy.server_connection import ServerConnection
-from cluster.faults.plan import FaultPlan
+from cluster.faults.plan import LinkFault
 from cluster.runtime.platform.socket_owners import TcpAddress
 from cluster.runtime.platform.sockets import set_connection_option
 
 CONNECTIONS_MAX = 2_048
-# The limit on connections from one caller to one server, so that no caller can use up `CONNECTIONS_MAX`. All clients
+# The limit on connections from one caller to one port, so that no caller can use up `CONNECTIONS_MAX`. All clients
 # together count as one caller.
 LINK_CONNECTIONS_MAX = 256
 
@@ -54,12 +55,23 @@ class Refusal(StrEnum):
     TARGET_DOWN = "target_down"
 
 
-class _Route(NamedTuple):
-    """A proxied port: `port` is the proxy's, and `target_port` is the one on which `server` listens."""
+class Route(NamedTuple):
+    """A proxied port: `port` is the proxy's, and `target_port` is the one on which `server` listens.
+
+    Attributes:
+        is_attached: The server was already running, so the proxy is never given its process group.
+    """
 
     server: NodeId
+    port_name: str
     port: int
     target_port: int
+    target_host: str = _HOST
+    is_attached: bool = False
+
+    @property
+    def endpoint(self) -> str:
+        return f"{self.server}.{self.port_name}"
 
 
 class ServerProxy:
@@ -82,18 +94,20 @@ class ServerProxy:
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
         self._listeners: list[socket.socket] = []
         self._unidentified: set[socket.socket] = set()
-        self._connections: dict[ServerConnection, tuple[TcpAddress, _Route]] = {}
+        self._connections: dict[ServerConnection, tuple[TcpAddress, Route]] = {}
         self._tasks: set[asyncio.Task[Any]] = set()
 
-    def listen(self, server: NodeId, port: int, target_port: int) -> None:
-        """Forward connections from `port` to the server's `target_port`. Raise `EnvironmentFailed` if binding fails."""
+    def listen(self, route: Route) -> None:
+        """Forward the connections to a proxy port. Raise `EnvironmentFailed` if binding fails."""
         try:
-            listener = socket.create_server((_HOST, port), backlog=LINK_CONNECTIONS_MAX)
+            listener = socket.create_server((_HOST, route.port), backlog=LINK_CONNECTIONS_MAX)
         except OSError as error:
-            raise EnvironmentFailed(f"cannot open the proxy of {server} on port {port}: {error.strerror}") from error
+            raise EnvironmentFailed(
+                f"cannot open the proxy of {route.server} on port {route.port}: {error.strerror}"
+            ) from error
         listener.setblocking(False)
         self._listeners.append(listener)
-        self._watch(listener, _Route(server, port, target_port))
+        self._watch(listener, route)
 
     def set_process_group(self, server: NodeId, group: int | None) -> None:
         """Record the process group of a server that has started, or None for one that has exited.
@@ -109,15 +123,9 @@ class ServerProxy:
             if connection.forward.counters.source == CLIENT:
                 self._start(self._identify_again(connection))
 
-    def set_plan(self, plan: FaultPlan, partitions: Partitions = ()) -> None:
-        """Replace the faults. They apply to all connections by the time this method returns.
-
-        Args:
-            plan: The combined effect of all faults on each link.
-            partitions: The links of each partition, used only for counting. Blocked traffic is counted for every
-                partition that covers its link.
-        """
-        self._links.set_plan(plan, partitions)
+    def set_faults(self, faults: Iterable[LinkFault]) -> None:
+        """Replace the faults, which may overlap. They apply to all connections by the time this method returns."""
+        self._links.set_faults(faults)
         for connection in tuple(self._connections):
             connection.apply_faults()
 
@@ -131,6 +139,12 @@ class ServerProxy:
         A partition that blocked nothing is absent.
         """
         return dict(self._links.blocked_by_fault)
+
+    def effective_faults(self) -> tuple[int, ...]:
+        """Return the IDs of the faults, other than partitions, that have affected data since the previous call."""
+        effective = tuple(self._links.effective_faults)
+        self._links.effective_faults.clear()
+        return effective
 
     def close(self) -> None:
         """Stop listening, reset all connections and cancel the proxy's tasks."""
@@ -154,12 +168,12 @@ class ServerProxy:
 
     # ---- new connections --------------------------------------------------------------------------------------------
 
-    def _watch(self, listener: socket.socket, route: _Route) -> None:
+    def _watch(self, listener: socket.socket, route: Route) -> None:
         """Start accepting connections on `listener`, unless it has been closed."""
         if listener in self._listeners:
             asyncio.get_running_loop().add_reader(listener, self._accept, listener, route)
 
-    def _accept(self, listener: socket.socket, route: _Route) -> None:
+    def _accept(self, listener: socket.socket, route: Route) -> None:
         try:
             accepted, source = listener.accept()
         except (BlockingIOError, ConnectionAbortedError):
@@ -177,7 +191,7 @@ class ServerProxy:
             self._unidentified.add(accepted)
             self._start(self._admit(accepted, source, route))
 
-    async def _admit(self, accepted: socket.socket, source: TcpAddress, route: _Route) -> None:
+    async def _admit(self, accepted: socket.socket, source: TcpAddress, route: Route) -> None:
         """Identify the caller of an accepted connection, and then relay or refuse the connection."""
         owner = await self._find_owner(source, route)
         if owner is NonNodeOwner.UNKNOWN:
@@ -187,12 +201,12 @@ class ServerProxy:
         if owner is NonNodeOwner.OTHER_USER:
             self._refuse(accepted, Refusal.OTHER_USER)
             return
-        links = self._links_between(CLIENT if owner is NonNodeOwner.CLIENT else owner, route.server)
+        links = self._links_between(CLIENT if owner is NonNodeOwner.CLIENT else owner, route)
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
             self._refuse(accepted, Refusal.CONNECTION_LIMIT)
             return
         set_connection_option(accepted, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        dial = partial(self._start_dialing, route.target_port)
+        dial = partial(self._start_dialing, route)
         connection = ServerConnection(links, self._rng, self._now_us, dial, self._connections.pop)
         self._connections[connection] = (source, route)
         try:
@@ -201,29 +215,28 @@ class ServerProxy:
             accepted.close()
             connection.reset()
 
-    async def _deliver_unidentified(self, accepted: socket.socket, route: _Route) -> None:
+    async def _deliver_unidentified(self, accepted: socket.socket, route: Route) -> None:
         """Forward the data of a caller that closed its socket before it could be identified. It gets no response."""
         data = await _read_until_eof(accepted)
-        # If any server is partitioned from the destination, drop the data, because that server could be the caller.
-        if data is None or (data and self._links.has_partition_to(route.server)):
+        # If anything is partitioned from the destination, drop the data, because that could be the caller.
+        if data is None or (data and self._links.has_partition_to(route.endpoint)):
             self._refuse(accepted, Refusal.UNKNOWN_OWNER)
         elif data:
             await self._send_once(route, data)
         accepted.close()
         self._unidentified.remove(accepted)  # only now, so that the buffered data counts towards `CONNECTIONS_MAX`
 
-    async def _send_once(self, route: _Route, data: bytes) -> None:
+    async def _send_once(self, route: Route, data: bytes) -> None:
         """Deliver `data` to the server on a new connection, and close that connection."""
         loop = asyncio.get_running_loop()
         try:
-            with socket.socket() as target:
-                target.setblocking(False)
-                await loop.sock_connect(target, (_HOST, route.target_port))
-                await loop.sock_sendall(target, data)
+            target, _ = await loop.create_connection(asyncio.Protocol, route.target_host, route.target_port)
         except OSError:
             self.refusals[Refusal.TARGET_DOWN] += 1
             return
-        counters = self._links.get(CLIENT, route.server).counters
+        target.write(data)
+        target.close()
+        counters = self._links.get(CLIENT, route.endpoint).counters
         counters.connections += 1
         counters.reads += 1
         counters.sent_bytes += len(data)
@@ -233,7 +246,7 @@ class ServerProxy:
         with accepted:
             reset_on_close(accepted)
 
-    async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | NonNodeOwner:
+    async def _find_owner(self, source: TcpAddress, route: Route) -> NodeId | NonNodeOwner:
         """Identify the caller of a connection, in a thread.
 
         If no server matches, but a server started or exited during the lookup, try again.
@@ -254,18 +267,18 @@ class ServerProxy:
         source, route = self._connections[connection]
         owner = await self._find_owner(source, route)
         if not isinstance(owner, NonNodeOwner) and connection in self._connections:
-            connection.reassign_links(self._links_between(owner, route.server))
+            connection.reassign_links(self._links_between(owner, route))
 
-    def _links_between(self, caller: NodeId, server: NodeId) -> tuple[Link, Link]:
-        return self._links.get(caller, server), self._links.get(server, caller)
+    def _links_between(self, caller: NodeId, route: Route) -> tuple[Link, Link]:
+        return self._links.get(caller, route.endpoint), self._links.get(route.endpoint, caller)
 
-    def _start_dialing(self, port: int, target_end: RelayEnd) -> asyncio.Task[bool]:
-        return self._start(self._dial(port, target_end))
+    def _start_dialing(self, route: Route, target_end: RelayEnd) -> asyncio.Task[bool]:
+        return self._start(self._dial(route, target_end))
 
-    async def _dial(self, port: int, target_end: RelayEnd) -> bool:
-        """Connect the server side of a relay, `target_end`, to the server's `port`. Return whether it succeeded."""
+    async def _dial(self, route: Route, target_end: RelayEnd) -> bool:
+        """Connect the server side of a relay, `target_end`, to the server. Return whether it succeeded."""
         try:
-            await asyncio.get_running_loop().create_connection(lambda: target_end, _HOST, port)
+            await asyncio.get_running_loop().create_connection(lambda: target_end, route.target_host, route.target_port)
         except OSError:
             self.refusals[Refusal.TARGET_DOWN] += 1
             return False

@@ -6,8 +6,7 @@ own protocol:
 - A *built-in client*, which exists for etcd and Redis.
 - An adapter. It must first acknowledge `init`.
 
-Invariant: no network fault applies to these requests, even if they pass through a proxy that injects faults into the
-traffic between servers.
+A network fault applies to these requests only if it names `client`, and they are sent to a proxy port.
 """
 
 from __future__ import annotations

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.proxy.links import CLIENT, LinkCounters
+from cluster.external.proxy.links import LinkCounters
 from cluster.telemetry.traffic import ALL_CLIENTS, LinkTraffic, TrafficCounted
 
 # Rates are recomputed at most this often, because over a shorter time they would be mostly noise. Samples can be closer

@@ -17,7 +17,7 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom import control
-from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, Refusal, ServerProxy
+from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, Refusal, Route, ServerProxy
 from cluster.external.router.loop import TICK_US, Router, run_router
 from cluster.external.router.pipes import NodePipes
 from cluster.external.servers.bypasses import BypassDetector
@@ -65,8 +65,8 @@ class ServerRouter:
         self._bypasses = BypassDetector(spec.names, router.pids, outbox)
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         self._finish_request_id: int | None = None
-        for node, proxy_port, port in spec.proxies:
-            self._proxy.listen(node, proxy_port, port)
+        for route in spec.proxies:
+            self._proxy.listen(Route(*route))
         tasks.create_task(self._bypasses.run())
 
     def advance(self) -> Micros:
@@ -98,8 +98,8 @@ class ServerRouter:
 
     def handle_control(self, message: control.ToRouter) -> None:
         match message:
-            case control.SetPlan(plan=plan, partitions=partitions):
-                self._proxy.set_plan(plan, partitions)
+            case control.SetPlan(plan=plan, links=links):
+                self._proxy.set_faults(links)
                 self._bypasses.set_plan(plan)
                 for node in self._spec.nodes:
                     self._outbox.emit(FaultPlanApplied(node, self._clock.machine_us, plan.version))
@@ -180,6 +180,7 @@ class ServerRouter:
             counts,
             nodes=tuple(self._describe_server(node, counts.links) for node in self._spec.nodes),
             drops_by_fault=self._proxy.blocked_by_fault(),
+            effective_faults=self._proxy.effective_faults(),
             late=clients.late,
             timeouts=clients.timeouts,
             stale_leaders=self._roles.stale_leaders,

@@ -12,8 +12,8 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager
 
 from cluster.external.proxy.links import LinkCounters
-from cluster.external.proxy.server_proxy import ServerProxy
-from cluster.faults.plan import FaultPlan, LinkFault, compose
+from cluster.external.proxy.server_proxy import Route, ServerProxy
+from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 
 TARGET = "n2"
@@ -76,10 +76,10 @@ class Network:
         self.listener = resources.enter_context(socket.create_server(("127.0.0.1", target_port)))
         self.listener.setblocking(False)
         self.proxy = ServerProxy(tasks, random.Random(1))
-        self.proxy.listen(TARGET, self.port, target_port)
+        self.proxy.listen(Route(TARGET, "main", self.port, target_port))
 
     def set_faults(self, *faults: LinkFault) -> None:
-        self.proxy.set_plan(compose(FaultPlan(links=(fault,)) for fault in faults), faults)
+        self.proxy.set_faults(faults)
 
     def counters(self, source: str, target: str) -> LinkCounters:
         matches = (link for link in self.proxy.counters() if (link.source, link.target) == (source, target))

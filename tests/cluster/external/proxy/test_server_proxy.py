@@ -10,13 +10,13 @@ import socket
 import psutil
 import pytest
 
+from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.external.proxy import owners, server_proxy
 from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
-from cluster.external.proxy.links import CLIENT
 from cluster.external.proxy.relay import reset_on_close
-from cluster.external.proxy.server_proxy import Refusal
+from cluster.external.proxy.server_proxy import Refusal, Route
 from cluster.faults.plan import LinkFault
 from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.external.proxy.network import is_silent, process_group_holding, receive, running_network, send, until
@@ -74,6 +74,31 @@ async def test_partition_affects_neither_clients_nor_other_servers() -> None:
         await network.connect()
         assert network.counters(CLIENT, "n2").sent_bytes == network.counters("n3", "n2").sent_bytes == 1
         assert network.proxy.blocked_by_fault() == {}
+
+
+@pytest.mark.parametrize("target", ["n2", "n2.main"])
+async def test_partition_of_clients_spares_servers(target: str) -> None:
+    async with running_network() as network:
+        client, client_target = await network.connect()
+        network.set_faults(LinkFault(CLIENT, target, cut=True, fault_id=7))
+        await send(client, b"held")
+        await until(network.proxy.blocked_by_fault)
+        await network.connect("n1")
+        assert is_silent(client_target)
+        assert network.proxy.blocked_by_fault() == {7: 4}
+        network.set_faults()
+        assert await receive(client_target, 4) == b"held"
+
+
+async def test_fault_on_another_port_has_no_effect() -> None:
+    async with running_network() as network:
+        network.set_faults(
+            LinkFault(CLIENT, "n2.admin", cut=True, fault_id=1),
+            LinkFault(CLIENT, "n2.admin", delay_us=HOUR_US, fault_id=2),
+            LinkFault(CLIENT, "n2.main", delay_us=1, fault_id=3),
+        )
+        await network.connect()
+        assert (network.proxy.blocked_by_fault(), network.proxy.effective_faults()) == ({}, (3,))
 
 
 async def test_connection_dialed_during_a_partition_completes_after_healing() -> None:
@@ -293,7 +318,7 @@ async def test_overlapping_partitions_are_each_credited_with_the_held_bytes() ->
 async def test_port_in_use_is_an_environment_error() -> None:
     async with running_network() as network:
         with pytest.raises(EnvironmentFailed):
-            network.proxy.listen("n3", network.port, network.port)
+            network.proxy.listen(Route("n3", "main", network.port, network.port))
 
 
 @pytest.mark.parametrize("iterations", range(5))
