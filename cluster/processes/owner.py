@@ -76,9 +76,9 @@ class ProcessOwner:
             self._external_names.add(name)
         self._send(Spawn(name, entry, payload, str(log), is_external))
 
-    def signal(self, name: str, signum: signal.Signals) -> None:
+    def signal(self, name: str, signum: signal.Signals, *, includes_descendants: bool = True) -> None:
         """Send a signal to a child. Do nothing if the child has exited."""
-        self._send(Kill(name, int(signum)))
+        self._send(Kill(name, int(signum), includes_descendants))
 
     @property
     def names(self) -> frozenset[str]:

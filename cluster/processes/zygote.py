@@ -69,6 +69,7 @@ class Kill(msgspec.Struct, frozen=True, array_like=True, tag="kill"):
 
     name: str
     signum: int
+    includes_descendants: bool = True  # of an external child
 
 
 class Started(msgspec.Struct, frozen=True, array_like=True, tag="started"):
@@ -219,13 +220,15 @@ class _Zygote:
         data = self._channel.recv(256 * 1024)
         requests = [REQUEST_CODEC.decode_body(body) for body in self._frames.feed(data)]
         # A freeze signals every child. Consecutive requests for one signal share their search of the process table.
-        for signum, batch in groupby(requests, lambda request: request.signum if isinstance(request, Kill) else None):
+        for signum, batch in groupby(requests, _get_tree_signal):
             if signum is not None:
                 self._signal([request.name for request in batch], signum)
                 continue
             for request in batch:
-                assert isinstance(request, Spawn)
-                self._spawn(request)
+                if isinstance(request, Spawn):
+                    self._spawn(request)
+                elif request.name in self._pids:
+                    os.kill(self._pids[request.name], request.signum)
         return bool(data)
 
     def _send_report(self, report: Report) -> None:
@@ -309,6 +312,10 @@ class _Zygote:
         signal_trees(self._group_leaders, signal.SIGKILL)
         for pid in self._names:
             os.waitpid(pid, 0)
+
+
+def _get_tree_signal(request: Request) -> int | None:
+    return request.signum if isinstance(request, Kill) and request.includes_descendants else None
 
 
 def _run_child(spawn: Spawn, parent_pid: int) -> NoReturn:

@@ -6,6 +6,7 @@ The command line and the Python API both use this module.
 from __future__ import annotations
 
 import shutil
+from collections.abc import Mapping
 from typing import Final
 
 from msgspec.structs import replace
@@ -40,6 +41,7 @@ def build_server_spec(
     record: str = "",
     keep: bool = False,
     allow_external: bool = False,
+    params: Mapping[str, object] | None = None,
     ready_timeout_us: Micros = READY_TIMEOUT_US,
     options: UserNodeOptions = _DEFAULT_OPTIONS,
 ) -> LabSpec:
@@ -53,13 +55,14 @@ def build_server_spec(
         record: The path of the recording to write, or "" for none.
         keep: Whether the lab keeps running after the last user detaches from it.
         allow_external: Whether servers may listen on addresses other than loopback.
+        params: Overrides values of the file's `[param]` table.
         options: The remaining options of `faultline own`, such as `nemesis` and `log_dir`.
 
     Raises:
         UsageError: If the file is invalid, or cannot run the workload.
         EnvironmentFailed: If a program is not installed.
     """
-    file = _select_workload(load_server_file(path, WORKLOADS), workload)
+    file = _select_workload(load_server_file(path, WORKLOADS, params), workload)
     file = replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
     if count_ports(file) > PORTS_PER_LAB_MAX:
         raise UsageError(

@@ -158,6 +158,16 @@ class Fleet:
                 self._send_sigcont(member)
             self._children.signal(member.process_name, signal.SIGTERM)
 
+    def stop(self, name: str, signum: signal.Signals, reason: str) -> None:
+        """Send a shutdown signal to the member's first process only, which is expected to stop its own children."""
+        member = self._members[name]
+        member.should_run = member.should_pause = False
+        member.reason = reason
+        if member.process_name:
+            if member.is_stopped:
+                self._send_sigcont(member)
+            self._children.signal(member.process_name, signum, includes_descendants=False)
+
     def _reconcile(self, member: ManagedProcess) -> None:
         """Move the member one step toward its desired state, by signalling or starting its process if necessary."""
         if member.process_name and not member.should_run:

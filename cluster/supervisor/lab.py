@@ -194,6 +194,9 @@ class Lab:
         self.is_shutting_down = True
         self.injector.cancel_expiry()
 
+    async def stop_gracefully(self) -> None:
+        """Stop the processes that need more than SIGTERM and a short wait. The built-in nodes do not."""
+
     def save_commit_index(self) -> None:
         """Save the commit index in a persistent data directory, so that the next lab there can detect lost entries."""
         if self._spec.data_dir:

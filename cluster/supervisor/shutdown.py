@@ -32,6 +32,7 @@ async def end_lab(
     if lab.fault_table.frozen:
         lab.clock.set_speed(REAL_TIME_SPEED, now_us())
         lab.event_hub.emit(FreezeChanged(now_us(), False))
+    await lab.stop_gracefully()
     names = (*lab.fleet.clients, *lab.fleet.nodes)
     for name in names:
         lab.fleet.terminate(name)

@@ -321,7 +321,7 @@ async def kill_and_check(runtime, victim, path):
         await operator.session.close()
         (supervisor,) = psutil.Process(ui.pid).children()
         (zygote,) = supervisor.children()
-        (router,) = (child for child in zygote.children() if os.getpgid(child.pid) != child.pid)
+        (router,) = (child for child in zygote.children() if child.cmdline() == zygote.cmdline())
         family = [supervisor, *supervisor.children(recursive=True)]
         for log in (runtime / "state").rglob("other.log"):
             family += map(psutil.Process, read_logged_pids(log))  # includes an orphan

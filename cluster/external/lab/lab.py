@@ -8,7 +8,9 @@ from __future__ import annotations
 import asyncio
 import os
 import random
+import signal
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from functools import partial
 
 from msgspec.structs import replace
@@ -43,6 +45,9 @@ NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
 NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
 FOREVER_US: Micros = 365 * 86_400 * SECOND
 ADAPTER_RESTART_S = 1.0
+STOP_TIMEOUT_S = 8.0  # for all graceful shutdowns at the end of the run
+
+_FOREGROUND_ADVICE = "; a server must stay in the foreground, and a command that runs once belongs in [setup.{}]"
 
 
 class RouterWorkload(Workload):
@@ -95,6 +100,7 @@ class UserNodeLab(Lab):
         self._paused: tuple[str, ...] = ()
         self._started_us: dict[str, Micros] = {}
         self._daemonized: set[str] = set()  # the processes whose latest exit left a daemon behind
+        self._finished_steps: set[str] = set()
         self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> UserNodeCheckers:
@@ -154,11 +160,12 @@ class UserNodeLab(Lab):
             self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
 
     async def _start_nodes(self) -> None:
-        """Start each node once its dependencies are up, and wait for all. The router reports one that is too slow."""
-        waiting = list(self.launcher.nodes)
+        """Start each node and setup step after its dependencies, and wait for all. The router reports a slow node."""
+        programs = {name: program for name, program in self.target.programs.items() if not program.is_adapter}
+        waiting = list(programs)
 
         def list_startable(view: ClusterView) -> list[NodeId]:
-            return [node for node in waiting if _are_up(view, self.target.programs[node].depends_on)]
+            return [node for node in waiting if self._are_up(view, programs[node].depends_on)]
 
         while waiting:
             await self.event_hub.wait_until(lambda view: bool(list_startable(view)), FOREVER_US)
@@ -167,9 +174,26 @@ class UserNodeLab(Lab):
             for node in list_startable(self.event_hub.view):
                 waiting.remove(node)
                 self.launcher.start_node(node, "started")
-        await self.event_hub.wait_until(lambda view: _are_up(view, self.launcher.nodes), FOREVER_US)
+                if programs[node].is_setup_step:
+                    self.tasks.create_task(self._limit_setup_step(node))
+        await self.event_hub.wait_until(lambda view: self._are_up(view, programs), FOREVER_US)
         if self.target.servers:
             await self.router.request(control.AwaitCluster)
+
+    def _are_up(self, view: ClusterView, processes: Iterable[str]) -> bool:
+        """Return whether the nodes among `processes` are up, and the setup steps have succeeded."""
+        return all(
+            view.nodes[name].process == "up" if name in view.nodes else name in self._finished_steps
+            for name in processes
+        )
+
+    async def _limit_setup_step(self, step: str) -> None:
+        await self.clock.sleep(self.options.init_timeout_us)
+        if step not in self._finished_steps:
+            self._fail(
+                f"the setup step {self.target.programs[step].name} did not finish within "
+                f"{self.options.init_timeout_us / SECOND:g} s (see {self.launcher.log_path(step)})"
+            )
 
     async def _finish_after_delay(self, duration_us: Micros) -> None:
         await self.clock.sleep(duration_us)
@@ -230,6 +254,18 @@ class UserNodeLab(Lab):
             for name, node in view.nodes.items()
         )
 
+    async def stop_gracefully(self) -> None:
+        """Shut down the servers that have a stop signal, each before those that it depends on."""
+        running = {name: each for name, each in self.target.programs.items() if each.stop_signal}
+        with suppress(TimeoutError):
+            async with asyncio.timeout(STOP_TIMEOUT_S):
+                while running:
+                    needed = {name for program in running.values() for name in program.depends_on}
+                    last = running.keys() - needed
+                    for name in last:
+                        self.fleet.stop(name, signal.Signals(running.pop(name).stop_signal), "the lab ended")
+                    await self.fleet.wait_for_exit(last)
+
     # ---- events -----------------------------------------------------------------------------------------------------
 
     def handle_event(self, event: e.Event) -> None:
@@ -268,7 +304,11 @@ class UserNodeLab(Lab):
         if isinstance(report, Started):
             self._started_us[node] = report.at_us
             self._daemonized.discard(node)
-        if isinstance(report, Exited) and report.status == 0 and report.left_processes:
+        is_setup_step = node != ROUTER and self.target.programs[node].is_setup_step
+        if isinstance(report, Exited) and report.status == 0 and is_setup_step:
+            self.fleet.terminate(node)  # marks the exit as expected
+            self._finished_steps.add(node)
+        elif isinstance(report, Exited) and report.status == 0 and report.left_processes:
             # A launcher such as `pg_ctl start` exits only when its daemon is ready, which may be after startup.
             is_starting = report.at_us - self._started_us[node] <= self.options.init_timeout_us
             if is_starting or self.phase == traffic.PHASE_STARTING:
@@ -301,15 +341,17 @@ class UserNodeLab(Lab):
         """
         program = self.target.programs[exit.process]
         log = f"(see {self.launcher.log_path(exit.process)})"
-        if self.phase == traffic.PHASE_STARTING:
-            advice = "; a server must stay in the foreground" if program.setup and exit.exit_code == 0 else ""
+        advice = _FOREGROUND_ADVICE.format(program.name) if program.setup and exit.exit_code == 0 else ""
+        if program.is_setup_step:
+            self._fail(f"the setup step {program.name} {status}{cause} {log}")
+        elif self.phase == traffic.PHASE_STARTING:
             self._fail(f"{program.name} {status} during {self.target.startup_name}{cause}{advice} {log}")
         elif program.is_adapter:  # many adapters exit when a fault breaks their connection
             text = f"{program.name} {status}{cause}; restarting it {log}"
             self.checkers.report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
             self.tasks.create_task(self._restart_adapter(program.node))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
-            text = f"{program.name} {status}{cause} {log}"
+            text = f"{program.name} {status}{cause}{advice} {log}"
             self.checkers.report_problem(control.Problem(program.node, self.target.crash_kind, text))
 
     def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
@@ -342,7 +384,3 @@ class UserNodeLab(Lab):
                 self.time.ensure_frozen()
             case control.BreakpointHit():
                 self.router.send(control.SetFrozen(False))
-
-
-def _are_up(view: ClusterView, nodes: Iterable[NodeId]) -> bool:
-    return all(view.nodes[node].process == "up" for node in nodes)

@@ -30,9 +30,13 @@ class UserNodeLauncher(ProcessLauncher):
         self.log_dir = Path(self._options.log_dir or self._resources.log_dir)
         self.router_socket = str(Path(self._resources.socket_path).with_name("router.sock"))
         self._pipes_socket = str(Path(self._resources.socket_path).with_name("pipes.sock"))
-        self._fleet.register(ROUTER, self._build_router_launch, is_node=False, can_pause=False)
+        # The router of servers runs command probes, which must not outlive it.
+        has_children = bool(self.target.servers)
+        self._fleet.register(
+            ROUTER, self._build_router_launch, is_node=False, is_external=has_children, can_pause=False
+        )
         for process, program in self.target.programs.items():
-            is_node = not program.is_adapter
+            is_node = not (program.is_adapter or program.is_setup_step)
             launch = partial(self._build_program_launch, process)
             self._fleet.register(process, launch, is_node=is_node, is_external=True, can_pause=is_node)
 

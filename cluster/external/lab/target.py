@@ -22,12 +22,13 @@ from cluster.telemetry.specs import UserNodeOptions
 
 
 class Program(NamedTuple):
-    """One of the user's processes: a message node, a server, or the adapter of the server `node`.
+    """One of the user's processes: a message node, a server, a setup step, or the adapter of the server `node`.
 
     Attributes:
         name: Its name in messages and log files, such as "etcd1" for the node n1.
-        setup: Set only for a server.
-        depends_on: The nodes that must be up before its first start.
+        setup: Set only for a server or a setup step.
+        depends_on: The nodes that must be up, and the setup steps that must have succeeded, before its first start.
+        stop_signal: The signal that shuts it down gracefully, or 0 if none is known.
     """
 
     node: NodeId
@@ -36,6 +37,8 @@ class Program(NamedTuple):
     setup: ServerSetup | None = None
     depends_on: tuple[NodeId, ...] = ()
     is_adapter: bool = False
+    is_setup_step: bool = False
+    stop_signal: int = 0
 
 
 class Target(NamedTuple):
@@ -85,14 +88,23 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
             ports={name: next(free_ports) for name in server.ports},
             proxy_ports={name: next(free_ports) for name in server.proxied},
         )
-        for server in file.servers
+        for server in file.programs
     }
-    servers = tuple(expand_servers(file, allocations, resources.run))
+    expanded = expand_servers(file, allocations, resources.run)
+    servers = tuple(server for server in expanded if not server.is_setup)
     programs = {}
-    for server in servers:
+    for server in expanded:
         node = server.node
-        setup = ServerSetup(server.env, server.files)
-        programs[node] = Program(node, server.name, _encode(server.command), setup, server.depends_on)
+        setup = ServerSetup(server.env, server.files, _encode(server.init), server.user if server.switches_user else "")
+        programs[node] = Program(
+            node,
+            server.name,
+            _encode(server.command),
+            setup,
+            server.depends_on,
+            is_setup_step=server.is_setup,
+            stop_signal=server.stop_signal,
+        )
         if server.client and server.client.command:
             name = adapter_process_name(server.name)
             programs[adapter_process_name(node)] = Program(node, name, _encode(server.client.command), is_adapter=True)

@@ -50,10 +50,12 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ServerSetup(msgspec.Struct, frozen=True):
-    """A server's environment variables, and the files to create in its data directory."""
+    """How to prepare the process of a server or a setup step. The fields are those of `Server`."""
 
     env: dict[str, str]
     files: dict[str, str]
+    init: tuple[bytes, ...] = ()
+    user: str = ""  # "" if the process keeps faultline's user
 
 
 class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -7,19 +7,20 @@ import os
 import shutil
 import signal
 import socket
-import sys
 from pathlib import Path
-from typing import Final
+from typing import Final, NoReturn
 
 import msgspec
 
-from cluster.external.maelstrom.control import LaunchSpec
+from cluster.external.maelstrom.control import LaunchSpec, ServerSetup
+from cluster.processes.accounts import switch_user
 from cluster.processes.environment import server_environment
 from cluster.runtime.platform.marks import inherited_mark_variables
 
 EXIT_CANNOT_EXECUTE: Final = 127
 HANDOVER_PIPES: Final = 4  # the number of file descriptors that a `Handover` carries
 HANDOVER_BYTES_MAX: Final = 256
+_INITIALIZED_MARKER: Final = ".faultline-initialized"
 
 
 class Handover(msgspec.Struct, frozen=True, array_like=True):
@@ -49,15 +50,53 @@ def run(payload: bytes) -> None:
         os.dup2(stdin_read, 0)
     os.dup2(stdout_write if spec.server is None else stderr_write, 1)
     os.dup2(stderr_write, 2)
-    if spec.server is not None:
-        _create_files(Path(spec.data_dir), spec.server.files)
     for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(signum, signal.SIG_DFL)  # an ignored signal would stay ignored in the program
+    if spec.server is not None and spec.server.user:
+        _switch_user(spec.server.user, spec.data_dir)
+    environment = _build_environment(spec)
+    if spec.server is not None:
+        _prepare_data_dir(Path(spec.data_dir), spec.server, environment)
+    _execute_or_exit(spec.command, environment)
+
+
+def _fail(reason: str, status: int = EXIT_CANNOT_EXECUTE) -> NoReturn:
+    os.write(2, os.fsencode(f"{reason}\n"))
+    os._exit(status)
+
+
+def _switch_user(user: str, data_dir: str) -> None:
     try:
-        _execute(spec.command, _build_environment(spec))
+        switch_user(user, data_dir)
     except OSError as error:
-        sys.stderr.write(f"cannot execute {os.fsdecode(spec.command[0])}: {_explain(error, spec.command[0])}\n")
-        sys.exit(EXIT_CANNOT_EXECUTE)
+        _fail(f"cannot switch to the user {user}: {error.strerror}")
+
+
+def _prepare_data_dir(data_dir: Path, setup: ServerSetup, environment: dict[str, str]) -> None:
+    """Create the server's files, and run its `init` command unless that has succeeded in this directory."""
+    marker = data_dir / _INITIALIZED_MARKER
+    needs_init = bool(setup.init) and not marker.exists()
+    for leftover in data_dir.iterdir() if needs_init else ():  # of an `init` that a crash interrupted
+        if leftover.is_dir() and not leftover.is_symlink():
+            shutil.rmtree(leftover)
+        else:
+            leftover.unlink()
+    _create_files(data_dir, setup.files)
+    if not needs_init:
+        return
+    child = os.fork()
+    if child == 0:
+        _execute_or_exit(setup.init, environment)
+    if status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
+        os._exit(status if status > 0 else 128 - status)  # silently, so that the command's own error is quoted
+    marker.touch()
+
+
+def _execute_or_exit(command: tuple[bytes, ...], environment: dict[str, str]) -> None:
+    try:
+        _execute(command, environment)
+    except OSError as error:
+        _fail(f"cannot execute {os.fsdecode(command[0])}: {_explain(error, command[0])}")
 
 
 def _execute(command: tuple[bytes, ...], environment: dict[str, str]) -> None:
@@ -88,8 +127,7 @@ def _create_files(data_dir: Path, files: dict[str, str]) -> None:
                 temporary.write_text(text, encoding="utf-8")
                 temporary.replace(path)
         except OSError as error:
-            sys.stderr.write(f"cannot write {path}: {error.strerror}\n")
-            sys.exit(EXIT_CANNOT_EXECUTE)
+            _fail(f"cannot write {path}: {error.strerror}")
 
 
 def _build_environment(spec: LaunchSpec) -> dict[str, str]:
@@ -106,4 +144,6 @@ def _explain(error: OSError, program: bytes) -> str:
         return "unrecognized executable format; check that it was built for this operating system and CPU"
     if error.errno == errno.ENOENT and shutil.which(program):
         return "its interpreter was not found; check its #! line, which must not end with CRLF"
+    if error.errno == errno.EACCES:
+        return f"permission denied for the user {os.environ.get('USER', os.getuid())}"
     return error.strerror or str(error)

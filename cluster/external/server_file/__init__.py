@@ -2,4 +2,7 @@
 
 Each `[server.NAME]` table defines a *group* of identical servers. A *probe* is a request that tests whether a server is
 ready (a *readiness probe*) or whether it is the leader (a *role probe*).
+
+A `[setup.NAME]` table defines a *setup step*: a command that runs once, and is not a fault target. An *attached* server
+is one that was already running: it has an `address` instead of a `command`.
 """

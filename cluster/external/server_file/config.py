@@ -14,6 +14,7 @@ Invariants of a parsed file:
 from __future__ import annotations
 
 import re
+import signal
 import warnings
 from collections.abc import Collection, Iterable, Mapping
 from graphlib import CycleError, TopologicalSorter
@@ -26,7 +27,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.external.server_file.errors import ServerFileError, quote
 from cluster.external.server_file.model import LOOPBACK, Allocation, Client, EachTemplate, Probe, Server, ServerFile
-from cluster.external.server_file.placeholders import expand_servers
+from cluster.external.server_file.placeholders import build_constants, expand_servers
 from cluster.external.server_file.tables import FileTable, ReadyTable, RoleTable, ServerTable, Word
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
@@ -40,20 +41,27 @@ _RESERVED_SERVER_NAME: Final = re.compile(
 )
 _RESERVED_PORT_NAMES: Final = ("name", "index", "data", "run_id", "each", "proxy")
 _LOOPBACK_ADDRESS: Final = re.compile(r"(?:127\.0\.0\.1|localhost):([0-9]{1,5})")
+_PARAM_FORMATS: Final[dict[type, tuple[str, str]]] = {
+    bool: ("true|false", "true or false"),
+    int: (r"-?[0-9]+", "an integer"),
+    float: (r"-?[0-9]*\.?[0-9]+", "a number"),
+}
+_STOP_SIGNALS: Final = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2")
 _PORT_MAX: Final = 65_535
 _PATH_BYTES_MAX: Final = 200
 
 
 class _Group(NamedTuple):
-    """A `[server.NAME]` table, with the keys that it inherits. `path` is the path of its file."""
+    """A `[server.NAME]` table with the keys that it inherits, or a setup step. `path` is the path of its file."""
 
     path: str
     name: str
     table: ServerTable
+    kind: str = "server"  # or "setup"
 
     def error(self, key: str, reason: str) -> ServerFileError:
         """Build the error for a key of this table, or for the table itself if `key` is ""."""
-        return ServerFileError(self.path, ".".join(filter(None, ("server", self.name, key))), reason)
+        return ServerFileError(self.path, ".".join(filter(None, (self.kind, self.name, key))), reason)
 
     def to_strings(self, key: str, words: Iterable[Word]) -> tuple[str, ...]:
         strings = tuple(map(str, words))
@@ -62,8 +70,13 @@ class _Group(NamedTuple):
         return strings
 
 
-def parse_server_file(text: str, path: str, workloads: Collection[str]) -> ServerFile:
-    """Parse the text of a server file. Raise `UsageError` if it is invalid. `workloads` lists the valid workloads."""
+def parse_server_file(
+    text: str, path: str, workloads: Collection[str], params: Mapping[str, object] | None = None
+) -> ServerFile:
+    """Parse the text of a server file. Raise `UsageError` if it is invalid.
+
+    `workloads` lists the valid workloads, and `params` overrides values of the file's `[param]` table.
+    """
     try:
         document = parse_toml(text)
     except DocumentError as error:
@@ -74,9 +87,17 @@ def parse_server_file(text: str, path: str, workloads: Collection[str]) -> Serve
     root = msgspec.convert(document, FileTable)
     groups = _resolve_inheritance(path, root.server, document["server"])
     workload = _parse_choice(root.workload, workloads, path, "workload")
-    file = ServerFile(path=path, workload=workload, servers=_create_instances(groups))
+    _add_setup_steps(path, groups, root)
+    programs = _create_instances(groups)
+    file = ServerFile(
+        path=path,
+        workload=workload,
+        servers=tuple(program for program in programs if not program.is_setup),
+        setups=tuple(program for program in programs if program.is_setup),
+        constants=build_constants(path, text, _resolve_params(path, root.param, params or {})),
+    )
     check_workload(file, file.workload)
-    for server in expand_servers(file, {server.node: _sample_allocation(server) for server in file.servers}, "run"):
+    for server in expand_servers(file, {server.node: _sample_allocation(server) for server in programs}, "run"):
         _check_expanded(groups[server.group], server)
     return file
 
@@ -87,6 +108,34 @@ def check_workload(file: ServerFile, workload: str) -> None:
         if server.client and server.client.kind != "adapter" and workload != "lin-kv":
             reason = f"the {server.client.kind}:// client supports only lin-kv; {workload} needs an adapter program"
             raise ServerFileError(file.path, f"server.{server.group}.client", reason)
+
+
+def _resolve_params(path: str, defaults: Mapping[str, object], overrides: Mapping[str, object]) -> dict[str, str]:
+    """Return the text of each parameter. An override must be a boolean or a number if its default is one."""
+    values = {name: _format_param(value) for name, value in defaults.items()}
+    for name, value in overrides.items():
+        if name not in defaults:
+            raise ServerFileError(path, "param", f"unknown parameter {quote(name)}{_suggest(name, defaults)}")
+        values[name] = _format_param(value)
+        pattern, expected = _PARAM_FORMATS.get(type(defaults[name]), (r"[^\0]*", "text without NUL characters"))
+        if not re.fullmatch(pattern, values[name]):
+            raise ServerFileError(path, f"param.{name}", f"expected {expected}, got {quote(values[name])}")
+    return values
+
+
+def _format_param(value: object) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _add_setup_steps(path: str, groups: dict[str, _Group], root: FileTable) -> None:
+    if len(root.setup) > SERVERS_MAX:
+        raise ServerFileError(path, "setup", f"the file exceeds the limit of {SERVERS_MAX} setup steps")
+    for name, table in root.setup.items():
+        step = _Group(path, name, ServerTable(**msgspec.structs.asdict(table)), "setup")
+        _check_name(step, "", name)
+        if name in groups:
+            raise step.error("", "a server has the same name; rename one of them")
+        groups[name] = step
 
 
 def _reject_common_mistakes(document: dict[str, Any], path: str) -> None:
@@ -154,7 +203,7 @@ def _create_instances(groups: Mapping[str, _Group]) -> tuple[Server, ...]:
         count = group.table.count
         if count < 1:
             raise group.error("count", f"expected at least 1, got {count}")
-        if len(servers) + count > SERVERS_MAX:
+        if group.kind == "server" and len(servers) + count > SERVERS_MAX:
             raise group.error("count", f"the file exceeds the limit of {SERVERS_MAX} servers")
         template = _parse_server(group)
         for index in range(1, count + 1):
@@ -163,7 +212,8 @@ def _create_instances(groups: Mapping[str, _Group]) -> tuple[Server, ...]:
                 raise group.error("", f"the name {reserved[0]!r} is reserved in commands; rename the server")
             if any({name, group.name} & {other.name, other.group} for other in servers if other.group != group.name):
                 raise group.error("", "another server or instance has the same name; rename one of them")
-            servers.append(replace(template, node=f"n{len(servers) + 1}", name=name, index=index))
+            node = f"setup-{name}" if template.is_setup else f"n{len(servers) + 1}"
+            servers.append(replace(template, node=node, name=name, index=index))
     return tuple(
         replace(server, depends_on=tuple(other.node for other in servers if other.group in dependencies[server.group]))
         for server in servers
@@ -173,9 +223,7 @@ def _create_instances(groups: Mapping[str, _Group]) -> tuple[Server, ...]:
 def _parse_server(group: _Group) -> Server:
     """Parse a group's table into the `Server` that its instances are copied from."""
     table = group.table
-    command = group.to_strings("command", table.command)
-    if not command or not command[0]:
-        raise group.error("command", 'a program is required, as in command = ["etcd", "--name={name}"]')
+    command = _parse_command(group, "command", table.command)
     ports, proxied = _parse_ports(group)
     client = _parse_client(group)
     address = _choose_address(client, ports)
@@ -204,7 +252,28 @@ def _parse_server(group: _Group) -> Server:
         is_leader_only=target == "leader",
         address=address,
         install=table.install,
+        init=_parse_command(group, "init", table.init) if table.init else (),
+        path=group.to_strings("path", table.path),
+        user=group.to_strings("user", [table.user])[0],
+        stop_signal=_parse_stop_signal(group),
+        is_setup=group.kind == "setup",
     )
+
+
+def _parse_command(group: _Group, key: str, words: Iterable[Word]) -> tuple[str, ...]:
+    command = group.to_strings(key, words)
+    if not command or not command[0]:
+        raise group.error(key, f'a program is required, as in {key} = ["etcd", "--name={{name}}"]')
+    return command
+
+
+def _parse_stop_signal(group: _Group) -> int:
+    if not group.table.stop:
+        return 0
+    name = f"SIG{group.table.stop.strip().upper().removeprefix('SIG')}"
+    if name not in _STOP_SIGNALS:
+        raise group.error("stop", f"expected one of {', '.join(_STOP_SIGNALS)}, got {quote(group.table.stop)}")
+    return signal.Signals[name].value
 
 
 def _parse_choice(text: str, choices: Collection[str], path: str, key: str) -> str:
@@ -279,23 +348,26 @@ def _parse_client(group: _Group) -> Client | None:
 
 
 def _parse_probe(group: _Group, key: str, table: ReadyTable | RoleTable) -> Probe:
-    if table.tcp is not None and table.http is None:
+    if [table.tcp, table.http, table.command].count(None) != 2:
+        raise group.error(key, "a probe needs exactly one of the keys `tcp`, `http` and `command`")
+    if table.command is not None:
+        if table.send is not None or table.post is not None:
+            raise group.error(key, "`send` and `post` do not apply to a command")
+        probe = Probe(command=_parse_command(group, f"{key}.command", table.command))
+    elif table.tcp is not None:
         if table.post is not None:
             raise group.error(f"{key}.post", "does not apply to this kind of probe; use send")
-        url = f"tcp://{table.tcp.strip().removeprefix('tcp://')}"
-        payload = table.send
-    elif table.http is not None and table.tcp is None:
-        url = table.http.strip()
+        probe = Probe(url=f"tcp://{table.tcp.strip().removeprefix('tcp://')}", payload=table.send)
+    else:
+        url = (table.http or "").strip()
         if not url.startswith("http://"):
             raise group.error(f"{key}.http", f"expected a URL that starts with http://, got {quote(url)}")
         if table.send is not None:
             raise group.error(f"{key}.send", "does not apply to this kind of probe; use post")
-        payload = table.post
-    else:
-        raise group.error(key, "a probe needs either the `tcp` key or the `http` key")
+        probe = Probe(url=url, payload=table.post)
     if isinstance(table, ReadyTable):
-        return Probe(url=url, payload=payload, expect=table.expect)
-    return Probe(url=url, payload=payload, leader=table.leader, term=table.term)
+        return replace(probe, expect=table.expect)
+    return replace(probe, leader=table.leader, term=table.term)
 
 
 def _parse_environment(group: _Group) -> dict[str, str]:
@@ -355,7 +427,7 @@ def _check_expanded(group: _Group, server: Server) -> None:
             _check_loopback(group, f"{key}.http", probe.url.split("/")[2])
             if not re.fullmatch(r"[!-~]+", probe.path):
                 raise group.error(f"{key}.http", "percent-encode the spaces and special characters in the URL")
-        else:
+        elif not probe.command:
             _check_loopback(group, f"{key}.tcp", probe.url.removeprefix("tcp://"))
         _compile_pattern(group, f"{key}.expect", probe.expect)
         _compile_pattern(group, f"{key}.leader", probe.leader)

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
+import pwd
 import shlex
 import shutil
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.external.server_file.config import parse_server_file
 from cluster.external.server_file.model import Server, ServerFile
+from cluster.external.server_file.placeholders import build_search_path, expand_constants
 from cluster.text.escaping import escape_line
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
@@ -20,25 +22,44 @@ def is_server_file(path: str) -> bool:
     return path.lower().endswith(".toml")
 
 
-def load_server_file(path: str, workloads: Collection[str]) -> ServerFile:
+def load_server_file(path: str, workloads: Collection[str], params: Mapping[str, object] | None = None) -> ServerFile:
     """Read and validate a server file. Raise `UsageError` if it is unreadable or invalid.
 
-    `workloads` are the workload names that the file may use, such as "lin-kv".
+    `workloads` are the workload names that the file may use, such as "lin-kv". `params` overrides values of the file's
+    `[param]` table.
     """
-    return parse_server_file(read_text(path, SERVER_FILE_BYTES_MAX), path, workloads)
+    return parse_server_file(read_text(path, SERVER_FILE_BYTES_MAX), path, workloads, params)
 
 
 def require_programs(file: ServerFile) -> None:
-    """Raise `EnvironmentFailed` if the program of a server or an adapter is missing or not executable."""
-    for server in file.servers:
-        _require_program(file, server, "command", server.command[0], server.install)
-        if server.client and server.client.command:
-            _require_program(file, server, "client", server.client.command[0], "")
+    """Raise `EnvironmentFailed` if a program is missing or not executable, or if a `user` does not exist."""
+    for server in file.programs:
+        commands = {
+            "command": server.command,
+            "init": server.init,
+            "ready.command": server.ready and server.ready.command,
+            "role.command": server.role and server.role.command,
+            "client": server.client and server.client.command,
+        }
+        for key, command in commands.items():
+            if command:
+                program = expand_constants(command[0], file.constants)
+                _require_program(file, server, key, program, "" if key == "client" else server.install)
+        if server.switches_user:
+            _require_account(file, server)
+
+
+def _require_account(file: ServerFile, server: Server) -> None:
+    try:
+        pwd.getpwnam(server.user)
+    except KeyError:
+        reason = f"there is no account named {server.user}; create it, or use nobody"
+        raise EnvironmentFailed(escape_line(f"{file.path}: {server.table}.user: {reason}")) from None
 
 
 def _require_program(file: ServerFile, server: Server, key: str, program: str, install: str) -> None:
     # A name with a placeholder is known only when the server starts.
-    if "{" in program or shutil.which(program, path=server.env.get("PATH")):
+    if "{" in program or shutil.which(program, path=build_search_path(server, file.constants)):
         return
     if "/" in program and os.path.isfile(program):
         reason = f"{program} is not executable; run chmod +x {shlex.quote(program)}"
@@ -47,4 +68,4 @@ def _require_program(file: ServerFile, server: Server, key: str, program: str, i
     else:
         reason = f"{program} does not exist" if "/" in program else f"{program} is not on PATH"
         reason += f"; to install it: {install}" if install else "; install it, or give its full path"
-    raise EnvironmentFailed(escape_line(f"{file.path}: server.{server.group}.{key}: {reason}"))
+    raise EnvironmentFailed(escape_line(f"{file.path}: {server.table}.{key}: {reason}"))

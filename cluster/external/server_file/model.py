@@ -8,6 +8,7 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 
 from __future__ import annotations
 
+import os
 from typing import Final, Literal
 
 import msgspec
@@ -23,14 +24,16 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     A readiness probe uses `expect`. A role probe uses `leader` and `term`.
 
     Attributes:
-        url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface.
+        url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface. "" with `command`.
+        command: A program to run instead. Its output is the response, and it must exit with status 0.
         payload: The text to send over TCP or in an HTTP POST. With None, TCP sends nothing and HTTP uses GET.
         expect: Matches when the server is ready. With "", a TCP connection or an HTTP status 2xx is enough.
         leader: Matches when the server is a leader.
         term: Captures the server's election term in the first pair of parentheses. With "", the term is unknown.
     """
 
-    url: str
+    url: str = ""
+    command: tuple[str, ...] = ()
     payload: str | None = None
     expect: str = ""
     leader: str = ""
@@ -79,15 +82,20 @@ class EachTemplate(msgspec.Struct, frozen=True):
 
 
 class Server(msgspec.Struct, frozen=True, kw_only=True):
-    """One server process. The file's keys `extends`, `extra_args` and `count` have already been applied.
+    """One server process or setup step. The keys `extends`, `extra_args` and `count` have already been applied.
 
     Attributes:
-        node: The ID in commands and events: n1, n2 … in file order.
+        node: The ID in commands and events: n1, n2 … in file order. For a setup step, it is "setup-NAME".
         name: The server's name, such as "etcd2".
         group: The NAME of its `[server.NAME]` table.
         index: Its position in the group, from 1.
         files: The contents of the files to write before the first start, by path relative to the data directory.
-        depends_on: The IDs of the servers that must be ready before this one starts.
+        init: The command that prepares an empty data directory, before `command` runs.
+        path: Glob patterns for the directories to append to PATH.
+        user: The account that runs `init` and `command` if faultline runs as root.
+        stop_signal: The signal that shuts the server down gracefully, or 0 if the file names none.
+        depends_on: The IDs of the servers that must be ready, and the setup steps that must have succeeded, before
+            this one starts.
         ports: The names of the ports to allocate.
         proxied: The names of the ports that get a proxy in front of them, to inject network faults.
         each: The templates for `{each.NAME}` placeholders, by NAME.
@@ -115,14 +123,39 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     is_leader_only: bool = False
     address: str = ""
     install: str = ""
+    init: tuple[str, ...] = ()
+    path: tuple[str, ...] = ()
+    user: str = ""
+    stop_signal: int = 0
+    is_setup: bool = False
+
+    @property
+    def switches_user(self) -> bool:
+        return bool(self.user) and os.geteuid() == 0
+
+    @property
+    def table(self) -> str:
+        """The dotted name of its table, such as "server.etcd"."""
+        return f"{'setup' if self.is_setup else 'server'}.{self.group}"
 
 
 class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
-    """A validated server file. `path` is the name that messages use. The dependencies of `servers` have no cycle."""
+    """A validated server file, whose dependencies have no cycle.
+
+    Attributes:
+        path: The name that messages use.
+        constants: The values of the placeholders that are known before the run, such as `dir` and `param.NAME`.
+    """
 
     path: str
     workload: str = "lin-kv"
     servers: tuple[Server, ...]
+    setups: tuple[Server, ...] = ()
+    constants: dict[str, str] = {}
+
+    @property
+    def programs(self) -> tuple[Server, ...]:
+        return (*self.servers, *self.setups)
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:

@@ -10,7 +10,10 @@ Invariant: substituted values are never expanded again.
 from __future__ import annotations
 
 import difflib
+import glob
+import os
 import re
+import sys
 from collections.abc import Mapping
 
 from msgspec.structs import replace
@@ -24,13 +27,42 @@ _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
 _PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME})\}}")
 
 
+def build_constants(path: str, text: str, params: Mapping[str, str]) -> dict[str, str]:
+    """Return the placeholders that are known before the run, for the file at `path` whose contents are `text`."""
+    names = {found["name"] for found in _PLACEHOLDER.finditer(text)}
+    return (
+        {"dir": os.path.dirname(os.path.abspath(path)), "python": sys.executable}
+        | {f"param.{name}": value for name, value in params.items()}
+        | {f"env.{name}": value for name, value in os.environ.items() if f"env.{name}" in names}
+    )
+
+
+def expand_constants(template: str, constants: Mapping[str, str]) -> str:
+    """Replace the placeholders that are in `constants`, and keep all others."""
+    return _PLACEHOLDER.sub(lambda found: constants.get(found["name"], found[0]), template)
+
+
+def build_search_path(server: Server, constants: Mapping[str, str]) -> str:
+    """Return the server's PATH. Of the directories that match one `path` pattern, the highest version comes first."""
+    directories = [server.env.get("PATH", os.environ.get("PATH", os.defpath))]
+    literals = {name: glob.escape(value) for name, value in constants.items()}
+    for pattern in server.path:
+        matches = glob.glob(os.path.expanduser(expand_constants(pattern, literals)))
+        directories += sorted(matches, key=_list_numbers, reverse=True)
+    return os.pathsep.join(directories)
+
+
+def _list_numbers(text: str) -> list[int]:
+    return [int(digits) for digits in re.findall(r"[0-9]+", text)]
+
+
 def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> tuple[Server, ...]:
-    """Return the servers with every placeholder replaced. Raise `ServerFileError` for an unknown placeholder.
+    """Return `file.programs` with every placeholder replaced. Raise `ServerFileError` for an unknown placeholder.
 
     `allocations` holds each server's data directory and port numbers, and `run_id` is the value of `{run_id}`.
     """
     expander = _Expander(file, allocations, run_id)
-    return tuple(map(expander.expand_server, file.servers))
+    return tuple(map(expander.expand_server, file.programs))
 
 
 class _Expander:
@@ -40,14 +72,15 @@ class _Expander:
         self._file = file
         self._expanded_chars = 0
         self._lists: dict[str, str] = {}
-        shared = {"run_id": run_id}
-        for server in file.servers:
+        shared = file.constants | {"run_id": run_id}
+        for server in file.programs:
+            shared[f"{server.name}.data"] = allocations[server.node].data_dir
             shared |= _port_values(allocations[server.node], f"{server.name}.")
         self._values = {
             server.node: shared
             | _port_values(allocations[server.node], "")
             | {"name": server.name, "index": str(server.index), "data": allocations[server.node].data_dir}
-            for server in file.servers
+            for server in file.programs
         }
         for server in file.servers:
             if server.index == 1:
@@ -72,9 +105,13 @@ class _Expander:
         self._values[server.node] |= {
             f"each.{name}": self._lists[f"{server.group}.each.{name}"] for name in server.each
         }
-        return replace(
+        for pattern in server.path:
+            if found := _PLACEHOLDER.search(expand_constants(pattern, dict.fromkeys(self._file.constants, ""))):
+                raise self._error(server, "path", f"{found[0]} is not known before the run; use {{dir}} or a parameter")
+        expanded = replace(
             server,
-            command=tuple(self._expand(server, "command", word) for word in server.command),
+            command=self._expand_words(server, "command", server.command),
+            init=self._expand_words(server, "init", server.init),
             env={name: self._expand(server, f"env.{name}", value) for name, value in server.env.items()},
             files={path: self._expand(server, f'file."{path}"', text) for path, text in server.files.items()},
             each={},
@@ -83,11 +120,18 @@ class _Expander:
             client=server.client and self._expand_client(server, server.client),
             address=self._expand(server, "client", server.address),
         )
+        if server.path:
+            return replace(expanded, env=expanded.env | {"PATH": build_search_path(expanded, self._file.constants)})
+        return expanded
+
+    def _expand_words(self, server: Server, key: str, words: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(self._expand(server, key, word) for word in words)
 
     def _expand_probe(self, server: Server, key: str, probe: Probe) -> Probe:
         url_key, payload_key = ("http", "post") if probe.is_http else ("tcp", "send")
         return Probe(
             url=self._expand(server, f"{key}.{url_key}", probe.url),
+            command=self._expand_words(server, f"{key}.command", probe.command),
             payload=probe.payload and self._expand(server, f"{key}.{payload_key}", probe.payload),
             expect=self._expand(server, f"{key}.expect", probe.expect, is_pattern=True),
             leader=self._expand(server, f"{key}.leader", probe.leader, is_pattern=True),
@@ -95,7 +139,7 @@ class _Expander:
         )
 
     def _expand_client(self, server: Server, client: Client) -> Client:
-        command = tuple(self._expand(server, "client", word) for word in client.command)
+        command = self._expand_words(server, "client", client.command)
         return replace(client, address=self._expand(server, "client", client.address), command=command)
 
     def _expand(self, server: Server, key: str, template: str, *, is_pattern: bool = False) -> str:
@@ -127,6 +171,8 @@ class _Expander:
         group, _, rest = name.partition(".")
         if key.startswith("each.") and "each" in name.split("."):
             return f"an `each` template cannot contain {{{name}}}"
+        if group == "env":
+            return f"the environment variable {rest} is not set"
         if port in values and ("." in port or port in server.ports):
             return f"{unknown}; add {port.rpartition('.')[2]!r} to that server's `proxied` list"
         if f"{group}1.{rest}" in values:
@@ -134,10 +180,12 @@ class _Expander:
         close = difflib.get_close_matches(name.lower(), values, n=1, cutoff=0.7)
         if close:
             return f"{unknown}; did you mean {{{close[0]}}}?"
+        if group == "param":
+            return f"{unknown}; give it a default value in the [param] table"
         return f"{unknown}; declare the port in `ports`, or write {{{{{name}}}}} for literal braces"
 
     def _error(self, server: Server, key: str, reason: str) -> ServerFileError:
-        return ServerFileError(self._file.path, f"server.{server.group}.{key}", reason)
+        return ServerFileError(self._file.path, f"{server.table}.{key}", reason)
 
 
 def _port_values(allocation: Allocation, prefix: str) -> dict[str, str]:

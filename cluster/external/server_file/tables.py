@@ -12,6 +12,7 @@ class _ProbeTable(msgspec.Struct, frozen=True):
     send: str | None = None
     http: str | None = None
     post: str | None = None
+    command: tuple[Word, ...] | None = None
 
 
 class ReadyTable(_ProbeTable, frozen=True):
@@ -28,15 +29,22 @@ class EachTable(msgspec.Struct, frozen=True):
     separator: str = ","
 
 
-class ServerTable(msgspec.Struct, frozen=True):
+class SetupTable(msgspec.Struct, frozen=True):
     command: tuple[Word, ...] = ()
     env: dict[str, Word] = {}
     file: dict[str, str] = {}
     install: str = ""
+    path: tuple[str, ...] = ()
+    user: str = ""
+    depends_on: tuple[Word, ...] = ()
+
+
+class ServerTable(SetupTable, frozen=True):
+    init: tuple[Word, ...] = ()
+    stop: str = ""
     extends: str | None = None
     extra_args: tuple[Word, ...] = ()
     count: int = 1
-    depends_on: tuple[Word, ...] = ()
     ports: tuple[Word, ...] = ()
     proxied: tuple[Word, ...] = ()
     each: dict[str, str | EachTable] = {}
@@ -48,4 +56,6 @@ class ServerTable(msgspec.Struct, frozen=True):
 
 class FileTable(msgspec.Struct, frozen=True):
     server: dict[str, ServerTable]
+    setup: dict[str, SetupTable] = {}
+    param: dict[str, str | int | float | bool] = {}
     workload: str = "lin-kv"

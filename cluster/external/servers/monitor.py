@@ -96,7 +96,8 @@ class ServerMonitor:
                 text = f"{self._server.name} not ready after {timeout_us / SECOND:g} s: {reason}"
                 severity = ProblemKind.WARNING if self._has_been_ready else ProblemKind.FATAL
                 self._outbox.report_problem(self._server.node, "ready", text, severity)
-            await asyncio.sleep(_READY_INTERVAL_S)
+            is_command = self._server.ready and self._server.ready.command
+            await asyncio.sleep(ROLE_INTERVAL_S if is_command else _READY_INTERVAL_S)
 
     async def _explain_unready(self) -> str:
         """Probe the server once. Return why it is not ready, or ""."""
@@ -105,9 +106,9 @@ class ServerMonitor:
         try:
             # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
             if self._has_been_ready and server.role is not None:
-                await probes.read_role(server.role)
+                await probes.read_role(server.role, server.env)
             elif server.ready is not None:
-                await probes.check_ready(server.ready)
+                await probes.check_ready(server.ready, server.env)
         except probes.ProbeFailed as error:
             return str(error)
         return ""
@@ -116,7 +117,7 @@ class ServerMonitor:
         await self._clock.wait_until_running()
         freezes = self._clock.freezes
         try:
-            result = await probes.read_role(probe)
+            result = await probes.read_role(probe, self._server.env)
         except probes.ProbeFailed as error:
             self._last_role = str(error)
             if freezes == self._clock.freezes:

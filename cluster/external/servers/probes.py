@@ -1,6 +1,6 @@
 """Runs the probes that check whether a server is ready and whether it is the leader.
 
-Each run of a probe opens a new connection to the loopback interface.
+Each run of a probe opens a new connection, or starts a new process.
 """
 
 from __future__ import annotations
@@ -8,6 +8,8 @@ from __future__ import annotations
 import asyncio
 import os
 import re
+import signal
+from collections.abc import Mapping
 from contextlib import closing, suppress
 from typing import Final, NamedTuple
 
@@ -15,9 +17,11 @@ from cluster.external.maelstrom.message import quote
 from cluster.external.server_file.model import Probe
 from cluster.net import http
 from cluster.net.loopback import Connection
+from cluster.processes.environment import server_environment
 
 RESPONSE_BYTES_MAX: Final = 8 * 1024
 TIMEOUT_S: Final = 1.0
+COMMAND_TIMEOUT_S: Final = 5.0
 # A TCP response has no framing. It is complete once it matches the probe's patterns, or once no more data arrives for
 # this long.
 _QUIET_S = 0.05
@@ -35,31 +39,34 @@ class RoleResult(NamedTuple):
     text: str
 
 
-async def check_ready(probe: Probe) -> None:
-    """Raise `ProbeFailed` unless the server is ready."""
-    status, text = await _request(probe, (probe.expect,) if probe.expect else ())
+async def check_ready(probe: Probe, env: Mapping[str, str] | None = None) -> None:
+    """Raise `ProbeFailed` unless the server is ready. `env` has additional variables for a command."""
+    status, text = await _request(probe, (probe.expect,) if probe.expect else (), env)
     if probe.expect and not re.search(probe.expect, text):
         raise ProbeFailed(f"the response does not match {probe.expect!r}: {quote(text.encode())}")
     if not probe.expect and probe.is_http and not 200 <= status < 300:
         raise ProbeFailed(f"HTTP status {status}")
 
 
-async def read_role(probe: Probe) -> RoleResult:
+async def read_role(probe: Probe, env: Mapping[str, str] | None = None) -> RoleResult:
     """Return the server's role. Raise `ProbeFailed` if it does not respond."""
-    status, text = await _request(probe, (probe.leader, probe.term))
+    status, text = await _request(probe, (probe.leader, probe.term), env)
     found = re.search(probe.term, text) if probe.term else None
     digits = (found[1] if found else None) or ""
     term = int(digits) if _TERM.fullmatch(digits) else 0
     return RoleResult(re.search(probe.leader, text) is not None, term, status, text)
 
 
-async def _request(probe: Probe, patterns: tuple[str, ...]) -> tuple[int, str]:
-    """Send the probe, and return the HTTP status (0 for a TCP probe) and the start of the response.
+async def _request(probe: Probe, patterns: tuple[str, ...], env: Mapping[str, str] | None) -> tuple[int, str]:
+    """Send the probe, and return the HTTP status (0 for other probes) and the start of the response.
 
     `patterns` are the regular expressions that end a TCP response. If there are none, a TCP probe reads nothing.
     """
+    timeout_s = COMMAND_TIMEOUT_S if probe.command else TIMEOUT_S
     try:
-        async with asyncio.timeout(TIMEOUT_S):
+        async with asyncio.timeout(timeout_s):
+            if probe.command:
+                return 0, await _run_command(probe.command, {**server_environment(), **(env or {})})
             payload = None if probe.payload is None else probe.payload.encode()
             if probe.is_http:
                 response = await http.fetch(probe.port, probe.path, payload, RESPONSE_BYTES_MAX)
@@ -69,9 +76,33 @@ async def _request(probe: Probe, patterns: tuple[str, ...]) -> tuple[int, str]:
                     connection.send(payload)
                 return 0, await _read_tcp_response(connection.reader, patterns) if patterns else ""
     except TimeoutError:
-        raise ProbeFailed(f"no response within {TIMEOUT_S:g} s") from None
+        raise ProbeFailed(f"no response within {timeout_s:g} s") from None
     except OSError as error:
         raise ProbeFailed(os.strerror(error.errno).lower() if error.errno else str(error)) from None
+
+
+async def _run_command(command: tuple[str, ...], env: dict[str, str]) -> str:
+    process = await asyncio.create_subprocess_exec(
+        *command,
+        env=env,
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.STDOUT,
+        start_new_session=True,
+    )
+    assert process.stdout is not None
+    output = b""
+    try:
+        while data := await process.stdout.read(RESPONSE_BYTES_MAX):
+            output = (output + data)[:RESPONSE_BYTES_MAX]
+        status = await process.wait()
+    except asyncio.CancelledError:
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(process.pid, signal.SIGKILL)
+        raise
+    if status:
+        raise ProbeFailed(f"{os.path.basename(command[0])} exited with status {status}: {quote(output.strip())}")
+    return output.decode(errors="replace")
 
 
 async def _read_tcp_response(reader: asyncio.StreamReader, patterns: tuple[str, ...]) -> str:

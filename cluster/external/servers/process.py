@@ -155,6 +155,8 @@ class ServerRouter:
             return
         pipes.close_stdin()  # a server has only its stderr pipe, which also receives its stdout
         os.close(pipes.stdout)
+        if process not in self._monitors:  # a setup step
+            return
         self._proxy.set_process_group(process, pipes.pid)
         on_ready = partial(self._workload.gateway.set_server_ready, process, True)
         self._monitoring[process] = self._tasks.create_task(

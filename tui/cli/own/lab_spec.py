@@ -64,6 +64,7 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
         record=options["record"],
         keep=options["keep"],
         allow_external=options["allow_external"],
+        params=dict(map(_parse_param, options["param"])),
         ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
         options=_parse_shared_options(options, command=()),
     )
@@ -75,9 +76,17 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
     return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
 
 
+def _parse_param(text: str) -> tuple[str, str]:
+    name, separator, value = text.partition("=")
+    if not separator:
+        raise UsageError(f"--param: expected NAME=VALUE, got {text[:40]!r}")
+    return name.strip(), value
+
+
 def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
-    if options["allow_external"]:
-        raise UsageError("--allow-external applies only to a server file (FILE.toml)")
+    for name in ("allow_external", "param"):
+        if options[name]:
+            raise UsageError(f"--{name.replace('_', '-')} applies only to a server file (FILE.toml)")
     if options["workload"] == "none":
         raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
     nodes = own_options.select_nodes(options)

@@ -175,6 +175,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     "[default: 10s; servers: 30s]",
 )
 @click.option("--strict", is_flag=True, help="Fail the run if there is any warning.")
+@click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
 @click.option("--allow-external", is_flag=True, help="Allow servers to listen on addresses other than loopback.")
 @click.option(
     "--for",
