@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import datetime
+import datetime as dt
 import queue
 import threading
 import time
@@ -56,14 +56,14 @@ def _default_to_now(convert: Callable[[float], object]) -> _Builtin:
     return _Builtin(lambda seconds=None: convert(_time() if seconds is None else seconds))
 
 
-class _DateTime(datetime.datetime):
+class _DateTime(dt.datetime):
     @classmethod
-    def now(cls, tz: datetime.tzinfo | None = None) -> _DateTime:
+    def now(cls, tz: dt.tzinfo | None = None) -> _DateTime:
         return cls.fromtimestamp(_time(), tz)
 
     @classmethod
     def utcnow(cls) -> _DateTime:
-        return cls.now(datetime.timezone.utc).replace(tzinfo=None)  # noqa: UP017 - `datetime.UTC` needs 3.11
+        return cls.now(dt.timezone.utc).replace(tzinfo=None)  # noqa: UP017 - `datetime.UTC` needs 3.11
 
 
 def install() -> None:
@@ -83,4 +83,4 @@ def install() -> None:
     )
     patch(threading, _time=_monotonic)
     patch(queue, time=_monotonic)
-    patch(datetime, datetime=_DateTime)
+    patch(dt, datetime=_DateTime)

@@ -8,7 +8,7 @@ import os
 import select
 import selectors
 import sys
-from io import open as real_open
+from builtins import open as real_open
 from os import read as real_read
 from os import set_blocking as real_set_blocking
 from select import select as real_select

@@ -1,0 +1,42 @@
+"""Runs small programs under the shims, without an engine. Set NODE_PYTHON to test another Python version."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+import textwrap
+
+import pytest
+
+from cluster.external.sim.process import NodeProcess
+from cluster.external.sim.runtimes import resolve_runtime
+
+PYTHON = os.environ.get("NODE_PYTHON", sys.executable)
+needs_node = pytest.mark.skipif(shutil.which("node") is None, reason="needs Node.js")
+needs_go = pytest.mark.skipif(not (shutil.which("go") and shutil.which("node")), reason="needs Go and Node.js")
+
+
+def write_program(folder, name, source):
+    """Write a program, and return its runtime."""
+    path = folder / name
+    path.write_text(textwrap.dedent(source))
+    return resolve_runtime([PYTHON, "-u", str(path)] if name.endswith(".py") else [str(path)])
+
+
+def run(runtime, inputs=(), *, seed=0, node="n0", until_us=100_000_000, **options):
+    """Deliver `inputs`, a list of (time in µs, line), and return the output as a list of (time in ms, line)."""
+    pending = list(inputs)
+    with NodeProcess(runtime, node, seed, **options) as process:
+        now_us = options.get("now_us", 0)
+        turn = process.start()
+        output = []
+        while True:
+            output += [(now_us // 1_000, line.decode()) for line in turn.lines]
+            times = [at_us for at_us in (turn.wake, pending[0][0] if pending else None) if at_us is not None]
+            now_us = min(times, default=until_us + 1)
+            if now_us > until_us:
+                return output
+            lines = [line.encode() for at_us, line in pending if at_us <= now_us]
+            del pending[: len(lines)]
+            turn = process.tick(now_us, lines)

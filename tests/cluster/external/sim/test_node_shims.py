@@ -1,0 +1,146 @@
+"""The shims that run in Node.js: the one for JavaScript, and the WASI host for Go."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.errors import UsageError
+from cluster.external.sim.process import NodeExited, NodeHung, NodeRefused
+from tests.cluster.external.sim.programs import needs_go, needs_node, run, write_program
+from tests.marks import exhaustive_except
+
+pytestmark = [pytest.mark.processes, needs_node]
+
+READERS = {
+    "readline.js": "require('readline').createInterface({ input: process.stdin }).on('line', console.log);",
+    "module.mjs": """
+        import { createInterface } from 'node:readline';
+        await (await import('node:fs/promises')).readFile(new URL(import.meta.url));
+        for await (const line of createInterface({ input: process.stdin })) console.log(line);""",
+    "pipe.js": "process.stdin.pipe(process.stdout);",
+    "sync.js": "const fs = require('fs'), b = Buffer.alloc(99); for (;;) fs.writeSync(1, b, 0, fs.readSync(0, b));",
+    "spin.js": "process.stdin.pipe(process.stdout); (function spin() { setImmediate(spin); })();",
+}
+
+
+@pytest.mark.parametrize("name", exhaustive_except(READERS, ["module.mjs"]))
+def test_input_is_handled_when_it_is_delivered(tmp_path, name):
+    inputs = [(5_000, "a"), (5_000, "b"), (300_000, "c")]
+    assert run(write_program(tmp_path, name, READERS[name]), inputs, until_us=400_000) == [
+        (5, "a"),
+        (5, "b"),
+        (300, "c"),
+    ]
+
+
+def test_timers_take_virtual_time(tmp_path):
+    source = """
+        import { setTimeout as sleep } from 'node:timers/promises';
+        process.stdin.resume();
+        clearTimeout(+setTimeout(console.log, 500, 'cancelled'));
+        const interval = setInterval(console.log, 2000, 'interval');
+        setTimeout(() => { Promise.resolve('microtask').then(console.log); }, 1000);
+        setTimeout(console.log, 1000, 'second');
+        await sleep(5000);
+        clearInterval(interval);
+        await sleep(9000, null, { signal: AbortSignal.timeout(1000) }).catch((error) => console.log(error.name));
+        console.log(new Date().toISOString(), Math.round(performance.now()));
+    """
+    assert run(write_program(tmp_path, "node.mjs", source)) == [
+        (1_000, "microtask"),
+        (1_000, "second"),
+        (2_000, "interval"),
+        (4_000, "interval"),
+        (6_000, "AbortError"),
+        (6_000, "2023-11-14T22:13:26.000Z 6000"),
+    ]
+
+
+def test_randomness_depends_only_on_the_seed(tmp_path):
+    source = """
+        import { randomBytes, randomInt, randomUUID, webcrypto } from 'node:crypto';
+        process.stdin.resume();
+        const words = webcrypto.getRandomValues(new Uint32Array(2));
+        for (const value of [Math.random(), randomBytes(8).toString('hex'), randomInt(1e9), randomUUID(), words.join(),
+                             webcrypto.randomUUID(), process.pid]) console.log(value);
+    """
+    runtime = write_program(tmp_path, "node.mjs", source)
+    first = run(runtime)
+    assert first == run(runtime)
+    assert [one != other for one, other in zip(first, run(runtime, seed=1), strict=True)] == [True] * 7
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("statement", "feature"),
+    [
+        ("require('net').createServer().listen(0, '127.0.0.1')", "a socket"),
+        ("require('child_process').execSync('true')", "a subprocess"),
+        ("new (require('worker_threads').Worker)('', { eval: true })", "a worker thread"),
+    ],
+)
+def test_unsupported_feature_is_refused_by_name(tmp_path, statement, feature):
+    with pytest.raises(NodeRefused, match=rf"n0 uses {feature} \(node.js, line 2\), which .* faultline own"):
+        run(write_program(tmp_path, "node.js", f"\n{statement}"))
+
+
+def test_uncaught_error_is_the_reason_for_the_exit(tmp_path):
+    with pytest.raises(NodeExited, match=r"^n0 exited with 1: TypeError: no leader$"):
+        run(write_program(tmp_path, "node.js", "setTimeout(() => { throw new TypeError('no leader'); }, 10);"))
+
+
+@pytest.mark.exhaustive
+def test_endless_loop_is_reported_with_its_stack(tmp_path):
+    runtime = write_program(tmp_path, "node.js", "function spin() { for (;;); }\nprocess.stdin.on('data', spin);")
+    with pytest.raises(NodeHung) as hang:
+        run(runtime, [(1, "go")], busy_limit_s=1)
+    assert hang.value.stack[0].startswith(f"at spin ({tmp_path}/node.js:1:")
+
+
+GO_NODE = """
+    package main
+
+    import ("bufio"; "fmt"; "math/rand"; "os"; "time")
+
+    func spin() { for {} }
+
+    func main() {
+        go func() { time.Sleep(2 * time.Second); fmt.Println(time.Now().UTC().Format(time.TimeOnly)) }()
+        for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+            switch lines.Text() {
+            case "random": fmt.Println(rand.Int())
+            case "file": os.ReadFile("/state")
+            case "spin": spin()
+            }
+        }
+    }
+"""
+
+
+@needs_go
+@pytest.mark.slow
+def test_go_program_runs_in_virtual_time(tmp_path):
+    runtime = write_program(tmp_path, "main.go", GO_NODE)
+    first = run(runtime, [(5_000, "random")])
+    assert [first[0][0], first[1]] == [5, (2_000, "22:13:22")]
+    assert first == run(runtime, [(5_000, "random")]) != run(runtime, [(5_000, "random")], seed=1)
+    with pytest.raises(NodeRefused, match="n0 uses a file"):
+        run(runtime, [(1, "file")])
+    with pytest.raises(NodeHung) as hang:
+        run(runtime, [(1, "spin")], busy_limit_s=1)
+    assert "main." in hang.value.stack[0]
+
+
+@needs_go
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ('package main\nimport _ "os/exec"\nfunc main() {}', "imports os/exec, but subprocesses cannot be simulated"),
+        ("package main\nfunc main() { missing() }", r"go build failed: ./main.go:2:15: undefined: missing"),
+        ("package library", "is not a Go program"),
+    ],
+)
+def test_unusable_go_program_is_rejected(tmp_path, source, message):
+    with pytest.raises(UsageError, match=message):
+        write_program(tmp_path, "main.go", source)
