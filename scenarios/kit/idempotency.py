@@ -135,6 +135,7 @@ class IdempotencyGuard:
         compares_fingerprints: Returns whether fingerprints are currently compared.
         ttl_ms: How long a stored result stays valid.
         retry_after_ms: The retry delay to send with a 409 response.
+        log: Receives the events "stored", "conflict" and "expired", with the fields of the request and its key.
     """
 
     def __init__(
@@ -146,6 +147,7 @@ class IdempotencyGuard:
         compares_fingerprints: Callable[[], bool],
         ttl_ms: float,
         retry_after_ms: float = 0.0,
+        log: Callable[[str, dict[str, Any]], None] = lambda event, fields: None,
     ) -> None:
         self._store = store
         self._store_in_transaction = store_in_transaction
@@ -153,6 +155,7 @@ class IdempotencyGuard:
         self._compares_fingerprints = compares_fingerprints
         self._ttl_ns = ttl_ms * 1e6
         self._retry_after_ms = retry_after_ms
+        self._log = log
         # The key locks. Keeping them only in memory is safe, because a crash also ends the requests that held them.
         self._keys_in_progress: set[str] = set()
 
@@ -183,21 +186,26 @@ class IdempotencyGuard:
         self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
     ) -> tuple[ServeOutcome, StatusAndBody]:
         request_fingerprint = fingerprint(request)
+        fields = {**request, "key": key}
         stored = await self._store.find(key)
         if stored is not None:
             if now_ns() - stored.at_ns < self._ttl_ns:
                 return self._replay_or_mismatch(stored, request_fingerprint)
+            self._log("expired", {**fields, "age_ms": round((now_ns() - stored.at_ns) / 1e6)})
             await self._store.forget(key)
 
         def store_result(response: StatusAndBody) -> None:
             if self._store_in_transaction is not None and response[0] == OK:
                 self._store_in_transaction(key, StoredResult(request_fingerprint, *response, now_ns()))
+                self._log("stored", fields)
 
         try:
             response = await effect(store_result)
             if self._store_in_transaction is None and response[0] == OK:
                 await self._store.keep(key, StoredResult(request_fingerprint, *response, now_ns()))
+                self._log("stored", fields)
         except KeyAlreadyUsed:
+            self._log("conflict", fields)
             # Keys are not locked, and a concurrent request stored its result first in a store with unique keys. If
             # results are stored in the effect's transaction, this request's effect has been rolled back.
             first = await self._store.find(key)

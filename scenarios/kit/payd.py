@@ -14,6 +14,7 @@ Process arguments, which all configure idempotency keys and are optional:
         - "lock": The second gets status 409.
     retry_after_ms: The retry delay sent with a 409 response (default 0).
     key_ttl_ms: How long a key is remembered (default one day).
+    logs_results: Whether to log each result that is stored. Expired and conflicting keys are always logged.
 
 Settings, read on every request:
     fencing: "on" rejects a request with a stale fencing token (see `fence.py`).
@@ -84,6 +85,12 @@ async def _build_idempotency_guard(process: Process, db: sqlite3.Connection) -> 
         store: idempotency.Store = await RedisStore.open(process.backends["redis"][0], process.key_prefix, ttl_ms)
     else:
         store = MemoryStore() if args["store"] == "memory" else sql
+
+    def log(event: str, fields: dict[str, Any]) -> None:
+        if event != "stored" or args.get("logs_results"):
+            shown = {name: value for name, value in fields.items() if name != "kind"}
+            process.trace(f"idempotency.{event}", store=args["store"], **shown)
+
     return IdempotencyGuard(
         store,
         store_in_transaction=sql.keep_in_transaction if args["store"] == "same_txn" else None,
@@ -91,6 +98,7 @@ async def _build_idempotency_guard(process: Process, db: sqlite3.Connection) -> 
         compares_fingerprints=lambda: process.setting("fingerprint", "off") == "on",
         ttl_ms=ttl_ms,
         retry_after_ms=args.get("retry_after_ms", 0.0),
+        log=log,
     )
 
 

@@ -16,6 +16,7 @@ from cluster.text.schema import Aliases, join_key
 from scenarios.spec.fault_types import FAULT_NAMES
 
 _SOURCE_KEY: Final = {"source": "of"}
+_ALERT_KEYS: Final = {"expression": "is", "message": "say", "for_s": "lasting_s"}
 # The path of a table, without array indexes -> documented key -> internal key.
 _INTERNAL_KEYS: Final[dict[str, dict[str, str]]] = {
     "": {"process": "proc", "setting": "toggle", "report": "seed", "errata": "erratum"},
@@ -53,13 +54,18 @@ _INTERNAL_KEYS: Final[dict[str, dict[str, str]]] = {
         "target_detect_s": "par_detect_s",
         "target_recover_s": "par_recover_s",
     },
-    "drill.alert": {"expression": "is", "message": "say", "for_s": "lasting_s"},
+    "drill.alert": _ALERT_KEYS,
     "drill.impact": {"expression": "is"},
     "drill.served": {"expression": "is", "fixed": "cured"},
     "drill.service.metric": {"expression": "is"},
     "drill.evidence": _SOURCE_KEY,
     "drill.detail": _SOURCE_KEY,
     "drill.diagnosis": {"correct": "right"},
+    "drill.cause.evidence": _SOURCE_KEY,
+    "drill.cause.detail": _SOURCE_KEY,
+    "drill.all_causes.alert": _ALERT_KEYS,
+    "drill.all_causes.impact": {"expression": "is"},
+    "drill.all_causes.detail": _SOURCE_KEY,
 }
 _INTERNAL_FAULT_TYPES: Final = {documented: stored for stored, documented in FAULT_NAMES.items()}
 # Internal value -> documented value.

@@ -19,6 +19,7 @@ from scenarios.spec.backends import (
     server_names,
     with_valid_server_counts,
 )
+from scenarios.spec.causes import cause_errors
 from scenarios.spec.demo import DemoSpec, demo_errors
 from scenarios.spec.drill import drill_errors
 from scenarios.spec.fault_validation import SpecNames, fault_errors
@@ -74,6 +75,7 @@ def spec_errors(spec: IncidentSpec) -> Iterator[str]:
     yield from view_errors(spec.view, spec.window, (*processes, *servers))
     if spec.has_drill:
         yield from drill_errors(spec.drill, (*processes, *servers), spec.assignments)
+        yield from cause_errors(spec, (*processes, *servers))
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
         yield from _demo_reference_errors(spec, spec.demo)

@@ -61,6 +61,14 @@ def build_diagnoses(right: str, wrong: Sequence[str]) -> tuple[Diagnosis, ...]:
     return (Diagnosis(id=right, text=right, right=True), *others)
 
 
+def id_errors(key: str, text: str) -> Iterator[str]:
+    """Yield an error if `text` cannot be the id of a diagnosis."""
+    if not _ID.match(text):
+        yield f"{key}: expected 2 to 40 characters of a-z, 0-9 and _, starting with a letter, not {text!r}"
+    elif text == FALSE_ALARM_ID:
+        yield f"{key}: {text!r} is already in use; choose another id"
+
+
 def diagnosis_errors(diagnoses: Sequence[Diagnosis], right: str, wrong: Sequence[str]) -> Iterator[str]:
     """Validate the diagnoses of `[drill]` as they are written in the spec."""
     if not diagnoses:
@@ -71,14 +79,10 @@ def diagnosis_errors(diagnoses: Sequence[Diagnosis], right: str, wrong: Sequence
         yield f"drill.{'right' if right else 'wrong'}: cannot be combined with [[drill.diagnosis]]; remove one of them"
     if (count := sum(diagnosis.right for diagnosis in diagnoses)) != 1:
         yield f"drill.diagnosis[0].right: expected exactly one diagnosis with `right = true`, found {count}"
-    used_ids = {FALSE_ALARM_ID}
+    used_ids = set[str]()
     for i, diagnosis in enumerate(diagnoses):
-        if not _ID.match(diagnosis.id):
-            yield (
-                f"drill.diagnosis[{i}].id: expected 2 to 40 characters of a-z, 0-9 and _, starting with a letter, "
-                f"not {diagnosis.id!r}"
-            )
-        elif diagnosis.id in used_ids:
+        yield from id_errors(f"drill.diagnosis[{i}].id", diagnosis.id)
+        if diagnosis.id in used_ids:
             yield f"drill.diagnosis[{i}].id: {diagnosis.id!r} is already in use; choose another id"
         used_ids.add(diagnosis.id)
         if not diagnosis.text.strip():

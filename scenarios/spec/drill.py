@@ -120,6 +120,58 @@ class ActionItem(SpecTable, frozen=True, kw_only=True):
     settings: tuple[str, ...] = ()
 
 
+class Cause(SpecTable, frozen=True, kw_only=True):
+    """A `[[drill.cause]]` table: one of several root causes behind the same page (see `scenarios.spec.causes`).
+
+    `settings`, `fix`, `previous` and `innocent` are lists of `SETTING=VALUE`. `trigger`, `severity`, `key_evidence`,
+    `hints` and `lesson` replace the keys of `[drill]`.
+
+    Attributes:
+        name: The value of `--cause`, and the id of the cause's diagnosis.
+        diagnosis: The text of that diagnosis; by default, the text of the `[[drill.diagnosis]]` with the same id.
+        base, settings: The variant to start from, and the changes to it that make the service fail in this way.
+        fix: The smallest set of changes that fixes the cause.
+        previous: The values before the releases that introduce the cause. Without them, the cause is *latent*: it is
+            present from the start, and the spec's faults expose it.
+        innocent: The values before releases that neither cause nor fix the incident. A drill deploys some of them.
+        evidence_rules (key `evidence`): The records that show this cause. The original cause adds those of `[drill]`.
+        detail: How to find the answer to the detail question, if that differs for this cause.
+        remedy: The fix in words, as an action item for the post-mortem.
+    """
+
+    name: str
+    diagnosis: str = ""
+    base: Literal["broken", "fixed"] = "broken"
+    settings: tuple[str, ...] = ()
+    fix: tuple[str, ...]
+    previous: tuple[str, ...] = ()
+    innocent: tuple[str, ...] = ()
+    trigger: str = ""
+    severity: Literal[1, 2, 3] | None = None
+    key_evidence: str = ""
+    evidence_rules: tuple[EvidenceRule, ...] = msgspec.field(default=(), name="evidence")
+    detail: DetailQuestion | None = None
+    hints: tuple[str, ...] = ()
+    lesson: str = ""
+    remedy: str = ""
+
+
+class AllCauses(SpecTable, frozen=True, kw_only=True):
+    """The `[drill.all_causes]` table: replacements for the parts of `[drill]` that fit only the original cause.
+
+    Attributes:
+        action_items (key `action_item`): The follow-up work besides a cause's `remedy`; by default, the items of
+            `[drill]` that have no `settings`.
+        omitted_diagnoses: The ids of wrong diagnoses that are too close to one of the causes to be offered.
+    """
+
+    alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
+    impact: ImpactUnit | None = None
+    detail: DetailQuestion | None = None
+    action_items: tuple[ActionItem, ...] = msgspec.field(default=(), name="action_item")
+    omitted_diagnoses: tuple[str, ...] = ()
+
+
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table. Only the diagnoses are required.
 
@@ -138,6 +190,11 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         diagnoses (key `diagnosis`): The candidate root causes from which the trainee chooses.
         right, wrong: A short form of `diagnoses`: the texts of the true root cause and of the wrong candidates.
         detail: A free-text question that only the logs can answer.
+
+    The causes, for `faultline drill --cause`:
+        causes (key `cause`): The root causes that the drill can have.
+        all_causes: What the drills of all these causes have in common.
+        cause_name: The cause for which this spec was derived; empty in a spec file.
 
     The evidence, which is the log lines that the trainee pins to support a diagnosis:
         accepts_cited_records (key `cited_evidence`): Whether the records that prove a violation count as evidence.
@@ -185,6 +242,14 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     detail: DetailQuestion | None = None
     action_items: tuple[ActionItem, ...] = msgspec.field(default=(), name="action_item")
     side_effects: tuple[SideEffectUnit, ...] = msgspec.field(default=(), name="side_effect")
+    causes: tuple[Cause, ...] = msgspec.field(default=(), name="cause")
+    all_causes: AllCauses = AllCauses()
+    cause_name: str = ""
+
+    @property
+    def active_cause(self) -> Cause | None:
+        """The cause for which this spec was derived, if any."""
+        return next((cause for cause in self.causes if cause.name == self.cause_name), None)
 
     @property
     def root_cause(self) -> Diagnosis:
@@ -222,7 +287,7 @@ def drill_errors(
     if drill.service is not None:
         yield from _service_errors(drill.service, processes)
     if drill.impact is not None:
-        yield from _impact_errors(drill.impact, processes)
+        yield from _impact_errors("drill.impact", drill.impact, processes)
     yield from duplicate_errors("drill.side_effect", (unit.rule for unit in drill.side_effects))
     for i, unit in enumerate(drill.side_effects):
         for key, text in (("rule", unit.rule), ("one", unit.one), ("many", unit.many)):
@@ -235,6 +300,27 @@ def drill_errors(
         yield from _action_item_errors(f"drill.action_item[{i}]", item, valid_assignments)
     if not drill.accepts_cited_records and not drill.evidence_rules:
         yield "drill.cited_evidence: false requires at least one [[drill.evidence]] table"
+
+
+def shared_table_errors(
+    drill: DrillSpec, processes: tuple[str, ...], valid_assignments: Collection[str]
+) -> Iterator[str]:
+    """Validate `[drill.all_causes]`. The arguments are those of `drill_errors`."""
+    key = "drill.all_causes"
+    shared = drill.all_causes
+    yield from duplicate_errors(f"{key}.alert", (alert.name for alert in shared.alert_rules))
+    for i, alert in enumerate(shared.alert_rules):
+        yield from alert_errors(f"{key}.alert[{i}]", alert, processes)
+    if shared.impact is not None:
+        yield from _impact_errors(f"{key}.impact", shared.impact, processes)
+    if shared.detail is not None:
+        yield from detail_errors(shared.detail, "cured", processes, f"{key}.detail")
+    for i, item in enumerate(shared.action_items):
+        yield from _action_item_errors(f"{key}.action_item[{i}]", item, valid_assignments)
+    wrong_ids = [diagnosis.id for diagnosis in drill.diagnoses if not diagnosis.right]
+    for omitted in shared.omitted_diagnoses:
+        if omitted not in wrong_ids:
+            yield unknown_value_error(f"{key}.omitted_diagnoses", "wrong diagnosis", omitted, wrong_ids)
 
 
 def _action_item_errors(key: str, item: ActionItem, valid_assignments: Collection[str] | None) -> Iterator[str]:
@@ -263,10 +349,10 @@ def _service_errors(service: ServiceOverview, processes: tuple[str, ...]) -> Ite
         yield from expression_errors("drill.service.metric.is", service.metric.expression, processes)
 
 
-def _impact_errors(impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[str]:
-    yield from empty_text_errors("drill.impact.one", impact.one)
-    yield from empty_text_errors("drill.impact.many", impact.many)
+def _impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[str]:
+    yield from empty_text_errors(f"{key}.one", impact.one)
+    yield from empty_text_errors(f"{key}.many", impact.many)
     if impact.expression:
-        yield from expression_errors("drill.impact.is", impact.expression, processes)
+        yield from expression_errors(f"{key}.is", impact.expression, processes)
     if sum(map(bool, (impact.rule or impact.distinct, impact.oracle_metric, impact.expression))) > 1:
-        yield "drill.impact: choose one way to count: `rule` and `distinct`, `oracle_metric`, or `expression`"
+        yield f"{key}: choose one way to count: `rule` and `distinct`, `oracle_metric`, or `expression`"

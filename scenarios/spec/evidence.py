@@ -113,18 +113,20 @@ def evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) ->
     yield from _selection_errors(key, rule, processes)
 
 
-def detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
+def detail_errors(
+    detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...], key: str = "drill.detail"
+) -> Iterator[str]:
     """Yield the validation errors of `[drill.detail]`.
 
     `baseline_variant` is the variant that runs while the service is still healthy.
     """
-    yield from empty_text_errors("drill.detail.question", detail.question)
-    yield from _selection_errors("drill.detail", detail, processes)
+    yield from empty_text_errors(f"{key}.question", detail.question)
+    yield from _selection_errors(key, detail, processes)
     if detail.source and detail.answer_kind != "subject":
-        yield "drill.detail.answer: cannot be combined with `source`; remove one of them"
+        yield f"{key}.answer: cannot be combined with `source`; remove one of them"
     if not detail.source and detail.field != "process":
-        yield "drill.detail.field: applies only to the records of `source`; add `source` or remove this key"
+        yield f"{key}.field: applies only to the records of `source`; add `source` or remove this key"
     if detail.rule and (detail.source or detail.answer_kind != "subject"):
-        yield 'drill.detail.rule: applies only to answer = "subject"; remove this key'
+        yield f'{key}.rule: applies only to answer = "subject"; remove this key'
     if detail.answer_kind == "release" and baseline_variant == "broken":
-        yield 'drill.detail.answer: "release" requires an incident triggered by a release; set baseline = "fixed"'
+        yield f'{key}.answer: "release" requires an incident triggered by a release; set baseline = "fixed"'

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from scenarios.original_reports import IncidentSummary
 from scenarios.records.outcome import fault_name, format_incident_number
+from scenarios.spec.causes import cause_names, spec_for_cause
 from scenarios.spec.faults import Fault
 from scenarios.spec.model import IncidentSpec, OriginalReport
 from scenarios.spec.parts import DurationSpec
@@ -64,6 +65,10 @@ def format_spec(spec: IncidentSpec) -> str:
     if spec.errata:
         lines += ["", "Corrections to the original report"]
         lines += [_format_paragraph(f"- {text}") for text in spec.errata]
+    if spec.drill.causes:
+        lines += ["", "Drill causes (--cause)"]
+        for name in cause_names(spec):
+            lines.append(_format_paragraph(f"{name}: {spec_for_cause(spec, name).drill.root_cause.text}"))
     lines.append("")
     for title, text in (
         ("Key evidence", spec.drill.key_evidence),

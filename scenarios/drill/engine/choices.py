@@ -69,6 +69,16 @@ def pick_incident_choices(
     )
 
 
+def pick_cause_choices(spec: IncidentSpec, count: int, rng: random.Random) -> tuple[Choice, ...]:
+    """Pick every cause of the incident, and other diagnoses up to `count`. The menu is the same for all its causes."""
+    names = {cause.name for cause in spec.drill.causes}
+    causes = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if diagnosis.id in names]
+    others = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if diagnosis.id not in names]
+    menu = [*causes, *rng.sample(others, len(others)), FALSE_ALARM][: max(count, len(causes))]
+    rng.shuffle(menu)
+    return tuple(menu)
+
+
 def shuffle_choices(choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random) -> Menus:
     """Shuffle the current menu and the former one with the same permutation.
 

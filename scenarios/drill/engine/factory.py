@@ -20,7 +20,7 @@ from scenarios.drill.engine.driver import Driver
 from scenarios.drill.engine.incident_driver import IncidentDriver
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Plan, plan_incident_drill
-from scenarios.drill.engine.selection import SEEDED_SLUGS
+from scenarios.drill.engine.selection import SEEDED_SLUGS, pick_cause
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.driver import LabDriver
@@ -33,25 +33,29 @@ from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.trainee.actions import DrillAction, is_v1_script
 from scenarios.drill.trainee.console import Console
+from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
 from scenarios.spec.model import IncidentSpec
 
 
-def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
+def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
     """Return the incident spec for a drill. The lab drill's spec is generated from the seed.
 
-    Raise `UsageError` if the incident has no drill.
+    `cause` is the name of a cause, "random" to pick one from the seed, or "" for the spec as it is written. Raise
+    `UsageError` if the incident has no drill or no such cause.
     """
     spec = build_spec(seed) if slug == LAB else load_incident(slug).spec
     if not spec.drill.diagnoses:
         raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/drill-spec.md)")
-    return spec
+    if not cause:
+        return spec
+    return spec_for_cause(spec, pick_cause(spec, seed) if cause == RANDOM_CAUSE else cause)
 
 
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
     """Plan a drill at the difficulty `level`. `batches` limits the number of batches; 0 uses the level's default."""
     if spec.slug == LAB:
         return plan_lab_drill(seed, level, batches)
-    measured = read_shipped(spec.slug)
+    measured = None if spec.drill.cause_name else read_shipped(spec.slug)
     harmless = measured.harmless if measured is not None else ()
     helpful = measured.helpful_changes if measured is not None else ()
     others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
@@ -77,7 +81,7 @@ def create_session(
         blind: Whether the incident's name is hidden from the trainee.
     """
     journal = Journal(listener, partial(describe_batch_for_console, spec.slug, spec.drill))
-    measured = None if spec.slug == LAB else read_shipped(spec.slug)
+    measured = None if spec.slug == LAB or plan.cause else read_shipped(spec.slug)
     driver: Driver
     if spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
@@ -92,4 +96,6 @@ def create_session(
     session = DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
     if measured is not None:
         session.are_settings_a_fix = partial(is_measured_fix, spec, measured)
+    elif plan.cause:
+        session.are_settings_a_fix = lambda settings: settings == spec.variant_settings("canonical")
     return session

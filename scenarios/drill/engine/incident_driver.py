@@ -25,7 +25,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch, Plan
-from scenarios.drill.engine.releases import baseline_uses_fixed_variant
+from scenarios.drill.engine.releases import baseline_uses_fixed_variant, planned_settings
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.scoring.ground_truth import GroundTruth
@@ -131,9 +131,7 @@ class IncidentDriver:
 
     def _planned_settings(self, batch: Batch) -> dict[str, str]:
         """Return the settings that a batch has if the trainee changes nothing."""
-        fixed = baseline_uses_fixed_variant(self._spec) and not batch.affected
-        released = dict(decoy.change.split("=", 1) for decoy in self._plan.decoys if decoy.batch <= batch.number)
-        return self._spec.variant_settings("canonical" if fixed else "broken") | released
+        return planned_settings(self._spec, self._plan.decoys, batch.number, is_affected=batch.affected)
 
     # ---- batches
 

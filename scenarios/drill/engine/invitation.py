@@ -23,25 +23,29 @@ _SOCKET_NAME_TEMPLATE: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{ba
 
 
 class Invitation(msgspec.Struct, frozen=True):
-    """The offered drill. `level` is its difficulty. `batches` limits the number of batches; 0 uses the default."""
+    """The offered drill. `level` is its difficulty. `batches` limits the number of batches; 0 uses the default.
+
+    `cause_number` is the position of the cause among the incident's causes, from 1; 0 uses the spec as it is written.
+    """
 
     seed: int
     level: int
     batches: int
+    cause_number: int = 0
 
 
 @contextmanager
 def publish_invitation(invitation: Invitation) -> Iterator[None]:
     """Publish the invitation for the duration of the block. Raise `OSError` if a sandbox forbids the socket."""
     fields = msgspec.structs.asdict(invitation)
-    with named_socket(_SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=os.getpid(), **fields)):
+    suffix = f"-{invitation.cause_number}" if invitation.cause_number else ""
+    with named_socket(_SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=os.getpid(), **fields) + suffix):
         yield
 
 
 def list_invitations() -> list[Invitation]:
     """Return this user's open invitations, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
-    found = match_named_sockets(
-        _SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number)
-    )
-    return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, groups)) for groups in found)]
+    name = _SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number)
+    found = ([int(group or 0) for group in groups] for groups in match_named_sockets(f"{name}(?:-{number})?"))
+    return [Invitation(*numbers) for _, *numbers in sorted(found)]

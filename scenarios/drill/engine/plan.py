@@ -15,8 +15,8 @@ from zlib import crc32
 import msgspec
 from msgspec.structs import force_setattr, replace
 
-from scenarios.drill.engine.choices import Choice, pick_incident_choices
-from scenarios.drill.engine.releases import Decoy, list_trigger_settings, plan_decoys
+from scenarios.drill.engine.choices import Choice, Menus, pick_cause_choices, pick_incident_choices
+from scenarios.drill.engine.releases import Decoy, list_trigger_settings, plan_cause_decoys, plan_decoys
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.spec.model import IncidentSpec, SettingSpec
 
@@ -61,6 +61,7 @@ class Plan(msgspec.Struct, frozen=True):
         former_choices: The root causes that older faultline versions offered for this seed. They are not displayed, but
             keep the drill scripts of those versions working.
         trigger_release_ids: The ids of the triggers; empty if an injected fault causes the incident.
+        cause: The name of the cause (see `scenarios.spec.causes`); empty if the drill does not vary its cause.
     """
 
     slug: str
@@ -74,6 +75,7 @@ class Plan(msgspec.Struct, frozen=True):
     root_cause_id: str = msgspec.field(default="", name="right_id")
     former_choices: tuple[Choice, ...] = ()
     trigger_release_ids: tuple[str, ...] = msgspec.field(default=(), name="trigger_releases")
+    cause: str = ""
 
     def __post_init__(self) -> None:
         if not self.choices:  # saved before root causes had ids: the stored text serves as the id
@@ -120,7 +122,12 @@ def plan_incident_drill(
     difficulty = LEVELS[level]
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
-    choices, former_choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
+    if (cause := spec.drill.active_cause) is None:
+        choices, former_choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
+        decoys = plan_decoys(spec, harmless, baseline_batches, difficulty.max_decoys, rng)
+    else:
+        choices, former_choices = Menus(pick_cause_choices(spec, difficulty.choice_count, rng), ())
+        decoys = plan_cause_decoys(spec, cause, baseline_batches, difficulty.max_decoys, rng)
     root_cause = spec.drill.root_cause
     plan = Plan(
         spec.slug,
@@ -129,9 +136,10 @@ def plan_incident_drill(
         batch_list,
         tuple(choice.text for choice in choices),
         root_cause.text,
-        tuple(plan_decoys(spec, harmless, baseline_batches, difficulty.max_decoys, rng)),
+        tuple(decoys),
         choices,
         root_cause.id,
         former_choices,
+        cause=spec.drill.cause_name,
     )
     return replace(plan, trigger_release_ids=tuple(map(plan.release_id, list_trigger_settings(spec, helpful))))

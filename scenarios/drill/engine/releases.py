@@ -2,8 +2,8 @@
 
 There are two kinds of release:
 
-- A *trigger* causes the incident. It changes a setting from its fixed value to its broken value. If an injected fault
-  causes the incident, there is no trigger.
+- A *trigger* causes the incident. It changes a setting to its broken value. If an injected fault exposes a latent
+  cause, there is no trigger.
 - A *decoy* is a change that is known from measurements to be harmless. Decoys teach the trainee that a recent change
   is not necessarily the cause.
 """
@@ -17,17 +17,39 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.spec.causes import parse_assignments
+from scenarios.spec.drill import Cause
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 
 _STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
+_DECOY_AT_ONSET_PROBABILITY = 0.75  # how often a cause's decoy starts in the same batch as the incident
 
 
-class Decoy(msgspec.Struct, frozen=True):
-    """A harmless release that applies from the batch with the number `batch` onwards."""
+class Decoy(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A harmless release that applies from the batch with the number `batch` onwards.
+
+    `previous` is the setting's value in earlier batches; if it is empty, that is the value in the baseline variant.
+    """
 
     batch: int
     change: SettingChange = msgspec.field(name="setting")
+    previous: str = ""
+
+
+def planned_settings(spec: IncidentSpec, decoys: Iterable[Decoy], batch: int, *, is_affected: bool) -> dict[str, str]:
+    """Return the settings of the batch with the number `batch` if the trainee changes nothing."""
+    settings = spec.variant_settings("broken")
+    if not is_affected and (cause := spec.drill.active_cause) is not None:
+        settings |= parse_assignments(cause.previous)
+    elif not is_affected and baseline_uses_fixed_variant(spec):
+        settings = spec.variant_settings("canonical")
+    for decoy in decoys:
+        if decoy.batch <= batch:
+            settings |= parse_assignments([decoy.change])
+        elif decoy.previous:
+            settings[setting_name(decoy.change)] = decoy.previous
+    return settings
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
@@ -37,6 +59,8 @@ def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
 
 def list_trigger_settings(spec: IncidentSpec, helpful: Sequence[SettingChange]) -> list[str]:
     """Return the names of the settings that the triggers change. `helpful` has the changes that reduce the impact."""
+    if (cause := spec.drill.active_cause) is not None:
+        return [setting_name(change) for change in cause.previous]
     if not baseline_uses_fixed_variant(spec):
         return []
     released = [setting for setting in spec.settings if setting.fixed != setting.broken]
@@ -60,6 +84,21 @@ def plan_decoys(
         if len(chosen) < count and name not in chosen and are_compatible(spec, (*chosen.values(), change)):
             chosen[name] = change
             yield Decoy(rng.randint(first, baseline_batch_count + 1), change)
+
+
+def plan_cause_decoys(
+    spec: IncidentSpec, cause: Cause, baseline_batch_count: int, count: int, rng: random.Random
+) -> Iterator[Decoy]:
+    """Yield `count` or one more of the cause's innocent releases, or all of them if it has fewer; at least one.
+
+    Most of them start with the incident, like a trigger, so the time of a release does not show whether it is one.
+    """
+    current = spec.variant_settings("broken")
+    onset = baseline_batch_count + 1
+    sample_size = min(max(1, count + rng.randint(0, 1)), len(cause.innocent))
+    for name, previous in parse_assignments(rng.sample(cause.innocent, sample_size)).items():
+        batch = onset if rng.random() < _DECOY_AT_ONSET_PROBABILITY else rng.randint(2, onset - 1)
+        yield Decoy(batch, f"{name}={current[name]}", previous)
 
 
 def are_compatible(spec: IncidentSpec, changes: Iterable[SettingChange]) -> bool:

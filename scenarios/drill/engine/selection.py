@@ -1,4 +1,4 @@
-"""Selects the incident for a blind drill, in which the incident's name is hidden until the debrief.
+"""Selects the incident and the cause for a blind drill, in which both are hidden until the debrief.
 
 The choice follows the spaced repetition schedule in `report.practice`: an incident is due again some days
 after its last drill.
@@ -10,6 +10,7 @@ not change the selection (see `SEEDED_SLUGS`).
 
 from __future__ import annotations
 
+import random
 from collections.abc import Sequence
 from itertools import count
 from zlib import crc32
@@ -17,6 +18,7 @@ from zlib import crc32
 from cluster.core.errors import UsageError
 from scenarios.drill.report.practice import next_due_incident
 from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.spec.causes import cause_names
 from scenarios.spec.model import IncidentSpec
 
 SEED_COUNT = 2**32
@@ -65,6 +67,17 @@ def pick_incident(
 ) -> IncidentSpec:
     """Pick an incident from the seed. With past `drills`, prefer incidents that are due at the Unix time `now_s`."""
     return next_due_incident(specs, drills, now_s, crc32(str(seed).encode()))
+
+
+def pick_cause(spec: IncidentSpec, seed: int, drills: Sequence[SavedDrill] = ()) -> str:
+    """Pick one of the incident's causes from the seed.
+
+    Avoid the cause of the incident's latest drill in `drills`, unless that would leave no doubt about the next one.
+    """
+    names = cause_names(spec)
+    past = [drill.log.plan.root_cause_id for drill in drills if drill.log.plan.slug == spec.slug]
+    others = [name for name in names if name not in past[-1:]]
+    return random.Random(f"{seed}/{spec.slug}/cause").choice(others if len(others) > 1 else names)
 
 
 def find_seed(slug: str, specs: Sequence[IncidentSpec], first_seed: int) -> int:

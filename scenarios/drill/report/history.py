@@ -38,7 +38,7 @@ def score_and_save(
 
     `blind` records whether the incident's name was hidden from the trainee.
     """
-    effects = None if spec.slug == LAB else load_effects(None, spec.slug)
+    effects = None if spec.slug == LAB or log.plan.cause else load_effects(None, spec.slug)
     score = score_drill(log, spec.drill)
     drill = SavedDrill(format_version(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
     if folder is not None:

@@ -18,7 +18,7 @@ DEFAULT_LEVEL = 2
 
 
 def choose_incident(
-    slug: str, family: str, seed: int | None, effective_seed: int, *, any_incident: bool, lab: bool
+    slug: str, family: str, seed: int | None, effective_seed: int, *, any_incident: bool, lab: bool, cause: str = ""
 ) -> IncidentSpec:
     """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
 
@@ -29,17 +29,23 @@ def choose_incident(
         effective_seed: The seed to use: `seed`, or a random one if that is None.
         any_incident: The `--random` option, which also ignores the practice history.
         lab: The `--lab` option, which selects a fault in a lab cluster instead of a catalog incident.
+        cause: The `--cause` option, or "". Without it, the cause varies only if there is neither a slug nor a seed.
     """
     from scenarios.catalog import load_pack_specs, load_specs
     from scenarios.drill.engine.factory import load_drill_spec
-    from scenarios.drill.engine.selection import filter_by_family, pick_incident, seeded_specs
+    from scenarios.drill.engine.selection import filter_by_family, pick_cause, pick_incident, seeded_specs
     from scenarios.drill.lab.faults import LAB
     from scenarios.drill.report.history import load_all
+    from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
 
     if sum(map(bool, (slug, family or any_incident, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
+    if lab and cause:
+        raise UsageError("--cause cannot be combined with --lab: the seed selects the fault of a lab drill")
     if slug or lab:
-        return load_drill_spec(LAB if lab else slug, effective_seed)
+        return load_drill_spec(LAB if lab else slug, effective_seed, cause)
+    if cause not in ("", RANDOM_CAUSE) and seed is None:
+        raise UsageError(f"--cause {cause} requires the SLUG of an incident; or use --cause {RANDOM_CAUSE}")
     if seed is None:
         candidates = [spec for spec in (*load_specs(), *load_pack_specs()) if spec.drill.diagnoses]
     else:
@@ -47,4 +53,7 @@ def choose_incident(
     if family:
         candidates = filter_by_family(candidates, family)
     history = [] if any_incident or seed is not None else load_all(drills_home())[0]
-    return pick_incident(candidates, effective_seed, history, time.time())
+    spec = pick_incident(candidates, effective_seed, history, time.time())
+    if seed is None:
+        return spec_for_cause(spec, pick_cause(spec, effective_seed, history))
+    return load_drill_spec(spec.slug, seed, cause)

@@ -54,6 +54,10 @@ JoinRole = Literal["trainee", "instructor", "observer"]
 NAME_CHARS_MAX = 60
 
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
+_CAUSE_HELP = (
+    "Select one of the incident's root causes, which `faultline show SLUG` lists.  [default: random; with SLUG or "
+    "--seed, the original cause]"
+)
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
@@ -101,6 +105,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option(
     "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
 )
+@click.option("--cause", default="", metavar="NAME|random", help=_CAUSE_HELP)
 @click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVEL_HELP)
 @click.option(
     "--batches",
@@ -131,6 +136,7 @@ def command(
     slug: str,
     any_incident: bool,
     family: str,
+    cause: str,
     level: int,
     batches: int | None,
     lab: bool,
@@ -155,7 +161,6 @@ def command(
     that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
     incident's name or number, or the path of its directory.
     """
-    from scenarios.catalog import pack_directory
     from scenarios.drill.engine.factory import plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
     from scenarios.run.runner import choose_seed
@@ -168,12 +173,11 @@ def command(
     interactive = not script and sys.stdin.isatty() and not (as_json and is_background_job())
     _check_share_options(share, responders, role, script=bool(script), lines=lines, ascii_only=ascii_only)
     if role is not None:
-        from tui.cli.drill.join import find_drill_for_trainee, invite_trainee, join_drill
+        from tui.cli.drill.join import find_drill_for_trainee, find_invited_cause, invite_trainee, join_drill
 
         if any_incident or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
-        if slug and role != "instructor" and not (role == "trainee" and pack_directory(slug)):
-            raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
+        _check_choice_for_role(role, slug, cause)
         if script and role != "trainee":
             raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
         if (trainee or out) and role != "trainee":
@@ -181,7 +185,8 @@ def command(
         if find_metrics_server() is not None and role != "trainee":
             raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
         if role != "trainee":
-            return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(role, seed)
+            first_seed = choose_seed(seed)
+            return invite_trainee(slug, first_seed, level, batches or 0, cause) if slug else join_drill(role, seed)
         chosen = find_drill_for_trainee(seed, interactive=interactive or share is not None)
         if isinstance(chosen, ClaimedCheckpoint):
             resumed_plan = chosen.log.plan
@@ -192,15 +197,17 @@ def command(
             scale = chosen.resume_state.scale
             blind = chosen.blind
             seed = resumed_plan.seed
+            cause = resumed_plan.cause
             level = resumed_plan.level
             batches = len(resumed_plan.batches)
         else:
             seed = chosen.seed
+            cause = find_invited_cause(chosen)
             level = chosen.level
             batches = chosen.batches
     requested_seed = seed
     seed = choose_seed(seed)
-    spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab)
+    spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab, cause=cause)
     runs_path = ensure_runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
     actions = _read_actions(script, spec, plan) if script else ()
@@ -234,6 +241,16 @@ def command(
     return _run_solo_drill_and_report(
         options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
     )
+
+
+def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
+    """Raise `UsageError` if a user who joins in `role` may not choose the incident or its cause."""
+    from scenarios.catalog import pack_directory
+
+    if slug and role != "instructor" and not (role == "trainee" and pack_directory(slug)):
+        raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
+    if cause and not (slug and role == "instructor"):
+        raise UsageError("--cause cannot be combined with --join, except in `--join instructor SLUG`")
 
 
 def _check_share_options(

@@ -18,9 +18,11 @@ from cluster.text.plaintext import mask_controls
 from scenarios.catalog import command_argument, load_incident, load_specs, pack_directory
 from scenarios.drill.engine.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
 from scenarios.drill.engine.checkpoints import claim_checkpoint
+from scenarios.drill.engine.factory import load_drill_spec
 from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
 from scenarios.drill.engine.resumable import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
-from scenarios.drill.engine.selection import find_seed
+from scenarios.drill.engine.selection import find_seed, pick_incident, seeded_specs
+from scenarios.spec.causes import cause_names
 from tui.cli.drill.choice import DEFAULT_LEVEL
 from tui.cli.exits import GOOD
 from tui.cli.incident.options import print_progress
@@ -60,12 +62,13 @@ def _describe_terminal(pid: int) -> str:
     return f" on {terminal}" if terminal else ""
 
 
-def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
+def invite_trainee(slug: str, first_seed: int, level: int, batches: int, cause: str = "") -> int:
     """Invite a trainee to a drill of the incident named `slug`, wait for it to start, and join as the instructor.
 
     Args:
         first_seed: The lowest random seed that the drill may use.
         batches: How many times the drill runs its workload, or 0 for the level's default.
+        cause: The `--cause` option, or "".
     """
     if pack_directory(slug) is not None:  # no seed selects it
         raise UsageError(
@@ -77,6 +80,9 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     # not see the name.
     seed = find_seed(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
+    options += f" --cause {cause}" * bool(cause)
+    spec = load_drill_spec(slug, seed, cause)
+    cause_number = cause_names(spec).index(spec.drill.cause_name) + 1 if spec.drill.cause_name else 0
     remote_hint = f"To run the same drill on another machine:\n  faultline drill --seed {seed}{options}"
     local_hint = (
         "Waiting for a trainee. The incident's name will be hidden.\nIn another terminal:\n  faultline drill --join"
@@ -84,7 +90,7 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     print(with_launcher_name(f"{local_hint}\n{remote_hint}"), flush=True)
     earlier = {*list_running_drills()}
     try:
-        with publish_invitation(Invitation(seed, level, batches)):
+        with publish_invitation(Invitation(seed, level, batches, cause_number)):
             while not (
                 started := [drill for drill in list_running_drills() if drill.seed == seed and drill not in earlier]
             ):
@@ -92,6 +98,13 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     except OSError as error:
         raise EnvironmentFailed(f"cannot open a socket to wait for a trainee: {error.strerror}") from None
     return asyncio.run(_follow_drill(started[0], "instructor"))
+
+
+def find_invited_cause(invitation: Invitation) -> str:
+    """Return the name of the cause that the instructor selected, or ""."""
+    if not invitation.cause_number:
+        return ""
+    return cause_names(pick_incident(seeded_specs(load_specs()), invitation.seed))[invitation.cause_number - 1]
 
 
 def find_drill_for_trainee(seed: int | None, *, interactive: bool) -> Invitation | ClaimedCheckpoint:

@@ -180,7 +180,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
 def with_effects(drill: SavedDrill) -> SavedDrill:
     """Return the drill with its incident's effects. If it has none, load any that were measured on this machine."""
     slug = drill.log.plan.slug
-    if drill.effects is not None or slug == LAB or find_spec(replace(drill, spec=None)) is None:
+    if drill.effects is not None or slug == LAB or drill.log.plan.cause or find_spec(replace(drill, spec=None)) is None:
         return drill
     return replace(drill, effects=load_effects(effects_home(), slug, _warn_once))
 

@@ -53,6 +53,7 @@ from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState
 from scenarios.run.runner import choose_seed
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
+from scenarios.spec.causes import RANDOM_CAUSE
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.debrief_view import Debrief
@@ -168,7 +169,7 @@ class DrillRun:
             self._options = replace(
                 self._options,
                 seed=seed,
-                spec=load_drill_spec(self._options.spec.slug, seed),
+                spec=load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else ""),
                 blind=False,
                 checkpoint=None,
             )
@@ -220,7 +221,8 @@ class DrillRun:
     def _build_debrief(self, drill: SavedDrill) -> Debrief:
         slug = self._options.spec.slug
         warnings: list[str] = []
-        measured = load_effects(self._options.matrix_results_dir, slug, warnings.append) if slug != LAB else None
+        is_measured = slug != LAB and not self._plan.cause  # effects are measured for the spec as it is written
+        measured = load_effects(self._options.matrix_results_dir, slug, warnings.append) if is_measured else None
         return build_debrief(drill, self._options.spec, measured, tuple(warnings))
 
     async def _run_session(self) -> DrillLog:
