@@ -288,10 +288,7 @@ def drill_errors(
         yield from _service_errors(drill.service, processes)
     if drill.impact is not None:
         yield from _impact_errors("drill.impact", drill.impact, processes)
-    yield from duplicate_errors("drill.side_effect", (unit.rule for unit in drill.side_effects))
-    for i, unit in enumerate(drill.side_effects):
-        for key, text in (("rule", unit.rule), ("one", unit.one), ("many", unit.many)):
-            yield from empty_text_errors(f"drill.side_effect[{i}].{key}", text)
+    yield from _side_effect_errors(drill.side_effects)
     for i, rule in enumerate(drill.evidence_rules):
         yield from evidence_errors(f"drill.evidence[{i}]", rule, processes)
     if drill.detail is not None:
@@ -321,6 +318,13 @@ def shared_table_errors(
     for omitted in shared.omitted_diagnoses:
         if omitted not in wrong_ids:
             yield unknown_value_error(f"{key}.omitted_diagnoses", "wrong diagnosis", omitted, wrong_ids)
+
+
+def _side_effect_errors(units: tuple[SideEffectUnit, ...]) -> Iterator[str]:
+    yield from duplicate_errors("drill.side_effect", (unit.rule for unit in units))
+    for i, unit in enumerate(units):
+        for key, text in (("rule", unit.rule), ("one", unit.one), ("many", unit.many)):
+            yield from empty_text_errors(f"drill.side_effect[{i}].{key}", text)
 
 
 def _action_item_errors(key: str, item: ActionItem, valid_assignments: Collection[str] | None) -> Iterator[str]:
