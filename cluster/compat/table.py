@@ -1,8 +1,18 @@
 """The compatibility table: every Python name of an earlier release that has since moved or changed.
 
 Entries can form a chain: if a name changes again, add an entry for that change and keep the existing one. After a
-change to `MEMBERS` or `CALLS`, or a move of a class or function that they mention, run `python -m cluster.compat`. See
-"Python names" in docs/formats.md.
+change to `MEMBERS` or `CALLS`, or a move of a class or function that they mention, run `python -m cluster.compat`. The
+table is loaded only when a name is missing. If a name has no direct replacement, point its entry to an adapter in
+`cluster/compat_adapters.py`.
+
+The table cannot express these changes:
+
+- A new parameter order or required parameter of a method, or of a name that the current code still uses.
+- A renamed keyword of a struct's or a compiled class's constructor, unless the class is moved or renamed too.
+- A renamed method that users implement without subclassing, as in the `Lock` and `Store` protocols.
+- An old path or name that is reused for something else: an existing one takes precedence over the table.
+
+Renaming a method's keyword adds a function call to every call of that method, so measure it on a hot path.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Size, nesting and number limits of input files. The table in docs/limits.md is generated from these constants."""
+"""Size, nesting and number limits of input files. The table in docs/reference.md is generated from them."""
 
 from __future__ import annotations
 

@@ -115,22 +115,20 @@ def _incidents() -> Iterator[str]:
     """List each incident's symptom, root cause and fix, in one table per family."""
     specs = sorted(load_specs(), key=lambda spec: spec.scenario.number)
     for family, members in groupby(specs, key=lambda spec: spec.scenario.family):
-        yield f"\n## {family}\n"
-        yield from _table(("#", "Incident", "Symptom", "Root cause", "Fix", "Fixed run"), map(_incident_row, members))
+        yield f"\n### {family}\n"
+        yield from _table(("#", "Incident", "Symptom", "Root cause", "Fix"), map(_incident_row, members))
     yield ""
 
 
 def _incident_row(spec: IncidentSpec) -> tuple[str, ...]:
     cause = next(diagnosis.text for diagnosis in spec.drill.diagnoses if diagnosis.right)
     fix = spec.drill.fixing_actions[0]
-    changed = (f"{toggle.name}={toggle.fixed}" for toggle in spec.settings if toggle.fixed != toggle.broken)
     return (
         str(spec.scenario.number),
         f"`{spec.slug}`",
         spec.report.impact,
         cause,
         fix[0].upper() + fix[1:],
-        _code(changed),
     )
 
 
@@ -215,8 +213,6 @@ def _election() -> Iterator[str]:
     )
 
 
-_CRASH = ("7 -n 3 --calm", "to 1s", "crash leader for 2s", "to role leader")
-_GOSSIP = ("52 -n 7 --calm --set interval=100ms", "to 1s")
 TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "keys": _keys,
     "commands": lambda: _verbs(VERBS),
@@ -226,24 +222,8 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "incidents": _incidents,
     "limits": _limits,
     "election": _election,
-    "new leader": lambda: _debugged(*_CRASH, "why"),
-    "lost vote": lambda: _debugged(*_CRASH, "drop", "compare"),
-    "uncommitted entry": lambda: _debugged(
-        "4 --calm --clients 1",
-        "to 1s",
-        "partition leader,followers.1 | rest for 1s",
-        "put color blue",
-        "to 1.2s",
-        "show n1",
-        "why commit 21 of n1",
-    ),
-    "suspicion": lambda: _debugged(*_GOSSIP, "isolate n7 for 2s", "to n7 suspected by n1", "why", "show n1 phi"),
-    "rumor": lambda: _debugged(*_GOSSIP, "isolate n7 for 2s", "rumor tea", "to 4s", "why rumor"),
-    "old value": lambda: _debugged(
-        "13 --calm --clients 3 --break serve_reads_locally --break check_quorum",
-        "to 1s",
-        "partition leader,followers.1 | rest for 3s",
-        "why violation",
+    "lost vote": lambda: _debugged(
+        "7 -n 3 --calm", "to 1s", "crash leader for 2s", "to role leader", "why", "drop", "compare"
     ),
     "blame": lambda: _debugged(
         "3 --break credit_acks_to_wrong_follower --faults crash,partition --steps 3000", "why violation", "blame"

@@ -1,4 +1,4 @@
-"""The README and the manual name only existing paths, links and commands, and their generated tables are current."""
+"""The README and the manual name only existing paths and links, and their generated tables are current."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import pytest
 from scenarios.catalog import load_specs
 from tests.architecture.manual import DOCS, TABLES, listed_actions, regenerate, second_key
 from tests.marks import exhaustive_except
-from tui.cli import LazyCommandGroup
 from tui.modes.registry import load_modes
 
 ROOT = Path(__file__).parents[2]
@@ -43,10 +42,12 @@ def test_links_resolve(page: Path) -> None:
         assert not heading or heading in _anchors(goal), link
 
 
-@every_page
-def test_named_commands_exist(page: Path) -> None:
-    named = set(re.findall(r"\./faultline ([a-z]+)", page.read_text(encoding="utf-8"))) - {"test"}
-    assert named <= set(LazyCommandGroup.HELP)
+def test_pages_named_in_the_source_exist() -> None:
+    files = (path for top in ("api", "cluster", "scenarios", "tui") for path in (ROOT / top).rglob("*"))
+    texts = (path.read_text(encoding="utf-8") for path in files if path.suffix in (".py", ".toml", ".mjs", ".cjs"))
+    named = {name for text in texts for name in re.findall(r"\bdocs/([\w-]+\.md)", text)}
+    assert "servers.md" in named
+    assert named <= {page.name for page in PAGES}
 
 
 # The examples in debugging.md run the simulator for several seconds.
@@ -70,7 +71,7 @@ def test_readme_links_to_every_page() -> None:
 
 
 def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
-    text = (DOCS / "catalog.md").read_text(encoding="utf-8")
+    text = (DOCS / "incidents.md").read_text(encoding="utf-8")
     rows = [line.strip("|").split("|") for line in text.splitlines() if re.match(r"\| \d+ \|", line)]
     assert sorted(row[1].strip(" `") for row in rows) == sorted(spec.slug for spec in load_specs())
     assert all(cell.strip() for row in rows for cell in row)

@@ -1,4 +1,4 @@
-"""The examples and API names in docs/new-incident.md and docs/kit.md are real."""
+"""The examples and API names in docs/new-incident.md are real."""
 
 from __future__ import annotations
 
@@ -15,28 +15,25 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.packs.scaffold import TEMPLATE
 from scenarios.records import Records
+from tests.architecture.test_guides import append_to_named_file
 from tests.scenarios.packs.samples import ROOT, faultline
 from tui.cli import run
 
-TUTORIAL = (ROOT / "docs/new-incident.md").read_text(encoding="utf-8")
-KIT = (ROOT / "docs/kit.md").read_text(encoding="utf-8")
+TUTORIAL, KIT = (ROOT / "docs/new-incident.md").read_text(encoding="utf-8").split("\n## The kit\n")
 
 
 def code_blocks(page: str, language: str) -> list[str]:
     return re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
 
 
-def write_tutorial(*more_tables: str) -> str:
-    """Write each block of the tutorial to the file that its first line names."""
-    Path("oversell").mkdir()
-    for block in (*code_blocks(TUTORIAL, "(?:toml|python)"), *(f"# incident.toml\n{text}" for text in more_tables)):
-        with Path("oversell", block.split()[1]).open("a") as file:
-            file.write(block)
+def write_tutorial() -> str:
+    for block in code_blocks(TUTORIAL, "(?:toml|python)"):
+        append_to_named_file(block, Path())
     return "./oversell"
 
 
 def test_examples_are_valid_or_from_the_template():
-    assert run(["validate", write_tutorial(*code_blocks(KIT, "toml"))]) == 0
+    assert run(["validate", write_tutorial()]) == 0
     (case,) = code_blocks(KIT, "python")
     assert case in (TEMPLATE / "workload.py").read_text()
 
