@@ -23,6 +23,7 @@ from cluster.sim.schedule import iter_schedule
 from cluster.sim.script_parsing import compile_script
 from cluster.sim.setup import Setup, check_setup
 from cluster.text.documents import DocumentError, decode_json
+from cluster.text.escaping import quote_path
 from cluster.text.plaintext import TextDecodeError, decode_text
 
 # The version of the file format. Each version added something:
@@ -31,7 +32,10 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 4: `simulator_revision`, `Setup.script_revision` and `recording`.
 # 5: the gossip rate, tuning and workload.
 # 6: `Setup.keep_going`. A run without it is still saved as version 5, which earlier releases can replay.
-VERSION: Final = 6
+# 7: a run of a user's program (see `cluster.external.sim.repro`). The built-in cluster never uses this version.
+VERSION: Final = 7
+PROGRAM_VERSION: Final = 7
+_VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
 # of an existing seed. The saved repros in the tests detect such a change.
@@ -84,7 +88,7 @@ def build_repro(outcome: Outcome) -> Repro:
     violation = outcome.violation or _NO_VIOLATION
     setup = outcome.setup if outcome.setup.schedule is None else msgspec.structs.replace(outcome.setup, fault_kinds=())
     return Repro(
-        format=f"faultline repro {VERSION if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING}",
+        format=f"faultline repro {_VERSION_WITH_KEEP_GOING if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING}",
         simulator_revision=SIMULATOR_REVISION,
         monitor=violation.check_name,
         evidence=violation.evidence,
@@ -110,10 +114,10 @@ def decode_repro(data: bytes, name: str) -> Repro:
 
     Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
     """
+    if read_version(data, name) == PROGRAM_VERSION:
+        raise UsageError(f"{name} is the repro of a program: use `faultline sim --repro {quote_path(name)} PROGRAM`")
     try:
-        repro = _decode(decode_text(data), name)
-    except TextDecodeError as error:
-        raise UsageError(f"{name}:{error.line}: not a faultline repro file: {error.reason}") from None
+        repro = _decode(decode_text(data))
     except DocumentError as error:
         raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
     try:
@@ -123,8 +127,14 @@ def decode_repro(data: bytes, name: str) -> Repro:
     return repro
 
 
-def _decode(text: str, name: str) -> Repro:
-    written_as = " ".join(decode_json(text, _FormatField).format.split())
+def read_version(data: bytes, name: str) -> int:
+    """Return the format version of a repro file. Raise the same errors as `decode_repro`."""
+    try:
+        written_as = " ".join(decode_json(decode_text(data), _FormatField).format.split())
+    except TextDecodeError as error:
+        raise UsageError(f"{name}:{error.line}: not a faultline repro file: {error.reason}") from None
+    except DocumentError as error:
+        raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
     version = _FORMAT.match(written_as)
     if version is None:
         raise UsageError(
@@ -132,6 +142,10 @@ def _decode(text: str, name: str) -> Repro:
         )
     if int(version[1]) > VERSION:
         raise NewerFormat(name, "repro", int(version[1]), VERSION)
+    return int(version[1])
+
+
+def _decode(text: str) -> Repro:
     repro = decode_json(text, Repro)
     stored = decode_json(text, _StoredSetup)
     setup = repro.setup

@@ -1,0 +1,246 @@
+"""`CommandRunner`: runs the random faults and the user's script of a simulated run, each line at its time."""
+
+from __future__ import annotations
+
+import heapq
+from collections.abc import Iterator, Sequence
+from itertools import repeat
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.commands import display_command, model
+from cluster.commands.roster import Roster
+from cluster.commands.script import ScriptLine, repetition_times
+from cluster.commands.verbs import user_nodes
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros
+from cluster.external.lab.checkers import UserNodeCheckers
+from cluster.external.lab.partition_tracker import NEMESIS
+from cluster.external.maelstrom.control import Response, RunCommand
+from cluster.external.maelstrom.engine import Engine
+from cluster.external.maelstrom.outbox import Clock
+from cluster.external.sim.nodes import SimulatedNodes
+from cluster.external.sim.setup import ProgramSetup, parse_commands
+from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
+from cluster.faults.plan import partition_sides
+from cluster.sim.rng import SeededRng
+from cluster.supervisor.event_hub import EventHub
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult, classify_error
+from cluster.telemetry.events import ENDED_BY_CRASH, CheckStatusChanged, FaultBegan, FaultEnded, FaultPlanChanged
+from cluster.telemetry.roster import build_roster
+from cluster.telemetry.script import preconditions
+from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
+from cluster.telemetry.script.results import ScriptResults, repetition_client_name
+from cluster.telemetry.script.schedule import executed_command
+
+_SCRIPT_ISSUER = "script"
+
+
+class _Execution(NamedTuple):
+    at_us: Micros
+    line_index: int
+    line: ScriptLine
+    is_random: bool
+
+
+class CommandRunner:
+    """Call `begin` when the nodes are ready, `advance` at every step, and `stop` before the final reads.
+
+    Attributes:
+        injected: The faults that began, with their targets resolved to nodes.
+    """
+
+    def __init__(
+        self,
+        setup: ProgramSetup,
+        engine: Engine,
+        nodes: SimulatedNodes,
+        checkers: UserNodeCheckers,
+        events: EventHub,
+        clock: Clock,
+    ) -> None:
+        self._setup = setup
+        self._engine = engine
+        self._nodes = nodes
+        self._checkers = checkers
+        self._events = events
+        self._clock = clock
+        self._faults = FaultTable()
+        self._script = _parse(setup, setup.script)
+        self._executions = heapq.merge(
+            _list_executions(_parse(setup, setup.faults), setup.duration_us, is_random=True),
+            _list_executions(self._script, setup.duration_us, is_random=False),
+            key=lambda execution: execution.at_us,
+        )
+        self._next: _Execution | None = None
+        self._began_us: Micros = 0
+        self._expectations: dict[ExpectationCheck, _Execution] = {}
+        self.results = ScriptResults(self._script)
+        self.injected: list[ScriptLine] = []
+        checkers.stats.write_listeners.append(self._record_write)
+
+    def begin(self) -> None:
+        self._began_us = self._clock.lab_us
+        self._next = next(self._executions, None)
+
+    def stop(self) -> None:
+        """Run no more lines, and heal all faults."""
+        self._next = None
+        self._cancel_repeated_expectations()
+        self._expectations.clear()
+        self._end_faults(self._faults.active(), "healed")
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        due = [check.deadline_us for check in self._expectations]
+        if self._next is not None:
+            due.append(self._began_us + self._next.at_us)
+        if (deadline_us := self._faults.next_deadline()) is not None:
+            due.append(deadline_us)
+        return min(due, default=None)
+
+    def advance(self) -> None:
+        now_us = self._clock.lab_us
+        self._evaluate_expectations()
+        if expired := self._faults.expired(now_us):
+            self._end_faults(expired, "expired")
+        while (execution := self._next) is not None and self._began_us + execution.at_us <= now_us:
+            self._next = next(self._executions, None)
+            if not execution.is_random:
+                self.results.start(execution.line_index)
+            try:
+                result = self._execute(execution)
+            except UsageError as error:  # a random fault is skipped if, for example, its target is down
+                result = classify_error(error)
+            if result is not None and not execution.is_random:
+                self.results.add(execution.line_index, result)
+
+    def handle_response(self, response: Response) -> None:
+        """Record the result of a line that the engine has run."""
+        outcome = CommandOutcome.DONE if response.is_ok else CommandOutcome.FAILED
+        self.results.add(response.request_id, CommandResult(outcome, response.text, response.value))
+
+    def _execute(self, execution: _Execution) -> CommandResult | None:
+        """Run a line. Return None if its result comes later."""
+        command = executed_command(execution.line.command)
+        roster = build_roster(self._events.view, SeededRng(self._setup.seed, execution.at_us).randrange(1 << 30))
+        if execution.is_random and roster.leader is None and roster.running:
+            roster = replace(roster, leader=roster.running[roster.draw % len(roster.running)])
+        match command:
+            case model.Expect():
+                self._expectations[ExpectationCheck(command, roster, self._clock.lab_us)] = execution
+                self._evaluate_expectations()
+                return None
+            case model.Put() | model.Get() | user_nodes.Send():
+                self._engine.execute(RunCommand(execution.line_index, command.resolved(roster).canonical()))
+                return None
+            case model.Heal():
+                faults = self._faults.matching(command.resolved(roster))
+                if command == model.Heal():
+                    self._cancel_repeated_expectations()
+                preconditions.check_heal(command, command.resolved(roster), faults)
+                self._end_faults(faults, "healed")
+                return CommandResult(CommandOutcome.DONE, describe_ended(faults))
+            case model.Restart():
+                down = preconditions.select_restart_targets(command, command.resolved(roster), roster.down)
+                self._release(model.Crash, down, "undone")
+                self._nodes.start(down)  # a node that exited by itself has no fault to end
+                return CommandResult(CommandOutcome.DONE, f"restarting {', '.join(down)} from disk")
+            case model.Resume():
+                paused = preconditions.select_resume_targets(command, command.resolved(roster), roster.paused)
+                self._release(model.Pause, paused, "healed")
+                return CommandResult(CommandOutcome.DONE, f"resumed {', '.join(paused)}")
+        assert isinstance(command, model.Fault), "`parse_commands` rejects all other commands"
+        return self._inject(command.resolved(roster), roster, execution)
+
+    # ---- faults -----------------------------------------------------------------------------------------------------
+
+    def _inject(self, command: model.Fault, roster: Roster, execution: _Execution) -> CommandResult:
+        if isinstance(command, model.Pause | model.Crash):
+            command = replace(command, targets=preconditions.select_stop_targets(command, roster.down))
+        issuer = NEMESIS if execution.is_random else _SCRIPT_ISSUER
+        if isinstance(execution.line.command, model.Repeat):
+            issuer = repetition_client_name(execution.line.number)
+        requested = executed_command(execution.line.command).canonical()
+        fault = self._faults.add(command, roster, requested, issuer, self._clock.lab_us)
+        self.injected.append(ScriptLine(0, execution.at_us, command))
+        if not execution.is_random:  # random faults often have no effect, and the user did not choose them
+            self._checkers.idle_faults.record_active(fault)
+        self._announce(fault)
+        self._release(model.Pause, command.targets if isinstance(command, model.Crash) else (), ENDED_BY_CRASH)
+        return CommandResult(CommandOutcome.DONE, f"#{fault.id} {display_command(fault.text)}", fault=fault.id)
+
+    def _announce(self, fault: ActiveFault, changed_us: Micros = 0) -> None:
+        self._events.emit(
+            FaultBegan(
+                at_us=fault.began_us,
+                id=fault.id,
+                kind=fault.kind,
+                text=fault.text,
+                requested_text=fault.requested_text,
+                targets=fault.targets,
+                until_us=fault.until_us,
+                by=fault.client_name,
+                changed_us=changed_us,
+            )
+        )
+
+    def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: Sequence[str], reason: str) -> None:
+        ended, narrowed = self._faults.remove_targets(kind, nodes)
+        for fault in narrowed:
+            self._announce(fault, self._clock.lab_us)
+        self._end_faults(ended, reason)
+
+    def _end_faults(self, faults: Sequence[ActiveFault], reason: str) -> None:
+        """End these faults, and make the network and the nodes match the remaining ones."""
+        now_us = self._clock.lab_us
+        for fault in faults:
+            if fault.id in self._faults:
+                self._faults.end(fault.id)
+            self._events.emit(FaultEnded(now_us, fault.id, reason, fault.lasting_damage))
+        plan = self._faults.plan()
+        if plan.version != self._events.view.plan.version:
+            self._engine.network.set_plan(plan)
+            self._events.emit(FaultPlanChanged(now_us, plan, partition_sides(plan, self._setup.nodes)))
+        self._nodes.apply_faults(self._faults)
+
+    # ---- expectations -----------------------------------------------------------------------------------------------
+
+    def _record_write(self, at_us: Micros) -> None:
+        for check in self._expectations:
+            check.record_write(at_us)
+
+    def _evaluate_expectations(self) -> None:
+        now_us = self._clock.lab_us
+        view = self._events.view
+        for check in list(self._expectations):
+            result = check.conclude(view) if now_us >= check.deadline_us else check.evaluate(view, now_us)
+            if result is None:
+                continue
+            self.results.add(self._expectations.pop(check).line_index, result)
+            if result.outcome is CommandOutcome.MISSED:
+                evidence = f"{check.expect.canonical()}: {result.detail}"
+                self._events.emit(
+                    CheckStatusChanged(now_us, CHECK_NAME, "violated", evidence, 1, check.violation_detail)
+                )
+
+    def _cancel_repeated_expectations(self) -> None:
+        for check, execution in list(self._expectations.items()):
+            if isinstance(execution.line.command, model.Repeat):
+                del self._expectations[check]
+                self.results.add(execution.line_index, CANCELLED)
+
+
+def _parse(setup: ProgramSetup, lines: Sequence[str]) -> list[ScriptLine]:
+    return parse_commands("\n".join(lines), "script", setup.nodes, setup.options.workload) if lines else []
+
+
+def _list_executions(lines: Sequence[ScriptLine], until_us: Micros, *, is_random: bool) -> Iterator[_Execution]:
+    """Return the executions of the lines in time order. An `every` line has many."""
+    times = repetition_times([(line.at_us, line.command) for line in lines], until_us)
+    per_line = [
+        map(_Execution, times[index], repeat(index), repeat(line), repeat(is_random))
+        for index, line in enumerate(lines)
+    ]
+    return heapq.merge(*per_line, key=lambda execution: execution.at_us)

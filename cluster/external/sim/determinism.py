@@ -1,0 +1,96 @@
+"""Verifies that a run repeats exactly in fresh processes, and explains a difference."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import zip_longest
+from os.path import commonprefix
+from typing import Any
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import SECOND
+from cluster.external.sim.driver import Output, ProgramOutcome, RunListener, run_program
+from cluster.external.sim.nodes import Launcher
+
+_SHOWN_BYTES_MAX = 200
+_ORDER_CAUSE = (
+    "iteration over a set or map whose order depends on memory addresses or a random hash; sort it before use"
+)
+_VALUE_CAUSE = (
+    "a value from outside the simulation, such as /dev/urandom, an object's address, a clock read by native code, "
+    "or a file that an earlier run left"
+)
+
+
+class Divergence(msgspec.Struct, frozen=True):
+    """The first difference between two runs of one seed.
+
+    `first` and `second` describe the output at that position in each run. They are empty if the run that differed kept
+    no output, and did not differ again.
+    """
+
+    seed: int
+    cause: str
+    node: str = ""
+    at_s: float = 0.0
+    first: str = ""
+    second: str = ""
+
+
+def find_divergence(
+    launcher: Launcher, outcome: ProgramOutcome, listener: RunListener | None = None
+) -> Divergence | None:
+    """Repeat a run twice in fresh processes. `listener` receives the events of the first repetition."""
+    fresh = launcher._replace(is_fresh=True)
+    setup = outcome.setup
+    first: list[Output] = []
+    is_same = run_program(fresh, setup, listener, first).trace_hash == outcome.trace_hash
+    for other in (fresh,) if is_same else (fresh, launcher):
+        second: list[Output] = []
+        run_program(other, setup, outputs=second)
+        if first != second:
+            return _describe(setup.seed, first, second)
+    return None if is_same else Divergence(setup.seed, f"{_VALUE_CAUSE}; or another machine's runtime")
+
+
+def _describe(seed: int, first: list[Output], second: list[Output]) -> Divergence:
+    one, other = next(pair for pair in zip_longest(first, second) if pair[0] != pair[1])
+    earliest = min(filter(None, (one, other)))
+    contents = [
+        Counter(_sort_values(each.line) for each in outputs if each[:2] == earliest[:2]) for outputs in (first, second)
+    ]
+    shared_bytes = len(commonprefix([one.line, other.line])) if one and other else 0
+    return Divergence(
+        seed=seed,
+        cause=_ORDER_CAUSE if contents[0] == contents[1] else _VALUE_CAUSE,
+        node=earliest.node,
+        at_s=earliest.at_us / SECOND,
+        first=_format_output(one, shared_bytes),
+        second=_format_output(other, shared_bytes),
+    )
+
+
+def _sort_values(line: bytes) -> str:
+    """Return a text that is equal for messages that differ only in the order of their items, or in their `msg_id`."""
+
+    def sort(value: Any) -> Any:
+        if isinstance(value, dict):
+            return sorted((key, repr(sort(item))) for key, item in value.items() if key != "msg_id")
+        return sorted(repr(sort(item)) for item in value) if isinstance(value, list) else value
+
+    try:
+        return repr(sort(msgspec.json.decode(line)))
+    except UNDECODABLE:
+        return repr(line)
+
+
+def _format_output(output: Output | None, shared_bytes: int) -> str:
+    """Describe an output. Shorten a long line around its first difference, which follows `shared_bytes`."""
+    if output is None:
+        return "no further output"
+    start = 0 if len(output.line) <= _SHOWN_BYTES_MAX else max(0, shared_bytes - _SHOWN_BYTES_MAX // 2)
+    end = start + _SHOWN_BYTES_MAX
+    text = output.line[start:end].decode(errors="replace")
+    return f"{output.node} at {output.at_us / SECOND:.6f} s: {'…' * (start > 0)}{text}{'…' * (end < len(output.line))}"

@@ -1,0 +1,406 @@
+"""Runs one setup in virtual time, with the engine and the checkers of `faultline own`.
+
+Each step advances the clock to the next moment at which a command, a message, an operation or a node's timer is due.
+
+Invariants:
+- A run depends only on its setup and the program. Listening to its events does not change it.
+- The final checks run only after complete final reads. A truncated history would show false violations.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.check.violation import VIOLATED
+from cluster.clock.lab_clock import LabClock
+from cluster.commands.script import ScriptLine
+from cluster.commands.verbs.user_nodes import Finish
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.policy import Policy
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
+from cluster.external.lab.final_result import FinalResult
+from cluster.external.maelstrom import control
+from cluster.external.maelstrom.engine import Engine
+from cluster.external.maelstrom.initialization import PipeState
+from cluster.external.maelstrom.message import Message
+from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.sim.commands import CommandRunner
+from cluster.external.sim.nodes import Launcher, SimulatedNodes
+from cluster.external.sim.operations import KeyedRng, PlannedGenerator
+from cluster.external.sim.process import NodeHung, NodeRefused, Turn
+from cluster.external.sim.setup import PlannedOperation, ProgramSetup
+from cluster.sim.trace_hash import TraceHasher
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.opened_event import build_opened_event
+from cluster.telemetry import traffic
+from cluster.telemetry.control import HistoryBatch
+from cluster.telemetry.events import Event, LabClosed, NodeReady
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings, verdict_name
+
+# Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
+HOP_US: Final[Micros] = 100
+_START_US: Micros = 1 * MS  # events use a time of 0 for "never"
+_TICK_US: Micros = 50 * MS
+_TICKS_PER_REPORT = 10
+# A run that exceeds these limits is a message storm or a busy timer, and is stopped.
+_MESSAGES_PER_NODE_S_MAX = 500
+_MESSAGES_PER_NODE_OPERATION_MAX = 50
+_TURNS_PER_NODE_S_MAX = 5_000
+_FINISH_ALLOWANCE_S = 20
+_FINISH_REQUEST = -1  # the script's requests are numbered from 0
+
+RunListener = Callable[[Event | HistoryLine], None]
+
+
+class Output(NamedTuple):
+    """A line that a node wrote to stdout."""
+
+    at_us: Micros
+    node: NodeId
+    line: bytes
+
+
+class Finding(msgspec.Struct, frozen=True):
+    """A violated check. `code` distinguishes the ways to violate it, such as "lost" or "crash KeyError"."""
+
+    check: str
+    code: str
+    evidence: str
+    witness: tuple[str, ...] = ()
+
+    @property
+    def kind(self) -> tuple[str, str]:
+        return self.check, self.code
+
+
+class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one run.
+
+    Attributes:
+        verdict: "pass", "violation", "vacuous" or "unknown", by the rules of `faultline own`.
+        reason: Why the history is vacuous or could not be checked, or "".
+        trace_hash: A hash of the time, node and bytes of all output.
+        ended_us: When the faults were healed, on the setup's time scale. A violation can end the workload early.
+        started: The planned operations that were started.
+        cited: Those of them that the witness shows.
+        injected: The faults that began, with their targets resolved to nodes.
+        warnings: The first text of each kind of warning, by its code.
+    """
+
+    setup: ProgramSetup
+    verdict: str
+    reason: str
+    findings: tuple[Finding, ...]
+    trace_hash: str
+    virtual_us: Micros
+    ended_us: Micros
+    turns: int
+    messages: int
+    dropped: int
+    succeeded: int
+    started: tuple[PlannedOperation, ...]
+    cited: tuple[PlannedOperation, ...]
+    injected: tuple[ScriptLine, ...]
+    script_results: tuple[LineResult, ...]
+    warnings: dict[str, str]
+
+    def find(self, kind: tuple[str, str]) -> Finding | None:
+        return next((finding for finding in self.findings if finding.kind == kind), None)
+
+
+class _LimitExceeded(Exception):
+    pass
+
+
+def run_program(
+    launcher: Launcher, setup: ProgramSetup, listener: RunListener | None = None, outputs: list[Output] | None = None
+) -> ProgramOutcome:
+    """Run a setup. `listener` receives the events and the history, and all output is appended to `outputs`.
+
+    Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start or hangs.
+    """
+    parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
+    with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
+        run = _Run(launcher, setup, Path(data_dir), listener, outputs)
+        try:
+            return run.run()
+        except NodeRefused as error:
+            raise UsageError(str(error)) from None
+        except NodeHung as error:
+            lines = (f"seed {setup.seed}, at {run.clock.lab_us / SECOND:.3f} s: {error}", *error.stack)
+            raise EnvironmentFailed("\n  ".join(lines)) from None
+        finally:
+            run.nodes.close()
+
+
+class _Run:
+    def __init__(
+        self,
+        launcher: Launcher,
+        setup: ProgramSetup,
+        data_dir: Path,
+        listener: RunListener | None,
+        outputs: list[Output] | None,
+    ) -> None:
+        self._launcher = launcher
+        self._setup = setup
+        self._listener = listener
+        self._outputs = outputs
+        self.clock = clock = Clock()
+        clock.lab_us = clock.machine_us = _START_US
+        self._rngs = {
+            name: KeyedRng(setup.seed, name) for name in ("commands", "services", "network", "workload", "rate")
+        }
+        self._started: list[PlannedOperation] = []
+        self._engine = Engine(
+            control.RouterSpec(options=setup.options, nodes=setup.nodes, clients=setup.clients, seed=setup.seed),
+            clock,
+            Outbox(clock),
+            self._rngs.__getitem__,
+            partial(PlannedGenerator, setup.operations, self._started, self._rngs["workload"]),
+        )
+        self._engine.network.choose_delay = self._choose_delay
+        self._engine.network.log.set_rate_limit(0 if listener is None else sys.maxsize)
+        self._overrides = {override.message: override.delay_us for override in setup.overrides}
+        self._sent_this_step = Counter[tuple[str, str]]()
+        self._events = EventHub()
+        self._checkers = UserNodeCheckers(
+            setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us
+        )
+        self._events.listen(self._checkers.handle_event)
+        if listener is not None:
+            self._events.listen(listener)
+        self.nodes = SimulatedNodes(
+            launcher, setup, data_dir, self._engine, clock, self._events.emit, self._record_turn
+        )
+        self._commands = CommandRunner(setup, self._engine, self.nodes, self._checkers, self._events, clock)
+        self._hasher = TraceHasher()
+        self._problems: dict[tuple[control.ProblemKind, str], str] = {}  # the first text of each kind and code
+        self._invoked_us: dict[int, Micros] = {}  # by the request's message ID
+        self._ticks = 0
+        self._turns = 0
+        self._lines = 0
+        self._began_us: Micros = 0
+        self._ended_us: Micros = setup.duration_us
+        self._are_final_reads_done = False
+        node_s = len(setup.nodes) * (setup.duration_us // SECOND + _FINISH_ALLOWANCE_S)
+        node_operations = len(setup.nodes) * len(setup.operations)
+        self._lines_max = node_s * _MESSAGES_PER_NODE_S_MAX + node_operations * _MESSAGES_PER_NODE_OPERATION_MAX
+        self._turns_max = node_s * _TURNS_PER_NODE_S_MAX + self._lines_max
+
+    # ---- phases -----------------------------------------------------------------------------------------------------
+
+    def run(self) -> ProgramOutcome:
+        result = None
+        stop_reason = ""
+        try:
+            self._start_nodes()
+            self._run_workload()
+            self._run_final_reads()
+            result = self._checkers.finish_blocking()
+            self._enter_phase(traffic.PHASE_FINISHED)
+        except _LimitExceeded as error:
+            stop_reason = str(error)
+            self._tick(must_report=True)
+        self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
+        return self._build_outcome(result, stop_reason)
+
+    def _start_nodes(self) -> None:
+        setup = self._setup
+        opened = build_opened_event(run="sim", seed=setup.seed, nodes=setup.nodes, voters=setup.nodes, policy=Policy())
+        runtime = self._launcher.runtime
+        self._events.emit(
+            replace(
+                opened,
+                at_us=0,
+                tuning=None,
+                kind=traffic.KIND_USER_NODES,
+                workload=setup.options.workload,
+                consistency=setup.options.consistency,
+                program=(os.path.basename(runtime.program) or shlex.join(runtime.command))[:LINE_CHARS_MAX],
+            )
+        )
+        self.nodes.start(setup.nodes)
+        self._run_until(lambda: self.nodes.are_ready)
+        self.nodes.is_starting = False
+
+    def _run_workload(self) -> None:
+        self._began_us = self.clock.lab_us
+        self._enter_phase(traffic.PHASE_RUNNING)
+        self._engine.set_rate(1)
+        self._commands.begin()
+        self._run_until(self._is_history_violated, self._began_us + self._setup.duration_us)
+        self._ended_us = self.clock.lab_us - self._began_us
+
+    def _is_history_violated(self) -> bool:
+        # Other violations do not end the run, so that a frequent, harmless one cannot hide this one.
+        check = self._events.view.checks.get("linearizable")
+        return check is not None and check.state == VIOLATED and not self._setup.script
+
+    def _run_final_reads(self) -> None:
+        self._enter_phase(traffic.PHASE_FINISHING)
+        self._engine.set_rate(0)
+        self._commands.stop()
+        self._run_until(lambda: self.nodes.are_ready, self.clock.lab_us + self._setup.options.init_timeout_us)
+        self._engine.execute(control.RunCommand(_FINISH_REQUEST, Finish().canonical()))
+        self._run_until(lambda: self._are_final_reads_done)
+
+    def _enter_phase(self, phase: str) -> None:
+        self._events.emit(traffic.PhaseChanged(self.clock.lab_us, phase))
+
+    # ---- steps ------------------------------------------------------------------------------------------------------
+
+    def _run_until(self, is_done: Callable[[], bool], deadline_us: Micros = sys.maxsize) -> None:
+        clock = self.clock
+        while not is_done() and clock.lab_us < deadline_us:
+            tick_us = (self._ticks + 1) * _TICK_US
+            due = (tick_us, deadline_us, self._commands.next_due_us, self._engine.next_due_us, self.nodes.next_due_us)
+            now_us = min(each for each in due if each is not None)
+            if now_us > clock.lab_us:
+                clock.lab_us = clock.machine_us = now_us
+                self._sent_this_step.clear()
+                self._rngs["services"].restart(now_us)
+            self._commands.advance()
+            self._engine.advance()
+            self.nodes.advance()
+            self._handle_reports()
+            if now_us >= tick_us:
+                self._ticks += 1
+                self._tick(must_report=self._ticks % _TICKS_PER_REPORT == 0)
+
+    def _tick(self, *, must_report: bool) -> None:
+        self._engine.tick(lambda _: PipeState())
+        self._handle_reports()
+        if must_report or self._engine.unconfirmed_finish_request is not None:
+            self._events.emit(self._engine.count_traffic(), self._checkers.stats.build_event(self.clock.lab_us))
+            self._checkers.tick(self.clock.lab_us)
+            self._engine.confirm_finish()
+            self._handle_reports()
+
+    def _choose_delay(self, message: Message) -> Micros | None:
+        link = (message.sender, message.dest)
+        self._sent_this_step[link] += 1
+        self._rngs["network"].restart(*link, self.clock.lab_us, self._sent_this_step[link])
+        if message.id not in self._overrides:
+            return HOP_US
+        message.is_manual = True
+        delay_us = self._overrides[message.id]
+        return None if delay_us is None else HOP_US + max(0, delay_us)
+
+    def _record_turn(self, node: NodeId, turn: Turn) -> None:
+        now_us = self.clock.lab_us
+        self._turns += 1
+        self._lines += len(turn.lines)
+        if turn.lines:
+            self._hasher.add((now_us, node, turn.lines))
+            if self._outputs is not None:
+                self._outputs += [Output(now_us, node, line) for line in turn.lines]
+        if turn.stderr and self._listener is not None:
+            lines = (traffic.StderrLine(now_us, node, text[: traffic.STDERR_CHARS_MAX]) for text in turn.stderr)
+            self._listener(traffic.StderrLogged(now_us, tuple(lines)))
+        if self._lines > self._lines_max:
+            busiest = max(self._engine.network.types.items(), key=lambda entry: entry[1].sent)[0]
+            raise _LimitExceeded(
+                f"message storm: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}"
+            )
+        if self._turns > self._turns_max:
+            raise _LimitExceeded(
+                f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers"
+            )
+
+    def _record_line(self, line: HistoryLine) -> None:
+        if line.kind == "invoke" and not line.is_final:
+            self._invoked_us[line.message_id] = line.at_us - self._began_us
+        if self._listener is not None:
+            self._listener(line)
+
+    def _handle_reports(self) -> None:
+        for report in self._engine.outbox.take():
+            match report:
+                case control.Operations(lines=lines, latencies_us=latencies_us):
+                    self._checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), self.clock.lab_us)
+                case control.Telemetry(event=traffic.MessagesLogged() as event):
+                    if self._listener is not None:
+                        self._listener(event)
+                case control.Telemetry(event=event):
+                    self._events.emit(event)
+                    if isinstance(event, NodeReady):
+                        self.nodes.mark_ready(event.node)
+                case control.Problem(kind=control.ProblemKind.FATAL):
+                    raise EnvironmentFailed(report.text)
+                case control.Problem():
+                    self._problems.setdefault((report.kind, report.code), report.text)
+                    self._checkers.report_problem(report)
+                case control.Response() if report.request_id == _FINISH_REQUEST:
+                    self._are_final_reads_done = True
+                case control.Response():
+                    self._commands.handle_response(report)
+
+    # ---- the outcome ------------------------------------------------------------------------------------------------
+
+    def _build_outcome(self, result: FinalResult | None, stop_reason: str) -> ProgramOutcome:
+        view = self._events.view
+        verdict = derive_user_node_verdict(view, ())  # the sweep merges the script's results over all seeds
+        findings = self._list_findings(result)
+        times_us = [operation.at_us for operation in self._started]
+        cited_us = (self._invoked_us.get(each.request_id) for each in (result.cited if result else ()))
+        cited = {bisect_right(times_us, at_us) - 1 for at_us in cited_us if at_us is not None}
+        return ProgramOutcome(
+            setup=self._setup,
+            verdict=verdict_name(view, verdict.code),
+            reason="" if findings else stop_reason or verdict.reason.removeprefix("vacuous run: "),
+            findings=findings,
+            trace_hash=self._hasher.digest(),
+            virtual_us=self.clock.lab_us,
+            ended_us=self._ended_us,
+            turns=self._turns,
+            messages=view.traffic.counts.messages,
+            dropped=view.traffic.counts.dropped,
+            succeeded=self._checkers.stats.counts["ok"],
+            started=tuple(self._started),
+            cited=tuple(operation for index, operation in enumerate(self._started) if index in cited),
+            injected=tuple(self._commands.injected),
+            script_results=tuple(self._commands.results.snapshot()),
+            warnings=self._list_warnings(),
+        )
+
+    def _list_findings(self, result: FinalResult | None) -> tuple[Finding, ...]:
+        findings = []
+        for name, check in self._events.view.checks.items():
+            if check.state != VIOLATED:
+                continue
+            if result is not None and name in ("linearizable", self._setup.options.workload):
+                witness = self._events.view.traffic.result.witness if self._events.view.traffic.result else ()
+                findings.append(Finding(name, result.anomaly, check.evidence, witness))
+                continue
+            problems = [
+                Finding(name, code, text)
+                for (kind, code), text in self._problems.items()
+                if name == PROTOCOL and kind is control.ProblemKind.VIOLATION
+            ]
+            findings += problems or [Finding(name, "", check.evidence)]
+        return tuple(findings)
+
+    def _list_warnings(self) -> dict[str, str]:
+        warnings = {code: text for (kind, code), text in self._problems.items() if kind is control.ProblemKind.WARNING}
+        # The final checks' warnings have no code. Their texts differ mainly in numbers.
+        for warning in list_warnings(self._events.view):
+            if not warning.node and warning.text not in warnings.values():
+                warnings.setdefault("".join(filter(str.isalpha, warning.text))[:20], warning.text)
+        return warnings

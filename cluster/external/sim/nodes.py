@@ -1,0 +1,179 @@
+"""`SimulatedNodes`: connects the nodes' processes to the engine, and gives each node its turns."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import Micros, NodeId
+from cluster.external.lab.crash_logs import find_error
+from cluster.external.maelstrom.engine import Engine
+from cluster.external.maelstrom.message import LINE_BYTES_MAX
+from cluster.external.maelstrom.outbox import Clock
+from cluster.external.sim.process import NodeExited, NodeProcess, Turn
+from cluster.external.sim.runtimes import Runtime
+from cluster.external.sim.setup import ProgramSetup
+from cluster.faults.fault_table import FaultTable
+from cluster.telemetry.events import Event, ProcessChanged
+
+_STDERR_TAIL_LINES = 200
+
+
+class Launcher(NamedTuple):
+    """How to start the nodes. With `is_fresh`, no node is forked from a server, which could hide nondeterminism.
+
+    The nodes' data directories are created under `work_dir`, or under the default temporary directory.
+    """
+
+    runtime: Runtime
+    is_fresh: bool = False
+    work_dir: str = ""
+
+
+class SimulatedNodes:
+    """The processes of one run. Call `close` at its end.
+
+    Args:
+        on_turn: Receives the output of every turn, before the engine does.
+
+    Attributes:
+        is_starting: While this is set, a node's exit raises `EnvironmentFailed`. Later it is a protocol violation.
+    """
+
+    def __init__(
+        self,
+        launcher: Launcher,
+        setup: ProgramSetup,
+        data_dir: Path,
+        engine: Engine,
+        clock: Clock,
+        emit: Callable[[Event], None],
+        on_turn: Callable[[NodeId, Turn], None],
+    ) -> None:
+        self._launcher = launcher
+        self._setup = setup
+        self._data_dir = data_dir
+        self._engine = engine
+        self._inboxes = engine.network.inboxes
+        self._clock = clock
+        self._emit = emit
+        self._on_turn = on_turn
+        self._processes: dict[NodeId, NodeProcess] = {}
+        self._wake_us: dict[NodeId, Micros | None] = {}
+        self._epochs = dict.fromkeys(setup.nodes, 0)
+        self._ready: set[NodeId] = set()
+        self._crashed: set[NodeId] = set()  # by a fault
+        self._stderr_tails: dict[NodeId, list[str]] = {}
+        self.is_starting = True
+
+    @property
+    def are_ready(self) -> bool:
+        """Whether every running node has completed its handshake."""
+        return len(self._ready) == len(self._processes)
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        due = (
+            self._clock.lab_us if self._inboxes[node].buffer else wake_us
+            for node, wake_us in self._wake_us.items()
+            if node not in self._engine.paused
+        )
+        return min((each for each in due if each is not None), default=None)
+
+    def start(self, nodes: Iterable[NodeId]) -> None:
+        """Start those of `nodes` that are not running."""
+        stopped = [node for node in nodes if node not in self._processes]
+        for node in stopped:  # all are launched before any is awaited, so that they start in parallel
+            (self._data_dir / node).mkdir(exist_ok=True)
+            self._processes[node] = NodeProcess(
+                self._launcher.runtime,
+                node,
+                self._setup.seed,
+                stall_threads=self._setup.stalls_threads,
+                fresh=self._launcher.is_fresh,
+                data_dir=str(self._data_dir / node),
+                now_us=self._clock.lab_us,
+            )
+            self._epochs[node] += 1
+            self._stderr_tails[node] = []
+            self._report_state(node, "starting", "started")
+            self._engine.connect(node, self._epochs[node], 0)
+        for node in stopped:
+            self._run_turn(node, None)
+
+    def mark_ready(self, node: NodeId) -> None:
+        if node in self._processes:
+            self._ready.add(node)
+            self._report_state(node, "paused" if node in self._engine.paused else "up", "ready")
+
+    def advance(self) -> None:
+        """Give a turn to each node that has input or a timer that is due."""
+        now_us = self._clock.lab_us
+        for node, wake_us in list(self._wake_us.items()):
+            inbox = self._inboxes[node]
+            if node not in self._engine.paused and (inbox.buffer or (wake_us is not None and wake_us <= now_us)):
+                lines = bytes(inbox.buffer).split(b"\n")[:-1]
+                inbox.consume(len(inbox.buffer), now_us)
+                self._run_turn(node, lines)
+
+    def _run_turn(self, node: NodeId, lines: list[bytes] | None) -> None:
+        """Deliver `lines`, or wait for the node's startup if they are None, and route its output."""
+        process = self._processes[node]
+        try:
+            turn = process.start() if lines is None else process.tick(self._clock.lab_us, lines)
+        except NodeExited as exited:
+            self._handle_output(node, exited.turn)
+            self._handle_exit(node, exited)
+        else:
+            self._handle_output(node, turn)
+
+    def _handle_output(self, node: NodeId, turn: Turn) -> None:
+        self._wake_us[node] = turn.wake
+        if turn.stderr:
+            self._stderr_tails[node] = (self._stderr_tails[node] + turn.stderr)[-_STDERR_TAIL_LINES:]
+        self._on_turn(node, turn)
+        self._engine.receive(node, [line if len(line) <= LINE_BYTES_MAX else None for line in turn.lines])
+
+    def _handle_exit(self, node: NodeId, exited: NodeExited) -> None:
+        if self.is_starting:
+            raise EnvironmentFailed(f"a node failed during init: {exited}")
+        error = find_error(self._stderr_tails[node]) if exited.status else ""
+        error_type = error.partition(":")[0]
+        # Different exceptions are different bugs, so the type is part of the problem's code.
+        code = f"crash {error_type}" if error_type.isidentifier() else "crash"
+        self._engine.outbox.report_problem(node, code, str(exited))
+        self._stop(node, "exited")
+
+    def _stop(self, node: NodeId, reason: str) -> None:
+        self._processes.pop(node).close()
+        del self._wake_us[node]
+        self._ready.discard(node)
+        self._engine.paused.discard(node)
+        self._engine.disconnect(node)
+        self._engine.forget_process(node)
+        self._report_state(node, "down", reason)
+
+    def apply_faults(self, faults: FaultTable) -> None:
+        """Kill, restart, pause and resume the nodes as the active faults require."""
+        paused = self._engine.paused
+        for node in self._setup.nodes:
+            if faults.is_crashed(node):
+                self._crashed.add(node)
+                if node in self._processes:
+                    self._stop(node, "crash")
+            elif node in self._crashed:
+                self._crashed.remove(node)
+                self.start([node])
+            elif node in self._processes and faults.is_paused(node) != (node in paused):
+                paused ^= {node}
+                running = "up" if node in self._ready else "starting"
+                self._report_state(node, *(("paused", "pause") if node in paused else (running, "resumed")))
+
+    def _report_state(self, node: NodeId, state: str, reason: str) -> None:
+        self._emit(ProcessChanged(self._clock.lab_us, node, state, 0, self._epochs[node], reason))
+
+    def close(self) -> None:
+        for process in self._processes.values():
+            process.close()

@@ -1,0 +1,188 @@
+"""`SweepPlan`, the user's options for a sweep, and the setup that each seed chooses from it.
+
+Each seed has its own mix of faults, latency and load (swarm testing). A bug that needs a harsh network and a bug that
+needs a calm one are therefore both found with the default options.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.commands.script import ScriptLine
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.maelstrom.nemesis import Nemesis
+from cluster.external.sim.setup import PlannedOperation, ProgramSetup, check_setup
+from cluster.sim.rng import SeededRng
+from cluster.sim.setup import display_fault_kind
+from cluster.sweep.options import parse_fault_kinds
+from cluster.telemetry.script.schedule import default_run_length_us
+from cluster.telemetry.specs import UserNodeOptions
+
+FAULT_KINDS: Final = ("partition", "latency", "loss", "pause", "dup", "reorder", "crash")
+# Maelstrom never duplicates a message or restarts a node by default, so most nodes are not written for that.
+DEFAULT_FAULT_KINDS: Final = ("partition", "latency", "loss", "pause")
+DEFAULT_DURATION_US: Final[Micros] = 20 * SECOND
+OPERATIONS_MAX: Final = 100_000
+
+_RATES = (5, 10, 20, 40)  # operations per second
+_LATENCIES = (
+    (0, "constant"),
+    (1 * MS, "exponential"),
+    (5 * MS, "uniform"),
+    (10 * MS, "constant"),
+    (20 * MS, "exponential"),
+    (50 * MS, "exponential"),
+    (100 * MS, "exponential"),
+)
+_FAULT_DURATIONS_MS = (500, 2_000, 5_000, 8_000)
+_FAULT_GAPS_MS = (300, 1_000, 3_000)
+
+
+class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
+    """What all seeds of a sweep share. Each seed chooses its own rate if `rate` is None."""
+
+    nodes: tuple[NodeId, ...]
+    clients: int
+    options: UserNodeOptions
+    duration_us: Micros
+    rate: float | None
+    varies_latency: bool
+    fault_kinds: tuple[str, ...]
+    script: tuple[str, ...]
+
+
+def build_plan(
+    options: UserNodeOptions,
+    nodes: tuple[NodeId, ...],
+    clients: int,
+    *,
+    rate: float | None = None,
+    varies_latency: bool = True,
+    duration_us: Micros | None = None,
+    faults: str | None = None,
+    script: Sequence[ScriptLine] = (),
+) -> SweepPlan:
+    """Fill in the defaults, and raise `UsageError` if an option is invalid.
+
+    Args:
+        varies_latency: Whether each seed chooses a latency, instead of using that of `options`.
+        faults: "all", "none" or a list such as "partition,crash". With a script, the default is "none".
+        script: The result of `parse_commands`.
+    """
+    if faults is not None:
+        kinds = _parse_faults(faults)
+    else:
+        # No node can respond while it is paused, so a pause would violate any availability requirement.
+        kinds = tuple(kind for kind in DEFAULT_FAULT_KINDS if kind != "pause" or not options.availability)
+    plan = SweepPlan(
+        nodes=nodes,
+        clients=clients,
+        options=replace(options, command=(), python_path=b""),
+        duration_us=duration_us or (default_run_length_us(script) if script else DEFAULT_DURATION_US),
+        rate=rate,
+        varies_latency=varies_latency,
+        fault_kinds=() if script and faults is None else kinds,
+        script=tuple(line.text for line in script),
+    )
+    check_plan(plan)
+    return plan
+
+
+def _parse_faults(text: str) -> tuple[str, ...]:
+    return FAULT_KINDS if text.strip().lower() == "all" else tuple(map(display_fault_kind, parse_fault_kinds(text)))
+
+
+def check_plan(plan: SweepPlan) -> None:
+    """Raise `UsageError` if a plan is invalid."""
+    check_setup(_build_empty_setup(plan, 0))
+    for kind in plan.fault_kinds:
+        if kind not in FAULT_KINDS:
+            hint = did_you_mean(kind, FAULT_KINDS) or f" (choose from {', '.join(FAULT_KINDS)})"
+            raise UsageError(f"--faults: {kind[:40]!r} is not a fault for a program{hint}")
+    rate = max(_RATES) if plan.rate is None else plan.rate
+    if not 0 <= rate * plan.duration_us / SECOND <= OPERATIONS_MAX:
+        raise UsageError(f"a simulated run can have at most {OPERATIONS_MAX:,} operations; lower --rate or --for")
+
+
+def _build_empty_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
+    return ProgramSetup(
+        seed=seed,
+        nodes=plan.nodes,
+        clients=plan.clients,
+        options=plan.options,
+        duration_us=plan.duration_us,
+        script=plan.script,
+    )
+
+
+def choose_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
+    """Return the setup of one seed."""
+    options = plan.options
+    if plan.varies_latency:
+        latency_us, distribution = SeededRng(seed, "latency").choice(_LATENCIES)
+        options = replace(options, latency_us=latency_us, latency_distribution=distribution)
+    return replace(
+        _build_empty_setup(plan, seed),
+        options=options,
+        stalls_threads=SeededRng(seed, "threads").chance(0.5),
+        faults=tuple(_generate_faults(plan, SeededRng(seed, "faults"))),
+        operations=tuple(_generate_operations(plan, SeededRng(seed, "operations"))),
+    )
+
+
+def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOperation]:
+    rate = rng.choice(_RATES) if plan.rate is None else plan.rate
+    # Races need concurrent requests, which a low rate rarely produces by itself.
+    burst_max = rng.choice((1, 1, 3, 6))
+    at_us = 0
+    while rate:
+        burst = rng.between(1, burst_max)
+        at_us += 1 + int(2 * rng.random() * burst * SECOND / rate)
+        for _ in range(burst):
+            at_us += rng.between(1, 200) if burst > 1 else 0
+            if at_us >= plan.duration_us:
+                return
+            yield PlannedOperation(at_us, rng.randrange(plan.clients), rng.randrange(1 << 30))
+
+
+def _generate_faults(plan: SweepPlan, rng: SeededRng) -> list[str]:
+    """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
+    possible = [kind for kind in plan.fault_kinds if len(plan.nodes) > 1 or kind in ("pause", "crash")]
+    kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
+    timed: list[tuple[int, str]] = []
+    duration_ms = plan.duration_us // MS
+    for kind in kinds or ([rng.choice(possible)] if possible else []):
+        typical_ms = min(rng.choice(_FAULT_DURATIONS_MS), duration_ms // 2 + 1)
+        gap_ms = rng.choice(_FAULT_GAPS_MS) * (1 if kind == "partition" else 3)
+        sequence = _generate_commands(kind, plan.nodes, rng)
+        at_ms = rng.between(0, duration_ms // 3)
+        while at_ms < duration_ms:
+            length_ms = rng.between(typical_ms // 2 + 1, typical_ms * 3 // 2)
+            timed += [(at_ms, f"{command} for {length_ms}ms") for command in next(sequence)]
+            at_ms += length_ms + rng.between(1, 2 * gap_ms)
+    return [f"at {at_ms / 1000:.3f} {command}" for at_ms, command in sorted(timed)]
+
+
+def _generate_commands(kind: str, nodes: tuple[NodeId, ...], rng: SeededRng) -> Iterator[list[str]]:
+    """Yield the commands of one fault after another."""
+    nemesis = Nemesis(("partition",), nodes, rng)
+    isolates_leaders = rng.chance(0.25)
+    while True:
+        node = rng.choice(("leader", "any"))
+        links = rng.choice((node, "all"))
+        match kind:
+            case "partition":
+                yield ["isolate leader"] if isolates_leaders else nemesis.next_fault("leader")
+            case "latency":
+                delay_ms = rng.choice((20, 100, 400))
+                yield [f"latency {links} {delay_ms}ms ±{delay_ms}ms"]
+            case "pause" | "crash":
+                yield [f"{kind} {node}"]
+            case _:
+                yield [f"{kind} {links} {rng.choice((5, 20, 50))}%"]

@@ -1,0 +1,129 @@
+"""Derives the verdict of a sweep of a user's program, and builds the report that `faultline sim --json` prints."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from cluster.commands import display_command
+from cluster.core.types import SECOND
+from cluster.external.sim.driver import Finding, ProgramOutcome
+from cluster.external.sim.plan import SweepPlan
+from cluster.external.sim.repro import ProgramIdentity
+from cluster.external.sim.sweep import ProgramTotals, SeedsWith
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+from cluster.telemetry.skips import RunWarning
+from cluster.text.phrases import format_count
+
+_NO_SEEDS = SeedsWith(0, "")
+
+
+def derive_sweep_verdict(totals: ProgramTotals) -> tuple[str, RunVerdict]:
+    """Return the verdict, and its name as in the built-in sweep: "violated", "unknown", "vacuous" or "good".
+
+    Harsh conditions make some seeds vacuous even for a correct program, so a sweep passes if most of its seeds pass.
+    """
+    if totals.divergence is not None:
+        reason = f"the program is not deterministic: two runs of seed {totals.divergence.seed} differ"
+        return "unknown", RunVerdict(ExitCode.UNKNOWN, reason)
+    name = "unknown"
+    reason = ""
+    if "unknown" in totals.verdicts:
+        reason = _describe_seeds(totals, totals.verdicts["unknown"], "could not be checked")
+    elif not totals.seed_count:
+        reason = "no seed finished"
+    elif 2 * totals.verdicts.get("vacuous", _NO_SEEDS).count >= totals.seed_count:
+        name = "vacuous"
+        reason = _describe_seeds(totals, totals.verdicts["vacuous"], "proved nothing")
+    verdict = derive_verdict(totals.script_results, violated=bool(totals.groups), inconclusive_reason=reason)
+    if verdict.code is ExitCode.VIOLATION:
+        checks = ", ".join(dict.fromkeys(display_check(check) for check, _ in totals.groups))
+        failed = f"{totals.violating_seeds:,} of {format_count(totals.seed_count, 'seed')} failed ({checks})"
+        return "violated", RunVerdict(verdict.code, failed)
+    return "good" if verdict.code is ExitCode.PASS else name, verdict
+
+
+def _describe_seeds(totals: ProgramTotals, seeds: SeedsWith, predicate: str) -> str:
+    share = f"{seeds.count:,} of {format_count(totals.seed_count, 'seed')}"
+    return f"{share} {predicate}; seed {seeds.first_seed}: {seeds.text}"
+
+
+def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: ProgramTotals) -> dict[str, Any]:
+    """Build the JSON report. Its fields have the same meaning as those of the built-in sweep with the same name."""
+    name, verdict = derive_sweep_verdict(totals)
+    return {
+        "verdict": name,
+        "exit_code": int(verdict.code),
+        "reason": verdict.reason,
+        "interrupted": totals.interrupted,
+        "program": msgspec.to_builtins(program),
+        "workload": plan.options.workload,
+        "nodes": len(plan.nodes),
+        "seeds": totals.seed_count,
+        "seed_verdicts": {verdict: seeds.count for verdict, seeds in totals.verdicts.items()},
+        "steps": totals.steps,
+        "messages": totals.messages,
+        "dropped": totals.dropped,
+        "operations": totals.operations,
+        "succeeded": totals.succeeded,
+        "faults": dict(totals.faults),
+        "virtual_s": round(totals.virtual_us / SECOND, 3),
+        "wall_s": round(totals.wall_s, 3),
+        "violating_seeds": totals.violating_seeds,
+        "violations": [
+            {
+                **describe_failure(group.smallest, group.finding),
+                "count": group.count,
+                "seeds": group.seeds,
+                "minimized": group.is_minimized,
+                "repro": group.repro,
+            }
+            for group in totals.groups.values()
+        ],
+        "divergence": msgspec.to_builtins(totals.divergence),
+        "script": [line.document() for line in totals.script_results],
+        "warnings": msgspec.to_builtins(_list_warnings(plan, totals, verdict)),
+        "trace_hash": totals.trace_hash,
+    }
+
+
+def describe_failure(outcome: ProgramOutcome, finding: Finding) -> dict[str, Any]:
+    """Return the report's entry for one finding, with the conditions of its run."""
+    setup = outcome.setup
+    return {
+        "seed": setup.seed,
+        "monitor": finding.check,
+        "code": finding.code,
+        "evidence": finding.evidence,
+        "witness": list(finding.witness),
+        "operations": len(outcome.started),
+        "messages": outcome.messages,
+        "faults": [
+            f"at {line.at_us / SECOND:g} {display_command(line.command.canonical())}" for line in outcome.injected
+        ],
+        "conditions": {
+            "latency_us": setup.options.latency_us,
+            "latency_distribution": setup.options.latency_distribution,
+            "thread_stalls": setup.stalls_threads,
+            "duration_us": outcome.ended_us,
+        },
+    }
+
+
+def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) -> list[RunWarning]:
+    warnings = [
+        RunWarning("node_warning", _describe_seeds(totals, seeds, "had this warning"))
+        for seeds in totals.warnings.values()
+    ]
+    for name, predicate in (("vacuous", "proved nothing"), ("unknown", "could not be checked")):
+        if (
+            name in totals.verdicts
+            and (text := _describe_seeds(totals, totals.verdicts[name], predicate)) != verdict.reason
+        ):
+            warnings.append(RunWarning(f"{name}_seeds", text))
+    missing = [kind for kind in plan.fault_kinds if not totals.faults[kind]]
+    if missing and verdict.code is ExitCode.PASS:
+        warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
+    return warnings

@@ -1,0 +1,137 @@
+"""Writes and reads the repro file of a user's program: a setup, what it found, and a recording of the run.
+
+Invariant: nothing in a repro is ever executed. The user names the program for every replay.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import shlex
+import zlib
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.external.sim.driver import Finding, ProgramOutcome
+from cluster.external.sim.plan import SweepPlan, check_plan
+from cluster.external.sim.runtimes import Runtime
+from cluster.external.sim.setup import ProgramSetup, check_setup
+from cluster.net.wire import encode_event_frames, encode_history_frames
+from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
+from cluster.sim.repro import PROGRAM_VERSION, read_version
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.traffic import MessagesLogged, StderrLogged
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.plaintext import decode_text
+
+_ITEMS_PER_FRAME = 64
+
+
+class ProgramIdentity(msgspec.Struct, frozen=True):
+    """Describes the program of a run. `command` is for display, and `hash` covers only the program's main file."""
+
+    command: str
+    hash: str
+    runtime: str
+    runtime_version: str
+    shim_version: int
+
+
+class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
+    """The contents of a repro file.
+
+    Attributes:
+        plan, seeds: The options, and the first and last seed, of the sweep that found the failure.
+        recording: The frames of the run's recording, compressed.
+    """
+
+    format: str = f"faultline repro {PROGRAM_VERSION}"
+    program: ProgramIdentity
+    finding: Finding
+    trace_hash: str
+    plan: SweepPlan
+    seeds: tuple[int, int]
+    setup: ProgramSetup
+    recording: bytes = b""
+
+
+def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
+    content = Path(runtime.program).read_bytes() if runtime.program else b""
+    digest = hashlib.blake2b(content, digest_size=16).hexdigest()
+    command = shlex.join(argv).encode(errors="replace").decode()
+    return ProgramIdentity(command, digest, runtime.name, runtime.version, runtime.shim_version)
+
+
+def explain_difference(repro: ProgramRepro, program: ProgramIdentity, outcome: ProgramOutcome) -> str:
+    """Return why `outcome`, a replay with `program`, differs from the stored run. Return "" if it does not."""
+    stored = repro.program
+    if outcome.trace_hash == repro.trace_hash:
+        return ""
+    if program.hash != stored.hash:
+        return "the program has changed"
+    if (program.runtime, program.runtime_version) != (stored.runtime, stored.runtime_version):
+        return f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {program.runtime_version}"
+    if program.shim_version != stored.shim_version:
+        return "the simulator has changed"
+    return "the program's arguments, a file that it imports, or the repro's setup have changed"
+
+
+def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
+    """Return the compressed frames of a run. If it is too large, omit the oldest stderr, messages and history."""
+    for stderr_share, share in ((1, 1), (1 / 4, 1), (1 / 16, 1), (1 / 16, 1 / 4), (0, 1 / 16), (0, 0)):
+        kept = [
+            _omit(item)
+            if index < len(items) * (1 - (stderr_share if isinstance(item, StderrLogged) else share))
+            else item
+            for index, item in enumerate(items)
+        ]
+        frames = _encode_frames([item for item in kept if item is not None])
+        if len(frames) <= RECORDING_BYTES_MAX:
+            return zlib.compress(frames)
+    return b""
+
+
+def _omit(item: Event | HistoryLine) -> Event | None:
+    """Replace the bulk of an event by a count, from which a reader learns that the recording has a gap."""
+    match item:
+        case StderrLogged():
+            return StderrLogged(item.at_us, (), len(item.lines))
+        case MessagesLogged():
+            return MessagesLogged(item.at_us, (), len(item.records))
+    return None if isinstance(item, HistoryLine) else item
+
+
+def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
+    frames = []
+    for start in range(0, len(items), _ITEMS_PER_FRAME):
+        batch = items[start : start + _ITEMS_PER_FRAME]
+        if events := tuple(item for item in batch if not isinstance(item, HistoryLine)):
+            frames += encode_event_frames(events)
+        if lines := tuple(item for item in batch if isinstance(item, HistoryLine)):
+            frames += encode_history_frames(lines)
+    return b"".join(frames)
+
+
+def encode_program_repro(repro: ProgramRepro) -> bytes:
+    return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
+
+
+def decode_program_repro(data: bytes, name: str) -> ProgramRepro | None:
+    """Decode a repro, or return None if it is one of the built-in cluster. Raise `UsageError` if it is invalid."""
+    if read_version(data, name) != PROGRAM_VERSION:
+        return None
+    try:
+        repro = decode_json(decode_text(data), ProgramRepro)
+    except DocumentError as error:
+        raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
+    try:
+        check_setup(repro.setup)
+        check_plan(repro.plan)
+        if not 0 <= repro.seeds[0] <= repro.seeds[1]:
+            raise UsageError("the range of seeds is invalid")
+    except UsageError as error:
+        raise UsageError(f"{name}: {error}") from error
+    return repro

@@ -1,0 +1,104 @@
+"""`ProgramSetup`: all inputs of one simulated run of a user's program, apart from the program itself."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+
+from cluster.commands import model
+from cluster.commands.dialect import USER_NODE_LAB
+from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
+from cluster.commands.verbs import display_command, user_nodes
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.lab.options import parse_nodes
+from cluster.external.maelstrom.topology import TOPOLOGIES
+from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
+from cluster.telemetry.script.schedule import executed_command
+from cluster.telemetry.specs import UserNodeOptions
+
+DURATION_MAX_US: Final[Micros] = 3_600 * SECOND
+_SCRIPT_COMMANDS = (
+    model.Fault | model.Heal | model.Restart | model.Resume | model.Expect | model.Put | model.Get | user_nodes.Send
+)
+
+
+class PlannedOperation(msgspec.Struct, frozen=True, array_like=True):
+    """An operation of the workload, which generates it from `seed`. It is skipped if its client is still busy."""
+
+    at_us: Micros
+    client: int
+    seed: int
+
+
+class MessageOverride(msgspec.Struct, frozen=True):
+    """Drops the message with this ID when it is sent, or delays it further if `delay_us` is set."""
+
+    message: int
+    delay_us: Micros | None = None
+
+
+class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
+    """The inputs of one run. Times count from the moment at which all nodes are initialized.
+
+    Attributes:
+        options: The workload, the checks and the latency. Its `command` is empty and unused.
+        duration_us: When all faults are healed and the final reads begin.
+        stalls_threads: Whether threads are suspended briefly at random calls, to expose races.
+        faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
+        script: The lines of the user's script.
+    """
+
+    seed: int
+    nodes: tuple[NodeId, ...]
+    clients: int
+    options: UserNodeOptions
+    duration_us: Micros
+    stalls_threads: bool = False
+    faults: tuple[str, ...] = ()
+    script: tuple[str, ...] = ()
+    overrides: tuple[MessageOverride, ...] = ()
+    operations: tuple[PlannedOperation, ...] = ()
+
+
+def parse_commands(text: str, name: str, nodes: tuple[NodeId, ...], workload: str) -> list[ScriptLine]:
+    """Parse a script. Raise a `UsageError` that lists the lines that are invalid or cannot be simulated."""
+    lines = parse_script_lines(text, name, nodes, USER_NODE_LAB)
+    reasons = ((line.number, _explain_unsupported(line, workload)) for line in lines)
+    reject_bad_lines([f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason])
+    return lines
+
+
+def _explain_unsupported(line: ScriptLine, workload: str) -> str:
+    command = executed_command(line.command)
+    if not isinstance(command, _SCRIPT_COMMANDS):
+        return f"{display_command(command.verb)} cannot be simulated with a program; use it with `faultline own`"
+    if isinstance(command, model.Put | model.Get) and workload != "lin-kv":
+        return f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead"
+    if isinstance(command, model.Get) and command != model.Get(command.key):
+        return f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
+    if isinstance(command, model.Expect) and command.condition in ("suspected", "voter"):
+        return f"'{command.condition}' is supported only by the built-in nodes"
+    return ""
+
+
+def check_setup(setup: ProgramSetup) -> None:
+    """Raise `UsageError` if a setup, which may come from an edited file, is invalid."""
+    options = setup.options
+    if not setup.nodes or parse_nodes(None, ",".join(setup.nodes)) != setup.nodes:
+        raise UsageError("the list of nodes is invalid")
+    if options.workload not in WORKLOADS or options.topology not in TOPOLOGIES:
+        raise UsageError(f"unknown workload or topology: {options.workload[:40]!r}, {options.topology[:40]!r}")
+    if not 1 <= setup.clients <= USER_NODE_CLIENTS_MAX:
+        raise UsageError(f"the workload must have 1 to {USER_NODE_CLIENTS_MAX} clients, not {setup.clients}")
+    if not 0 <= setup.duration_us <= DURATION_MAX_US:
+        raise UsageError(f"a simulated run can last at most 1h, not {setup.duration_us / SECOND:g}s")
+    if min(options.latency_us, options.key_count, options.max_txn_length - 1, options.max_writes_per_key) < 0:
+        raise UsageError("the latency or a workload option is out of range")
+    if not all(0 <= operation.client < setup.clients for operation in setup.operations):
+        raise UsageError(f"an operation names a client that does not exist; the clients are 0 to {setup.clients - 1}")
+    for name, lines in (("faults", setup.faults), ("script", setup.script)):
+        if lines:
+            parse_commands("\n".join(lines), name, setup.nodes, options.workload)

@@ -1,0 +1,90 @@
+"""Minimizes a failing run of a program, by removing operations, faults, latency, thread stalls and time.
+
+Invariant: the result has the same kind of finding.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import MS, SECOND
+from cluster.external.sim.driver import ProgramOutcome, run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.setup import ProgramSetup
+from cluster.sim.shrink import Search
+from cluster.telemetry.script.expectation import CHECK_NAME
+
+RUNS_MAX: Final = 250
+
+
+def shrink(
+    launcher: Launcher, failing: ProgramOutcome, kind: tuple[str, str], progress: Callable[[ProgramOutcome], None]
+) -> ProgramOutcome:
+    """Return the smallest run with a finding of this kind. Before each attempt, pass the best so far to `progress`."""
+
+    def run_candidate(setup: ProgramSetup) -> ProgramOutcome | None:
+        progress(search.best)
+        try:
+            outcome = run_program(launcher, setup)
+        except EnvironmentFailed:  # a hang is another bug
+            return None
+        return outcome if outcome.find(kind) else None
+
+    search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, RUNS_MAX)
+    if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
+        search.repeat(_simplify_conditions, _remove_faults)
+    else:
+        search.repeat(_shorten, _keep_cited, _simplify_conditions, _remove_faults, _remove_operations)
+    return search.best
+
+
+def _size(outcome: ProgramOutcome) -> tuple[int, int]:
+    setup = outcome.setup
+    inputs = len(setup.operations) + len(setup.faults) + setup.stalls_threads + bool(setup.options.latency_us)
+    return inputs, outcome.messages
+
+
+def _shorten(search: Search[ProgramOutcome]) -> None:
+    """Drop the operations and faults that never began, and then end the run soon after the last remaining one."""
+    best = search.best
+    faults = tuple(line for line in best.setup.faults if float(line.split()[1]) * SECOND <= best.ended_us)
+    if (best.started, faults) != (best.setup.operations, best.setup.faults):
+        search.try_changes(operations=best.started, faults=faults)
+    best = search.best
+    if best.setup.script:
+        return
+    last_us = max((each.at_us for each in (*best.started, *best.injected)), default=0)
+    for margin_us in (10 * MS, SECOND, 4 * SECOND):
+        if last_us + margin_us >= best.setup.duration_us or search.try_changes(duration_us=last_us + margin_us):
+            return
+
+
+def _keep_cited(search: Search[ProgramOutcome]) -> None:
+    """Try only the operations of the witness, or at least none after them. This often saves a long search."""
+    cited = search.best.cited
+    operations = search.best.setup.operations
+    if cited and len(cited) < len(operations) and not search.try_changes(operations=cited):
+        earlier = tuple(each for each in operations if each.at_us <= cited[-1].at_us)
+        if len(earlier) < len(operations):
+            search.try_changes(operations=earlier)
+
+
+def _simplify_conditions(search: Search[ProgramOutcome]) -> None:
+    if search.best.setup.stalls_threads:
+        search.try_changes(stalls_threads=False)
+    options = search.best.setup.options
+    if options.latency_us:
+        search.try_changes(options=replace(options, latency_us=0, latency_distribution="constant"))
+
+
+def _remove_faults(search: Search[ProgramOutcome]) -> None:
+    if search.best.setup.faults and not search.try_changes(faults=()):
+        search.remove_items("faults")
+
+
+def _remove_operations(search: Search[ProgramOutcome]) -> None:
+    search.remove_items("operations")

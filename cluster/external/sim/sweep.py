@@ -1,0 +1,219 @@
+"""Runs a user's program for a range of seeds, groups the failures by kind, and shrinks and saves one of each.
+
+Invariants:
+- The first seed and every saved repro have repeated exactly in fresh processes.
+- A vacuous seed never counts as a pass.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import NamedTuple
+
+import msgspec
+
+from cluster.commands import display_command
+from cluster.commands.script import ScriptLine
+from cluster.external.sim.determinism import Divergence, find_divergence
+from cluster.external.sim.driver import Finding, ProgramOutcome, run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.plan import SweepPlan, choose_setup
+from cluster.external.sim.process import stop_fork_servers
+from cluster.external.sim.repro import (
+    ProgramIdentity,
+    ProgramRepro,
+    encode_program_repro,
+    encode_recording,
+    identify_program,
+)
+from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.shrink import shrink
+from cluster.processes.cleaner import remove_on_exit
+from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
+from cluster.sweep.seeds import FAILURES_MAX, collect_outcomes
+from cluster.sweep.totals import BaseTotals
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.script.results import LineResult
+from cluster.text.output_files import write_atomically
+
+_GROUPS_MAX = 20
+_WARNINGS_MAX = 50
+
+
+class Program(NamedTuple):
+    launcher: Launcher
+    identity: ProgramIdentity
+
+
+@contextmanager
+def open_program(argv: Sequence[str]) -> Iterator[Program]:
+    """Find the runtime of a command line. The nodes' data is removed afterwards, even if this process is killed."""
+    runtime = resolve_runtime(argv)
+    work_dir = mkdtemp(prefix="faultline-sim-")
+    with remove_on_exit(Path(work_dir)):
+        try:
+            yield Program(Launcher(runtime, work_dir=work_dir), identify_program(argv, runtime))
+        finally:
+            stop_fork_servers()
+
+
+class FailureGroup(msgspec.Struct):
+    """The seeds with one kind of finding. `smallest` is the simplest run that has it, and `repro` is its file."""
+
+    kind: tuple[str, str]
+    smallest: ProgramOutcome
+    seeds: list[int] = []
+    count: int = 0
+    is_minimized: bool = False
+    repro: str = ""
+
+    @property
+    def finding(self) -> Finding:
+        finding = self.smallest.find(self.kind)
+        assert finding is not None
+        return finding
+
+
+class SeedsWith(msgspec.Struct):
+    """How many seeds have something in common, such as a warning, and its text in the first of them."""
+
+    first_seed: int
+    text: str
+    count: int = 0
+
+
+class ProgramTotals(BaseTotals):
+    """The running totals of a sweep. `steps` counts the nodes' turns."""
+
+    operations: int = 0
+    succeeded: int = 0
+    dropped: int = 0
+    verdicts: dict[str, SeedsWith] = {}
+    warnings: dict[str, SeedsWith] = {}
+    faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
+    groups: dict[tuple[str, str], FailureGroup] = {}
+    divergence: Divergence | None = None
+    write_error: str = ""
+
+    def add(self, outcome: ProgramOutcome) -> None:
+        seed = outcome.setup.seed
+        self.seed_count += 1
+        self.steps += outcome.turns
+        self.messages += outcome.messages
+        self.virtual_us += outcome.virtual_us
+        self.violating_seeds += bool(outcome.findings)
+        self.operations += len(outcome.started)
+        self.succeeded += outcome.succeeded
+        self.dropped += outcome.dropped
+        self.verdicts.setdefault(outcome.verdict, SeedsWith(seed, outcome.reason)).count += 1
+        verbs = (display_command(line.command.verb) for line in outcome.injected)
+        self.faults.update("partition" if verb == "isolate" else verb for verb in verbs)
+        self.merge_script_results(outcome.script_results)
+        for code, text in outcome.warnings.items():
+            if code in self.warnings or len(self.warnings) < _WARNINGS_MAX:
+                self.warnings.setdefault(code, SeedsWith(seed, text)).count += 1
+        for finding in outcome.findings:
+            if finding.kind in self.groups or len(self.groups) < _GROUPS_MAX:
+                group = self.groups.setdefault(finding.kind, FailureGroup(finding.kind, outcome))
+                group.count += 1
+                group.seeds += [seed] * (group.count <= FAILURES_MAX)
+                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
+
+
+class _Diverged(Exception):
+    pass
+
+
+def sweep_program(
+    program: Program,
+    plan: SweepPlan,
+    seeds: range,
+    engine: Engine = serial_engine,
+    *,
+    stop_after: int = 0,
+    out: Path | None = None,
+    file_suffix: str = "",
+    script: Sequence[ScriptLine] = (),
+    progress: Callable[[ProgramTotals], None] = lambda _: None,
+    shrink_progress: Callable[[FailureGroup], None] = lambda _: None,
+) -> ProgramTotals:
+    """Run the seeds. If `out` is set, shrink one failure of each kind and save it in that directory.
+
+    `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`.
+    """
+    totals = ProgramTotals(script_results=[LineResult(line) for line in script])
+
+    def add(outcome: ProgramOutcome) -> None:
+        if not totals.seed_count and (divergence := find_divergence(program.launcher, outcome)):
+            raise _Diverged(divergence)
+        totals.add(outcome)
+
+    chunks = split_into_chunks(partial(_run_seed, program.launcher, plan), seeds[0], seeds[-1], 1)
+    try:
+        collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=lambda: progress(totals))
+        for group in totals.groups.values() if out is not None else ():
+            assert out is not None
+            if not totals.interrupted:
+                totals.interrupted = not _shrink_group(program.launcher, group, shrink_progress)
+            data = encode_program_repro(_build_repro(program, plan, seeds, group))
+            path = out / _name_repro(program, group, file_suffix)
+            try:
+                out.mkdir(parents=True, exist_ok=True)
+                write_atomically(path, data)
+                group.repro = str(path)
+            except OSError as error:
+                totals.write_error = f"{path}: {error.strerror}"
+    except _Diverged as diverged:
+        totals.divergence = diverged.args[0]
+    except KeyboardInterrupt:
+        totals.interrupted = True
+    return totals
+
+
+def _run_seed(launcher: Launcher, plan: SweepPlan, seed: int) -> ProgramOutcome:
+    return run_program(launcher, choose_setup(plan, seed))
+
+
+def _shrink_group(launcher: Launcher, group: FailureGroup, progress: Callable[[FailureGroup], None]) -> bool:
+    """Shrink the group's run in place. Return False after Ctrl-C, which keeps the smallest run so far."""
+
+    def keep(best: ProgramOutcome) -> None:
+        group.smallest = best
+        progress(group)
+
+    try:
+        group.smallest = shrink(launcher, group.smallest, group.kind, keep)
+    except KeyboardInterrupt:
+        return False
+    group.is_minimized = True
+    return True
+
+
+def _build_repro(program: Program, plan: SweepPlan, seeds: range, group: FailureGroup) -> ProgramRepro:
+    recorded: list[Event | HistoryLine] = []
+    if divergence := find_divergence(program.launcher, group.smallest, recorded.append):
+        raise _Diverged(divergence)
+    return ProgramRepro(
+        program=program.identity,
+        finding=group.finding,
+        trace_hash=group.smallest.trace_hash,
+        plan=plan,
+        seeds=(seeds[0], seeds[-1]),
+        setup=group.smallest.setup,
+        recording=encode_recording(recorded),
+    )
+
+
+def _name_repro(program: Program, group: FailureGroup, suffix: str) -> str:
+    check, code = group.kind
+    name = (
+        f"repro {Path(program.launcher.runtime.program).stem[:40]} {code or check} {group.smallest.setup.seed} {suffix}"
+    )
+    return "-".join(re.findall(r"\w+", name, re.ASCII)) + ".json"
