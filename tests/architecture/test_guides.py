@@ -16,6 +16,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from textwrap import dedent
 
 import click
 import pytest
@@ -23,19 +24,23 @@ import pytest
 from tests.architecture.test_manual import PAGES, ROOT, every_page
 from tui.cli import faultline
 
-_BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
+_BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 _COMMAND = re.compile(r"[^\n]*<<'(\w+)'[^\n]*\n.*?\n\1$|(?:[^\n]*\\\n)*[^\n]+", re.MULTILINE | re.DOTALL)
 _INVOCATION = re.compile(r"(?:^|\$ |\| )(?:\./)?faultline ((?:\\\n|.)+)", re.MULTILINE)
 # The other pages start real processes, and so take minutes and need an idle machine.
 _VIRTUAL_TIME = {"checking.md", "simulation.md"}
 
 
+def _blocks(text: str) -> list[tuple[str, str]]:
+    return [(language, dedent(block)) for language, block in _BLOCK.findall(text)]
+
+
 def _runnable(page: Path) -> bool:
-    return any(language in ("sh", "console") for language, _ in _BLOCK.findall(page.read_text(encoding="utf-8")))
+    return any(language in ("sh", "console") for language, _ in _blocks(page.read_text(encoding="utf-8")))
 
 
 def _invocations(text: str) -> Iterator[list[str]]:
-    blocks = [block for language, block in _BLOCK.findall(text) if language in ("sh", "shell", "console")]
+    blocks = [block for language, block in _blocks(text) if language in ("sh", "shell", "console")]
     inline = re.findall(r"`([^`]+)`", _BLOCK.sub("", text))
     for found in _INVOCATION.findall("\n".join(blocks + inline)):
         words = shlex.split(found.replace("\\\n", " "), comments=True)
@@ -105,7 +110,7 @@ def _run_page(text: str, folder: Path) -> None:
         f'#!/bin/sh\nPYTHONPATH={shlex.quote(str(ROOT))} exec {shlex.quote(sys.executable)} -P -m tui "$@"\n'
     )
     launcher.chmod(0o755)
-    for language, block in _BLOCK.findall(text):
+    for language, block in _blocks(text):
         if language == "sh":
             for command in _COMMAND.finditer(block):
                 _run(command[0], folder)
