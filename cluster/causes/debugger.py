@@ -169,7 +169,13 @@ class ReadOnlyDebugger(Generic[RunT]):
             return self._build_result(
                 heading, f"  this step was discarded: the trace begins at step {trace.first_step:,}"
             )
-        reasons = render_reasons(claims_at_step(trace, step))
+        output = (
+            claim
+            for turn in trace.turns_at(step)
+            for explainer in trace.protocols.explainers
+            for claim in explainer.list_output(trace, turn)
+        )
+        reasons = render_reasons([*claims_at_step(trace, step), *output])
         return self._build_result(
             heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_PROTOCOL_EVENT_TEXT}"]), reasons=reasons
         )

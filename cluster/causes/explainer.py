@@ -118,6 +118,10 @@ class Explainer:
         """Return `claim`, the generic description of `turn`, with protocol-specific details added."""
         return claim
 
+    def list_output(self, trace: RunTrace, turn: Turn) -> Sequence[Claim]:
+        """List what the node logged during a turn, to show below that step."""
+        return ()
+
     def describe_events(self, turn: Turn) -> Sequence[Claim]:
         """Return a claim for each notable event in a turn, such as a new suspicion. The diagram draws them."""
         return ()

@@ -6,12 +6,14 @@ how each branch ends.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import zip_longest
 from typing import Final
 
 import msgspec
 
+from cluster.causes.debuggable_run import DebuggableRun
+from cluster.causes.debugger import RunT
 from cluster.causes.descriptions import describe_turn, format_seconds
 from cluster.causes.rendering import format_violation, render
 from cluster.causes.step_claims import claims_at_step
@@ -30,10 +32,10 @@ class Comparison(msgspec.Struct, frozen=True):
     consequences: list[str]
 
 
-def compare_branches(base: Branch, other: Branch) -> Comparison:
-    """Run both branches to their ends and compare them."""
+def compare_branches(base: RunT, other: RunT, describe_end: Callable[[RunT], str], *notes: str) -> Comparison:
+    """Compare two branches. `describe_end` runs a branch to its end and describes its final state."""
     both = (base, other)
-    ends = [_describe_final_state(branch) for branch in both]
+    ends = [describe_end(branch) for branch in both]
     first_difference = _first_different_step(base, other)
     if first_difference is None:
         return Comparison([], [f"{base.name} and {other.name} are identical"])
@@ -44,22 +46,21 @@ def compare_branches(base: Branch, other: Branch) -> Comparison:
         if len(events) > _LINES_PER_STEP_MAX:
             lines.append(f"  {branch.name}  and {len(events) - _LINES_PER_STEP_MAX} more")
     divergence = lines
-    lines = ["next leader"]
-    elected = [_next_election(branch, first_difference) for branch in both]
-    lines += [
-        f"  {branch.name}  {_describe_election(branch, turn)}" for branch, turn in zip(both, elected, strict=True)
-    ]
-    lines += _describe_election_delay(other, *elected)
+    lines = []
+    # The user's nodes may have no leader at all.
+    if not base.trace.protocols.has_user_nodes or any(_next_election(branch, 0) for branch in both):
+        elected = [_next_election(branch, first_difference) for branch in both]
+        lines.append("next leader")
+        lines += [
+            f"  {branch.name}  {_describe_election(branch, turn)}" for branch, turn in zip(both, elected, strict=True)
+        ]
+        lines += _describe_election_delay(other, *elected)
     lines.append("final state")
     lines += [f"  {branch.name}  {end}" for branch, end in zip(both, ends, strict=True)]
-    lines.append(
-        # After the branches diverge, they assign the same random numbers to different messages.
-        "Note: the branches share one random number sequence, so once they diverge, message latencies also differ."
-    )
-    return Comparison(divergence, lines)
+    return Comparison(divergence, [*lines, *notes])
 
 
-def _first_different_step(base: Branch, other: Branch) -> int | None:
+def _first_different_step(base: DebuggableRun, other: DebuggableRun) -> int | None:
     """Return the first step at which the two traces differ, or None if they are identical."""
     records = ((trace.turns, trace.losses, trace.events) for trace in (base.trace, other.trace))
     steps = [_first_difference(left, right) for left, right in zip(*records, strict=True)]
@@ -81,20 +82,20 @@ def _comparison_key(record: TraceRecord | None) -> object:
     )
 
 
-def _next_election(branch: Branch, step: int) -> Turn | None:
+def _next_election(branch: DebuggableRun, step: int) -> Turn | None:
     """Return the first turn from `step` on in which a node becomes leader."""
     roles = ((turn, turn.change("role")) for turn in branch.trace.turns_after(step - 1))
     return next((turn for turn, role in roles if role is not None and role.after == "leader"), None)
 
 
-def _describe_election(branch: Branch, turn: Turn | None) -> str:
+def _describe_election(branch: DebuggableRun, turn: Turn | None) -> str:
     if turn is None:
         return "no further leader is elected"
     sentence = describe_turn(branch.trace, turn)
     return f"step {turn.step}, {format_seconds(turn.at_us)}: {sentence}"
 
 
-def _describe_election_delay(other: Branch, base_turn: Turn | None, other_turn: Turn | None) -> list[str]:
+def _describe_election_delay(other: DebuggableRun, base_turn: Turn | None, other_turn: Turn | None) -> list[str]:
     """Describe how much later or sooner the `other` branch elects a leader, if the difference is at least 1 ms."""
     if base_turn is None or other_turn is None:
         return []
@@ -104,7 +105,7 @@ def _describe_election_delay(other: Branch, base_turn: Turn | None, other_turn: 
     return [f"  {other.name} elects its next leader {abs(late_us) // MS:,} ms {'later' if late_us > 0 else 'sooner'}"]
 
 
-def _describe_final_state(branch: Branch) -> str:
+def describe_final_state(branch: Branch) -> str:
     outcome = branch.outcome()
     trace = branch.trace
     last = branch.trace.last_step

@@ -1,21 +1,18 @@
-"""The debugger for simulated runs: extends `ReadOnlyDebugger` with branches, `blame`, `compare` and `save`.
+"""The debugger for simulated runs: extends `BranchingDebugger` with `blame` and `save`.
 
 `blame` finds the step at which an injected bug causes a violation.
-
-Invariant: a branch is never modified. A command such as `drop` or `crash` creates a new branch.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from string import ascii_lowercase
 from typing import Any, ClassVar, Final
 
 import msgspec
 
 from cluster.causes import debug_commands
 from cluster.causes.claims import FaultStarted
-from cluster.causes.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, ReadOnlyDebugger, WriteFile
+from cluster.causes.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, WriteFile
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.gossip.claims import KeyChanged
 from cluster.causes.reasons import Reason, render_reasons, shorten_chain
@@ -25,7 +22,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.sim.blame import can_blame, find_culprit_step
 from cluster.sim.branch import Branch
-from cluster.sim.comparison import compare_branches
+from cluster.sim.branching import BranchingDebugger
+from cluster.sim.comparison import Comparison, compare_branches, describe_final_state
 from cluster.sim.environment import sample_environment
 from cluster.sim.node_contents import PART_DESCRIBERS, describe_node_part
 from cluster.sim.overrides import Override, StepAction, format_override
@@ -35,21 +33,14 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 
-BRANCHES_MAX: Final = 12
 BLAME_HINT: Final = "Run 'blame' to find the step where an injected bug takes effect."
 
 
-class Debugger(ReadOnlyDebugger[Branch]):
+class Debugger(BranchingDebugger[Branch]):
     """Debugs one simulated run and its branches. `write(name, data)` must write a file atomically."""
 
     def __init__(self, setup: Setup, write: WriteFile) -> None:
         super().__init__(Branch("a", setup), write)
-        self._branches = {"a": self.run}
-        self._last_steps: dict[str, int] = {}  # branch name -> the step at which the user left it
-
-    @property
-    def branches(self) -> Mapping[str, Branch]:
-        return self._branches
 
     def run_final_checks(self) -> None:
         """Run a script to its end, so that a missed expectation is reported even if no command reached it."""
@@ -107,46 +98,6 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     # ---- branches -----------------------------------------------------------------------------------------------
 
-    def _drop_or_delay(self, request: debug_commands.Drop | debug_commands.DelayMessage) -> CommandResult:
-        if not request.message_id:
-            request = msgspec.structs.replace(request, message_id=self._next_message())
-        number = request.message_id
-        message = self.run.trace.find_message(number)
-        end = None if message is None else message.received or message.lost
-        if message is None or message.sent.step > self.step:
-            self.run.find_message(number)
-            known = self.run.trace.find_message(number)
-            if known is None:
-                raise UsageError(self._no_message_text(number))
-            raise UsageError(f"m{number} is not sent until step {known.sent.step}: use 'to m{number}' first")
-        if end is not None and end.step <= self.step:
-            outcome = "received" if message.received is not None else "lost"
-            raise UsageError(
-                f"m{number} was {outcome} at step {end.step}: use 'to m{number}' to return to a step where it is in "
-                "flight"
-            )
-        return self._create_branch(
-            request, f", {message.sent.kind} from {message.sent.sender} to {message.sent.receiver}"
-        )
-
-    def _next_message(self) -> int:
-        """Return the id of the selected message. If none is selected, use the message that the next step delivers."""
-        if self._current_match is not None and self._current_match.message_id:
-            number = self._current_match.message_id
-            if any(turn.trigger == number for turn in self.run.trace.turns_at(self.step)):
-                self.step -= 1  # go back to before the delivery, where the message can still be dropped
-            return number
-        self.run.advance_to(self.step + 1)
-        numbers = [turn.trigger for turn in self.run.trace.turns_at(self.step + 1) if turn.sender]
-        if not numbers:
-            has_delivery = any(turn.sender for turn in self.run.trace.turns_at(self.step))
-            hint = f"; to select the message of step {self.step}, run 'back' first" if has_delivery else ""
-            raise UsageError(
-                f"step {self.step + 1} delivers no message: specify a message ID, "
-                f"or first go to a message, as in 'to RequestVote'{hint}"
-            )
-        return numbers[0]
-
     def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
         command = request.command
         if isinstance(command, model.Skew | model.Drift) and sample_environment(self.run.setup).lease_reads:
@@ -155,68 +106,20 @@ class Debugger(ReadOnlyDebugger[Branch]):
             )
         return self._create_branch(request, command.origin_hint if isinstance(command, model.Rumour) else "")
 
-    def _create_branch(self, action: StepAction, detail: str = "") -> CommandResult:
-        """Create a branch that applies an action before the next step, and switch to it.
-
-        `detail` is extra text for the answer that announces the branch.
-        """
-        name = next((letter for letter in ascii_lowercase[:BRANCHES_MAX] if letter not in self.branches), "")
-        if not name:
-            raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")
+    def _fork(self, name: str, action: StepAction) -> Branch:
         override = format_override(Override(self.step + 1, action))
         kept = [line for line in self.run.setup.overrides if int(line.split()[1]) <= self.step + 1]
         setup = msgspec.structs.replace(self.run.setup, overrides=(*kept, override))
         branch = Branch(name, setup, self.run.name, self.step)
         branch.advance_to(self.step + 1)
-        self._branches[name] = branch
-        self._switch_branch(branch, self.step)
-        return self._build_result(
-            f"branch {name} (from {branch.parent} at step {self.step}): {branch.branch_command}{detail}"
+        return branch
+
+    def _compare_with(self, base: Branch) -> Comparison:
+        # After the branches diverge, they assign the same random numbers to different messages.
+        note = (
+            "Note: the branches share one random number sequence, so once they diverge, message latencies also differ."
         )
-
-    def _switch_branch(self, branch: Branch, step: int) -> None:
-        self._last_steps[self.run.name] = self.step
-        self.run = branch
-        self.step = step
-
-    def _switch_or_list(self, request: debug_commands.Branches) -> CommandResult:
-        if request.name:
-            branch = self._get_branch(request.name)
-            self._switch_branch(branch, self._last_steps.get(branch.name, self.step))
-            return self._go_to_step(self.step)
-        listing = []
-        for branch in self.branches.values():
-            marker = "*" if branch is self.run else " "
-            origin = (
-                f"from {branch.parent} at step {branch.fork_step}: {branch.branch_command}"
-                if branch.parent
-                else "original run"
-            )
-            listing.append(f"{marker} {branch.name}  {origin}")
-        return self._build_result(*listing)
-
-    def _undo(self, request: debug_commands.Undo) -> CommandResult:
-        """Return to the parent branch, at the step where the current branch began."""
-        if not self.run.parent:
-            raise UsageError("nothing to undo: this is the original run")
-        self._switch_branch(self.branches[self.run.parent], self.run.fork_step)
-        return self._go_to_step(self.step)
-
-    def _get_branch(self, name: str) -> Branch:
-        if name not in self.branches:
-            raise UsageError(f"unknown branch {name!r} (choose from {', '.join(self.branches)})")
-        return self.branches[name]
-
-    def _compare(self, request: debug_commands.Compare) -> CommandResult:
-        other = request.name or self.run.parent
-        if not other:
-            raise UsageError(
-                "no branch to compare with: create one by dropping a message ('drop ID') "
-                "or injecting a fault (such as 'crash leader')"
-            )
-        comparison = compare_branches(self._get_branch(other), self.run)
-        answer = self._build_result(*comparison.divergence, *comparison.consequences)
-        return msgspec.structs.replace(answer, first_ui_line=len(comparison.divergence))
+        return compare_branches(base, self.run, describe_final_state, note)
 
     def _save(self, request: debug_commands.Save) -> CommandResult:
         outcome = self.run.outcome()
@@ -225,13 +128,8 @@ class Debugger(ReadOnlyDebugger[Branch]):
         return self._build_result(f"{request.file}: saved; '{command}' replays this branch{self._violation_suffix()}")
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
-        **ReadOnlyDebugger.handlers,
-        debug_commands.Drop: _drop_or_delay,
-        debug_commands.DelayMessage: _drop_or_delay,
+        **BranchingDebugger.handlers,
         debug_commands.LabCommand: _apply_command,
-        debug_commands.Branches: _switch_or_list,
-        debug_commands.Undo: _undo,
-        debug_commands.Compare: _compare,
         debug_commands.Save: _save,
         debug_commands.Why: _why_with_hint,
         debug_commands.Blame: _blame,

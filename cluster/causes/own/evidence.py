@@ -44,10 +44,12 @@ class Evidence:
     Attributes:
         workload: The name of the run's workload.
         result: The result of the final checks, which has the witness. None until they have run.
+        is_simulated: Whether the run was in virtual time, where a stderr line has the exact time of its turn.
         unlogged_count: The number of messages above the rate limit of the router's log.
     """
 
     stderr: StderrIndex = field(default_factory=StderrIndex)
     workload: str = ""
     result: RunChecked | None = None
+    is_simulated: bool = False
     unlogged_count: int = 0

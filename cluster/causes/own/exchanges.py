@@ -17,7 +17,7 @@ from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.traffic import ALL_CLIENTS, MessageRecord, StderrLine
-from cluster.telemetry.turns import SentMessage
+from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
 _MESSAGES_LISTED_MAX: Final = 6  # more messages than this are only counted
@@ -108,6 +108,12 @@ def list_stderr(
 
     shown = [lines[index] for index in sorted(sorted(range(len(lines)), key=distance_us)[:lines_max])]
     return _build_stderr_claims(trace, shown, len(lines) - len(shown))
+
+
+def find_turn_stderr(trace: RunTrace, stderr: StderrIndex, turn: Turn) -> list[StderrLine]:
+    """Return what a simulated node wrote in `turn`, and afterwards until it next received or sent a message."""
+    later = (each.at_us for each in trace.turns_after(turn.step) if each.node == turn.node and each.at_us > turn.at_us)
+    return stderr.between(turn.node, turn.at_us, next(later, 1 << 62) - 1)
 
 
 def _build_stderr_claims(trace: RunTrace, lines: Sequence[StderrLine], omitted_count: int) -> list[Claim]:

@@ -22,9 +22,11 @@ from cluster.causes.own.claims import (
     NodeObserved,
     RoleEvidence,
     SendCause,
+    StderrWritten,
     UserMessageSummary,
 )
 from cluster.causes.own.evidence import Evidence
+from cluster.causes.own.exchanges import find_turn_stderr
 from cluster.causes.own.rendering import find_leadership_change
 from cluster.causes.own.violation import explain_observed_violation
 from cluster.causes.participants import is_node
@@ -39,6 +41,7 @@ from cluster.text.plaintext import mask_controls
 
 SUMMARY_CHARS_MAX: Final = 120
 _STDERR_LINES_SHOWN: Final = 20
+_STDERR_LINES_PER_STEP: Final = 8
 _LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
 # The values of `MessageRecord.cause_kind` for which the cause is a message that the sender received.
 # "request": the cause is the request being answered. "input": the cause is presumably the last message received.
@@ -147,6 +150,15 @@ class ObservedExplainer(Explainer):
         is_leader = process != "down" and _is_leader(trace, node, step)
         leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
         return (NodeObserved(step, node, process, leadership),)
+
+    def list_output(self, trace: RunTrace, turn: Turn) -> Sequence[Claim]:
+        lines = find_turn_stderr(trace, self.evidence.stderr, turn) if self.evidence.is_simulated else []
+        shown = lines[:_STDERR_LINES_PER_STEP]
+        omitted = len(lines) - len(shown)
+        return [
+            StderrWritten(turn.step, line.node, line.at_us, mask_controls(line.text), omitted * (line is shown[-1]))
+            for line in shown
+        ]
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List the last lines that `node` wrote to stderr up to the end of `step`, for `show NODE stderr`."""

@@ -74,6 +74,7 @@ class ObservedRun(LoggedRun):
         self._builder = TraceBuilder(opened.nodes, opened.at_us)
         self._evidence = self._builder.protocols.explainer.evidence
         self._evidence.workload = opened.workload
+        self._evidence.is_simulated = opened.run == "sim"
         self._steps_max = steps_max
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`

@@ -12,7 +12,8 @@ import pytest
 from cluster.causes.claims import InvariantViolated
 from cluster.causes.debugger import NotReached
 from cluster.core.errors import UsageError
-from cluster.sim.debugger import BRANCHES_MAX, Debugger
+from cluster.sim.branching import BRANCHES_MAX
+from cluster.sim.debugger import Debugger
 from cluster.sim.repro import decode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup

@@ -48,7 +48,7 @@ def show_debugger(
         notices: Lines to show until the first command runs. They do not affect the exit code.
     """
     from cluster.causes.own.run import ObservedRun
-    from cluster.sim.debugger import Debugger
+    from cluster.sim.branching import BranchingDebugger
     from tui.cli.dashboard import require_terminal
     from tui.modes.debugger.run import DebugRun
     from tui.modes.debugger.state import RunSource
@@ -58,7 +58,7 @@ def show_debugger(
     if own_lab is not None and debugger.run.violation is not None:
         debugger.go_to_violation()  # the screen then starts with the explanation, as for a repro
     run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
-    run_source = RunSource.SIMULATION if isinstance(debugger, Debugger) else RunSource.RECORDING
+    run_source = RunSource.SIMULATION if isinstance(debugger, BranchingDebugger) else RunSource.RECORDING
     asyncio.run(_run_debugger_screen(run, run_source, share, own_lab))
     if divergence_warning:
         return print_error(divergence_warning, UNKNOWN)
@@ -107,8 +107,8 @@ async def _run_debugger_screen(
     from tui.app import DashboardOptions, FaultlineApp
     from tui.cli.dashboard import build_app, run_app
     from tui.modes.debugger.mode import DebuggerMode
-    from tui.modes.debugger.state import DebuggerState
-    from tui.modes.own.mode import UserNodeTimelineMode
+    from tui.modes.debugger.state import DebuggerState, RunSource
+    from tui.modes.own.mode import ProgramDebuggerMode, UserNodeTimelineMode
     from tui.state import UiState
 
     def begin(app: FaultlineApp) -> None:
@@ -116,7 +116,10 @@ async def _run_debugger_screen(
 
     session = IdleSession()
     ui = UiState(screen="timeline", has_lab=False).with_mode_state(DebuggerState(source=source))
-    mode = DebuggerMode(run) if own_lab is None else UserNodeTimelineMode(run)
+    if own_lab is None:
+        mode = DebuggerMode(run)
+    else:
+        mode = ProgramDebuggerMode(run) if source is RunSource.SIMULATION else UserNodeTimelineMode(run)
     async with mirror_modes(share) as modes:
         app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode, *modes], begin))
         await run_app(app, session)

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from cluster.causes.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
     from tui.modes.own.controller import ServersController, UserNodeController
-    from tui.modes.own.timeline.controller import UserNodeTimelineController
+    from tui.modes.own.timeline.controller import ProgramDebuggerController, UserNodeTimelineController
 
 
 class UserNodeMode(LabMode):
@@ -114,3 +114,20 @@ class UserNodeTimelineMode(DebuggerMode):
         from tui.modes.own.legend import TIMELINE_LEGEND
 
         return ModeHelp(TIMELINE_LEGEND, lists_commands=ui.has_lab and not ui.observer, commands=MESSAGE_NODE_VERBS)
+
+
+class ProgramDebuggerMode(DebuggerMode):
+    """The debugger for a simulated run of the user's program: the timeline's panes, with the keys for branches."""
+
+    panes = UserNodeTimelineMode.panes
+    actions = timeline_keys.PROGRAM_DEBUGGER_ACTIONS
+
+    def create_controller(self, context: Context) -> ProgramDebuggerController:
+        from tui.modes.own.timeline.controller import ProgramDebuggerController
+
+        return ProgramDebuggerController(context, self._run)
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.own.legend import TIMELINE_LEGEND
+
+        return ModeHelp(TIMELINE_LEGEND, hidden=super().help(ui).hidden)

@@ -60,8 +60,28 @@ class _UserNodeNavigator(DiagramNavigator):
             self.go_to(lost.step, lost.number)
 
 
-class UserNodeTimelineController(DebuggerController):
+class ProgramDebuggerController(DebuggerController):
+    """Controls the debugger for a simulated run of the user's program, in which commands create branches."""
+
     navigator_class = _UserNodeNavigator
+
+    def row_text(self) -> str:
+        panes = (message.rows, why.rows)
+        return "\n".join(text_of(rows(self._view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX)) for rows in panes)
+
+    def _complete_command(self, text: str) -> Sequence[str]:
+        if commands.is_query(text):
+            return commands.complete_query(text, self._view.branch)
+        return super()._complete_command(text)
+
+    def _usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
+        if commands.is_query(text):
+            return commands.explain_query(text, self._view.branch)
+        return super()._usage_hints(text)
+
+
+class UserNodeTimelineController(ProgramDebuggerController):
+    """Controls the timeline of a running lab or a recording, in which commands go to the lab."""
 
     def __init__(self, context: Context, target: DebugTarget | None, save_export: WriteFile | None) -> None:
         super().__init__(context, target)
@@ -87,10 +107,6 @@ class UserNodeTimelineController(DebuggerController):
         ui = super().reconcile(before, ui)
         row = selection.selected_row(self._view, ui) if ui.screen == "timeline" else None
         return ui.with_mode_fields(InterceptionState, selects_waiting_message=row is not None and row.kind == HELD)
-
-    def row_text(self) -> str:
-        panes = (message.rows, why.rows)
-        return "\n".join(text_of(rows(self._view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX)) for rows in panes)
 
     # ---- interception -------------------------------------------------------------------------------------------
 

@@ -75,6 +75,13 @@ def _build_interception_action(
     )
 
 
+# The debugger for a simulated run of the user's program has the keys for branches, and none for interception.
+PROGRAM_DEBUGGER_ACTIONS = tuple(
+    with_descriptions(
+        (action for action in debugger_keys.ACTIONS if action.name != "columns-of-voters"),
+        {"search-run": _DESCRIPTIONS["search-run"]},
+    )
+)
 ACTIONS = (
     *with_descriptions(
         (

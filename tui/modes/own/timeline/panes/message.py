@@ -6,10 +6,11 @@ also shows the *cause*: what made the sender send the message, such as a request
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD
+from cluster.causes.own.exchanges import find_turn_stderr
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.own.rendering import format_alteration
 from cluster.causes.trace import RunTrace, TracedMessage
@@ -17,8 +18,8 @@ from cluster.commands import display_command
 from cluster.core.types import MS, Micros
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.observed import Delivered, ObservedMessage
-from cluster.telemetry.traffic import BODY_CHARS_MAX, MessageRecord
-from cluster.telemetry.turns import LostMessage
+from cluster.telemetry.traffic import BODY_CHARS_MAX, MessageRecord, StderrLine
+from cluster.telemetry.turns import LostMessage, Turn
 from tui.modes.debugger.panes import message as debugger_message
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
@@ -64,7 +65,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     else:
         turn = row.turns[0]
         lines = wrap_to_rows(describe_turn(trace, turn), width, "title")
-        lines += _stderr_rows(trace, {turn.node: turn.at_us}, width)
+        lines += _stderr_rows(trace, [turn], width)
     return fit(lines, width, height, ascii=ui.ascii)
 
 
@@ -82,17 +83,15 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
         yield from _labelled_rows("altered", format_alteration(record.alteration), width, "bad")
     yield from _body_rows(record, width, max(2, height - _LINES_RESERVED_FROM_BODY))
     yield from _labelled_rows("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
-    moments = {sent.sender: sent.at_us}
     if (received := traced.received) is not None:
         latency_ms = (received.at_us - sent.at_us) / MS
         yield from _labelled_rows("delivered", f"{format_seconds(received.at_us)}  {latency_ms:.2f} ms later", width)
-        moments[sent.receiver] = received.at_us
     elif traced.lost is not None:
         yield from _labelled_rows("lost", describe_loss_in_full(trace, traced.lost), width, "bad")
     else:
         yield from _labelled_rows("waiting", f"not delivered to {record.dest} yet", width, "warn")
     yield from _labelled_rows("cause", _describe_cause(trace, record, sent.at_us), width)
-    yield from _stderr_rows(trace, moments, width)
+    yield from _stderr_rows(trace, filter(None, (trace.sending_turn(sent.number), received)), width)
 
 
 def _describe_cause(trace: RunTrace, record: MessageRecord, sent_us: Micros) -> str:
@@ -125,19 +124,16 @@ def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
     return [((text[start : start + width], "text"),) for start in range(0, len(text), width)]
 
 
-def _stderr_rows(trace: RunTrace, time_us_by_node: dict[str, Micros], width: int) -> list[Row]:
-    """Return the stderr lines written within `NEARBY_STDERR_US` of the sending or delivery, in time order.
-
-    `time_us_by_node` maps the sender to the time of sending and, after a delivery, the receiver to the time of
-    delivery.
-    """
+def _stderr_rows(trace: RunTrace, turns: Iterable[Turn], width: int) -> list[Row]:
+    """Return the stderr lines of the turns, in time order. In a real-time run, these are the lines near each turn."""
     assert isinstance(trace.protocols, ObservedProtocols), "this pane shows only observed traces"
-    stderr = trace.protocols.explainer.evidence.stderr
-    lines = [
-        line
-        for node, at_us in time_us_by_node.items()
-        for line in stderr.between(node, at_us - NEARBY_STDERR_US, at_us + NEARBY_STDERR_US)
-    ]
+    evidence = trace.protocols.explainer.evidence
+    lines: list[StderrLine] = []
+    for node, turn in {turn.node: turn for turn in turns}.items():
+        if evidence.is_simulated:
+            lines += find_turn_stderr(trace, evidence.stderr, turn)
+        else:
+            lines += evidence.stderr.between(node, turn.at_us - NEARBY_STDERR_US, turn.at_us + NEARBY_STDERR_US)
     return [
         row
         for line in sorted(lines, key=lambda line: line.at_us)
