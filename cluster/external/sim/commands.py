@@ -21,7 +21,7 @@ from cluster.external.maelstrom.control import Response, RunCommand
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.outbox import Clock
 from cluster.external.sim.nodes import SimulatedNodes
-from cluster.external.sim.setup import ProgramSetup, parse_commands
+from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
 from cluster.faults.plan import partition_sides
 from cluster.sim.rng import SeededRng
@@ -67,9 +67,9 @@ class CommandRunner:
         self._events = events
         self._clock = clock
         self._faults = FaultTable()
-        self._script = _parse(setup, setup.script)
+        self._script = parse_lines(setup, setup.script)
         self._executions = heapq.merge(
-            _list_executions(_parse(setup, setup.faults), setup.duration_us, is_random=True),
+            _list_executions(parse_lines(setup, setup.faults), setup.duration_us, is_random=True),
             _list_executions(self._script, setup.duration_us, is_random=False),
             key=lambda execution: execution.at_us,
         )
@@ -230,10 +230,6 @@ class CommandRunner:
             if isinstance(execution.line.command, model.Repeat):
                 del self._expectations[check]
                 self.results.add(execution.line_index, CANCELLED)
-
-
-def _parse(setup: ProgramSetup, lines: Sequence[str]) -> list[ScriptLine]:
-    return parse_commands("\n".join(lines), "script", setup.nodes, setup.options.workload) if lines else []
 
 
 def _list_executions(lines: Sequence[ScriptLine], until_us: Micros, *, is_random: bool) -> Iterator[_Execution]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from itertools import zip_longest
-from os.path import commonprefix
 from typing import Any
 
 import msgspec
@@ -61,7 +60,8 @@ def _describe(seed: int, first: list[Output], second: list[Output]) -> Divergenc
     contents = [
         Counter(_sort_values(each.line) for each in outputs if each[:2] == earliest[:2]) for outputs in (first, second)
     ]
-    shared_bytes = len(commonprefix([one.line, other.line])) if one and other else 0
+    pairs = zip_longest(one.line, other.line) if one and other else ()
+    shared_bytes = next((index for index, pair in enumerate(pairs) if pair[0] != pair[1]), 0)
     return Divergence(
         seed=seed,
         cause=_ORDER_CAUSE if contents[0] == contents[1] else _VALUE_CAUSE,

@@ -78,6 +78,12 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
     return Runtime("protocol", "", 0, command, program, os.getcwd())
 
 
+def has_shim(argv: Sequence[str]) -> bool:
+    """Return whether a command line runs Python, Node.js or Go source code. This starts no process."""
+    name = os.path.basename(_add_interpreter(list(argv))[0])
+    return bool(_PYTHON_NAME.fullmatch(name)) or name in ("node", "nodejs") or list(argv[:2]) == ["go", "run"]
+
+
 def build_environment(runtime: Runtime, node: str) -> dict[str, str]:
     """Return a node's environment. It loads the Python or Node.js shim, even if a wrapper starts the interpreter."""
     node_options = "--trace-sigint"  # prints the stack of a hung node

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 import msgspec
@@ -71,6 +72,11 @@ def parse_commands(text: str, name: str, nodes: tuple[NodeId, ...], workload: st
     return lines
 
 
+def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script") -> list[ScriptLine]:
+    """Parse the setup's faults or its script."""
+    return parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload) if lines else []
+
+
 def _explain_unsupported(line: ScriptLine, workload: str) -> str:
     command = executed_command(line.command)
     if not isinstance(command, _SCRIPT_COMMANDS):
@@ -99,6 +105,5 @@ def check_setup(setup: ProgramSetup) -> None:
         raise UsageError("the latency or a workload option is out of range")
     if not all(0 <= operation.client < setup.clients for operation in setup.operations):
         raise UsageError(f"an operation names a client that does not exist; the clients are 0 to {setup.clients - 1}")
-    for name, lines in (("faults", setup.faults), ("script", setup.script)):
-        if lines:
-            parse_commands("\n".join(lines), name, setup.nodes, options.workload)
+    parse_lines(setup, setup.faults, "faults")
+    parse_lines(setup, setup.script)

@@ -14,7 +14,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND
 from cluster.external.sim.driver import ProgramOutcome, run_program
 from cluster.external.sim.nodes import Launcher
-from cluster.external.sim.setup import ProgramSetup
+from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sim.shrink import Search
 from cluster.telemetry.script.expectation import CHECK_NAME
 
@@ -38,7 +38,7 @@ def shrink(
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
         search.repeat(_simplify_conditions, _remove_faults)
     else:
-        search.repeat(_shorten, _keep_cited, _simplify_conditions, _remove_faults, _remove_operations)
+        search.repeat(_shorten, _keep_cited, _simplify_conditions, _remove_faults, _remove_operations, _start_earlier)
     return search.best
 
 
@@ -51,15 +51,32 @@ def _size(outcome: ProgramOutcome) -> tuple[int, int]:
 def _shorten(search: Search[ProgramOutcome]) -> None:
     """Drop the operations and faults that never began, and then end the run soon after the last remaining one."""
     best = search.best
-    faults = tuple(line for line in best.setup.faults if float(line.split()[1]) * SECOND <= best.ended_us)
+    faults = best.setup.faults[
+        : sum(line.at_us <= best.ended_us for line in parse_lines(best.setup, best.setup.faults))
+    ]
     if (best.started, faults) != (best.setup.operations, best.setup.faults):
         search.try_changes(operations=best.started, faults=faults)
     best = search.best
     if best.setup.script:
         return
-    last_us = max((each.at_us for each in (*best.started, *best.injected)), default=0)
+    last_us = max([each.at_us for each in best.started] + [line.at_us for line in best.injected], default=0)
     for margin_us in (10 * MS, SECOND, 4 * SECOND):
         if last_us + margin_us >= best.setup.duration_us or search.try_changes(duration_us=last_us + margin_us):
+            return
+
+
+def _start_earlier(search: Search[ProgramOutcome]) -> None:
+    """Remove the idle time before the first input. The nodes may need a few seconds of it, as for an election."""
+    setup = search.best.setup
+    faults = parse_lines(setup, setup.faults)
+    first_us = min([each.at_us for each in setup.operations] + [line.at_us for line in faults], default=0)
+    for idle_s in () if setup.script else (0, 5):
+        shift_us = (first_us // SECOND - idle_s) * SECOND
+        if shift_us <= 0 or search.try_changes(
+            operations=tuple(replace(each, at_us=each.at_us - shift_us) for each in setup.operations),
+            faults=tuple(replace(line, at_us=line.at_us - shift_us).text for line in faults),
+            duration_us=setup.duration_us - shift_us,
+        ):
             return
 
 

@@ -95,10 +95,10 @@ class ProgramTotals(BaseTotals):
     operations: int = 0
     succeeded: int = 0
     dropped: int = 0
-    verdicts: dict[str, SeedsWith] = {}
-    warnings: dict[str, SeedsWith] = {}
+    verdicts: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
-    groups: dict[tuple[str, str], FailureGroup] = {}
+    groups: dict[tuple[str, str], FailureGroup] = msgspec.field(default_factory=dict)
     divergence: Divergence | None = None
     write_error: str = ""
 

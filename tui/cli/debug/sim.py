@@ -1,6 +1,7 @@
 """`faultline sim`: run and check a simulated cluster for many seeds, or replay a failing run.
 
-Each seed gives one deterministic run, and a *sweep* runs a range of seeds.
+Each seed gives one deterministic run, and a *sweep* runs a range of seeds. `sim_program` does the same for a user's
+program.
 
 Invariants:
 - Progress goes to standard error and the report to standard output.
@@ -13,19 +14,20 @@ Invariants:
 from __future__ import annotations
 
 import json
-import os
-import sys
-import time
+from collections.abc import Container
+from copy import copy
 from pathlib import Path
+from typing import Any
 
 import click
 import msgspec
 
 from cluster.commands.script import ScriptLine
 from cluster.commands.tuning import TuningChange
+from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
+from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.processes.limits import check_limits
-from cluster.runtime import native
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
 from cluster.sweep.engines import Engine, process_pool_engine, serial_engine
@@ -34,13 +36,14 @@ from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.sweep.report import build_report
 from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import sweep
-from cluster.sweep.totals import SweepTotals
 from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.debug.sim_repro import replay_repro
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+from tui.cli.debug.sweep_progress import Progress, derive_exit_status
+from tui.cli.exits import ENVIRONMENT, GOOD, print_error
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.own import own
 from tui.option_types import NumberRange, keep_going_option, list_given_options, set_option
 
 EPILOG = """\b
@@ -54,15 +57,50 @@ Examples:
   faultline sim --repro repro-17.json        replay a saved failure
   faultline sim --faults crash,partition --nodes 3 --json
   faultline sim --engine dask://10.0.0.7:8786
+
+\b
+With PROGRAM, simulate your own Python, Node.js or Go nodes instead:
+  faultline sim ./node.py -w broadcast --seeds 0..199 -- --verbose
+  faultline sim --repro repro-node-lost-17.json ./node.py
 """
+# The options of `faultline own` that apply to a simulated program: parameter name -> a help text, if it differs.
+_PROGRAM_OPTIONS = {
+    "workload": f"Workload to run: {', '.join(WORKLOADS)}.  [default: lin-kv]",
+    "node_count": "The same as --nodes.",
+    "rate": "Operations per second.  [default: 5 to 40, chosen by each seed]",
+    "latency": "Mean latency of messages. The default unit is ms.  [default: 0 to 100ms, chosen by each seed]",
+    "for_us": "Virtual time before the final reads and checks.  [default: 20s, or until 3s after the script ends]",
+    **dict.fromkeys(("latency_dist", "clients", "topology", "availability", "consistency", "key_count"), ""),
+    **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "strict"), ""),
+}
+_BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _SEEDS_MAX = 100_000_000
-_PROGRESS_INTERVAL_S = 2.0
-# Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is about
-# twice as fast, so it then saves more time than compiling takes.
-SUGGEST_COMPILE_REMAINING_S = 240.0
 
 
-@click.command("sim", epilog=EPILOG)
+class _SimCommand(click.Command):
+    """Adds the workload options of `faultline own`, and explains how to pass options to a program."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        for option in own.command.params:
+            if isinstance(option, click.Option) and option.name in _PROGRAM_OPTIONS:
+                self.params.append(shared := copy(option))
+                shared.help = f"With PROGRAM: {_PROGRAM_OPTIONS[option.name] or option.help}"
+                shared.show_default = option.show_default and not _PROGRAM_OPTIONS[option.name]
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        has_program = bool(args) and not args[0].startswith("-")
+        try:
+            return super().parse_args(ctx, args)
+        except click.NoSuchOption as error:
+            if not has_program:
+                raise
+            advice = "Use --faults." if error.option_name == "--nemesis" else "Put the program's own options after --"
+            raise UsageError(f"{error.format_message()} {advice}") from error
+
+
+@click.command("sim", cls=_SimCommand, epilog=EPILOG)
+@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="[PROGRAM... [-- ARGS]]")
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
 @click.option(
     "--seeds",
@@ -82,7 +120,9 @@ SUGGEST_COMPILE_REMAINING_S = 240.0
     "--faults",
     metavar="LIST",
     help="Random faults to inject: all, none, or a comma-separated list of "
-    f"{', '.join(map(display_fault_kind, FAULTS))}.  [default: all; with --script, none]",
+    f"{', '.join(map(display_fault_kind, FAULTS))}. "
+    "A PROGRAM gets partition, latency, loss and pause by default, and also accepts dup, reorder and crash.  "
+    "[default: all; with --script, none]",
 )
 @click.option(
     "--script",
@@ -143,6 +183,7 @@ SUGGEST_COMPILE_REMAINING_S = 240.0
 @click.pass_context
 def command(
     ctx: click.Context,
+    program: tuple[str, ...],
     nodes: int,
     seeds: tuple[int, int],
     steps: int | None,
@@ -159,12 +200,21 @@ def command(
     out: str,
     repro: str,
     as_json: bool,
+    **_program_options: object,
 ) -> int:
     """Run a simulated cluster under faults and check its invariants.
 
     Each seed is one deterministic run. Failing runs are saved as repro files; the first failure of each check is
     minimized.
     """
+    if engine and jobs > 1 and (program or not repro):
+        print_error("--jobs: ignored, because --engine uses the scheduler's workers", GOOD)
+    if program:
+        from tui.cli.debug.sim_program import simulate_program
+
+        _reject_options(ctx, _BUILT_IN_OPTIONS, "applies only to the built-in cluster, not to a program")
+        return simulate_program(ctx, _create_engine(engine, jobs))
+    _reject_options(ctx, _PROGRAM_OPTIONS, "applies only to a program, as in `faultline sim ./node.py -w echo`")
     if repro:
         if ignored := list_given_options(ctx, allowed=("repro", "seeds", "out", "as_json")):
             print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
@@ -180,17 +230,15 @@ def command(
         has_script=bool(script),
         keep_going=keep_going,
     )
-    if engine and jobs > 1:
-        print_error("--jobs: ignored, because --engine uses the scheduler's workers", GOOD)
     lines = _load_script(script, template.members) if script else []
     template = msgspec.structs.replace(template, script=encode_script(lines))
-    progress = _Progress(seeds[1] - seeds[0] + 1)
+    progress = Progress(seeds[1] - seeds[0] + 1)
     totals = sweep(
         template, *seeds, _create_engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines
     )
     progress.end()
     repros, write_error = write_repros(totals, Path(out))
-    code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
+    code, reason = derive_exit_status(totals, totals.derive_verdict(), seeds[1] - seeds[0] + 1)
     report = {**build_report(totals, repros), "exit_code": code, "reason": reason}
     # Messages come before the report, whose last line is the verdict.
     if write_error:
@@ -203,6 +251,11 @@ def command(
         else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(bugs)))
     )
     return code
+
+
+def _reject_options(ctx: click.Context, names: Container[str], reason: str) -> None:
+    if given := list_given_options(ctx, allowed=[name for name in ctx.params if name not in names]):
+        raise UsageError(f"{given[0]} {reason}")
 
 
 def _load_script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
@@ -220,54 +273,3 @@ def _create_engine(address: str, jobs: int) -> Engine:
         return serial_engine
     check_limits(f"--jobs {jobs}", files=16 + 2 * jobs, processes=4 + 2 * jobs)  # two pipes and two threads for each
     return process_pool_engine(jobs)
-
-
-def _exit_status(totals: SweepTotals, seed_count: int) -> tuple[int, str]:
-    """Return the exit code and a message for standard error, which may be empty."""
-    if not totals.interrupted:
-        verdict = totals.derive_verdict()
-        return int(verdict.code), verdict.reason
-    progress = f"interrupted after {totals.seed_count:,} of {seed_count:,} seeds"
-    return (ENVIRONMENT, f"{totals.error_message}: {progress}") if totals.error_message else (INTERRUPTED, progress)
-
-
-# ---- progress -------------------------------------------------------------------------------------------------------
-
-
-class _Progress:
-    """Shows a sweep's progress: one updating line on a terminal, and an occasional line on other streams."""
-
-    def __init__(self, seed_count: int) -> None:
-        self._seeds = seed_count
-        self._shown_s = time.monotonic()
-        self._line_shown = False
-        self._is_terminal = sys.stderr.isatty()
-        self._advised = native.STATE in (native.USED, native.OFF)
-
-    def show(self, totals: SweepTotals) -> None:
-        now_s = time.monotonic()
-        if now_s - self._shown_s < (0.2 if self._is_terminal else _PROGRESS_INTERVAL_S * 5):
-            return
-        left_s = totals.wall_s * (self._seeds - totals.seed_count) / max(1, totals.seed_count)
-        if not self._advised and totals.wall_s > _PROGRESS_INTERVAL_S and left_s > SUGGEST_COMPILE_REMAINING_S:
-            self._advised = True
-            self.end()
-            print_error(
-                f"about {left_s / 60:.0f} minutes remaining; "
-                "`faultline compile` takes one minute and halves the time of later sweeps",
-                GOOD,
-            )
-        self._shown_s = now_s
-        self._line_shown = self._is_terminal
-        rate = totals.messages / max(totals.wall_s, 1e-9)
-        line = (
-            f"{totals.seed_count}/{self._seeds} seeds, {totals.steps:,} steps, "
-            f"{rate:,.0f} messages/s, {totals.violating_seeds} failing"
-        )
-        sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
-        sys.stderr.flush()
-
-    def end(self) -> None:
-        if self._line_shown:
-            self._line_shown = False
-            sys.stderr.write(os.linesep)

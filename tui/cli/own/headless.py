@@ -44,6 +44,7 @@ class OutputOptions(NamedTuple):
     log_stderr: bool = False
     log_send: bool = False
     log_receive: bool = False
+    sim_command: str = ""  # suggested after a violation
 
 
 def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max: int, output: OutputOptions) -> int:
@@ -64,7 +65,7 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         )
         document["runs"] = number + 1
         if not output.as_json and run.reporter.view.traffic.started_us:
-            print(("\n" if number else "") + format_own_report(document, spec.record), flush=True)
+            print(("\n" if number else "") + format_own_report(document, spec.record, output.sim_command), flush=True)
         _print_notices(run, verdict)
         if document["exit_code"] != GOOD:
             break

@@ -24,12 +24,12 @@ _WARNINGS_SHOWN_MAX = 16
 _LEADERS_SHOWN_MAX = 12
 
 
-def format_own_report(report: dict[str, Any], recording: str = "") -> str:
-    """Format the report. `recording` is the path of the run's recording, or ""."""
+def format_own_report(report: dict[str, Any], recording: str = "", sim_command: str = "") -> str:
+    """Format the report. `recording` is the path of the run's recording, and `sim_command` simulates its program."""
     names = {server["node"]: server["name"] for server in report.get("servers", ())}
     nodes = format_count(report["nodes"], "server" if names else "node")
     heading = (f"{nodes} of {report['program']}", f"workload {report['workload'] or 'none'}", f"seed {report['seed']}")
-    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report, recording)]
+    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report, recording, sim_command)]
     return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])
 
 
@@ -41,7 +41,7 @@ def format_client_addresses(view: ClusterView) -> list[str]:
     ]
 
 
-def _build_rows(report: dict[str, Any], recording: str) -> list[Row]:
+def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> list[Row]:
     ops = report["ops"]
     has_servers = "servers" in report
     started = "workload" if report["workload"] else "ready"
@@ -74,6 +74,7 @@ def _build_rows(report: dict[str, Any], recording: str) -> list[Row]:
         *[("note", note) for note in report["notes"]],
         ("logs", report["log_dir"]),
         *([("explain", _format_why_command(recording))] if can_explain else []),
+        *([("simulate", sim_command)] if is_violated and sim_command else []),
         ("verdict", report["verdict"].upper() + manual + reason),
     ]
 

@@ -66,7 +66,7 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
         allow_external=options["allow_external"],
         params=dict(map(_parse_param, options["param"])),
         ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
-        options=_parse_shared_options(options, command=()),
+        options=parse_shared_options(options, command=()),
     )
     assert spec.user_nodes is not None
     assert spec.user_nodes.servers is not None
@@ -91,7 +91,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
         raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
     nodes = own_options.select_nodes(options)
     command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
-    own = _parse_shared_options(options, command)
+    own = parse_shared_options(options, command)
     if "partition" in own.nemesis and len(nodes) < 2:
         print_error("ignoring --nemesis partition: it needs at least 2 nodes", GOOD)
         own = replace(own, nemesis=tuple(kind for kind in own.nemesis if kind != "partition"))
@@ -109,7 +109,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
     )
 
 
-def _parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -> UserNodeOptions:
+def parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -> UserNodeOptions:
     """Parse the workload, network and fault options. `command` is the node program, or () for a server file."""
     from cluster.check.workloads.consistency import parse_consistency
 

@@ -17,10 +17,11 @@ from cluster.external.maelstrom.topology import TOPOLOGIES
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
-from tui.cli.exits import GOOD, print_error
+from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.own import options as own_options
 from tui.cli.own.lab_spec import build_lab_spec
+from tui.cli.own.sim_command import format_sim_command
 from tui.cli.share_options import reject_share, share_options
 from tui.option_types import Duration, OperationsPerSecond
 
@@ -215,11 +216,12 @@ def command(**options: Any) -> int:
     assert spec.user_nodes is not None
     steps = _load_script(options["script"], spec)
     for_us = _headless_duration_us(options["for_us"], steps)
-    _warn_about_unused_options(options, spec.user_nodes)
+    warn_about_unused_options(options, spec.user_nodes)
     has_headless_option = options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS)
     is_headless = has_headless_option or not _has_terminal(options["script"])
     # Even a run that is shorter than the nemesis interval must have a fault.
     own = replace(spec.user_nodes, first_fault_max_us=(for_us if is_headless else options["for_us"] or 0) // 2)
+    sim_command = format_sim_command(spec)
     if is_headless:
         from tui.cli.own.headless import OutputOptions, run_own_headless
 
@@ -228,14 +230,14 @@ def command(**options: Any) -> int:
         if runs > 1 and (spec.record or spec.keep):
             raise UsageError("--test-count cannot be combined with --record or --keep")
         output = OutputOptions(
-            options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"]
+            options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"], sim_command
         )
         return run_own_headless(replace(spec, user_nodes=own), steps, for_us, runs, output)
 
     from tui.cli.lab.dashboard import start_and_show_lab
 
     own = replace(own, duration_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
-    return start_and_show_lab(
+    code = start_and_show_lab(
         replace(spec, user_nodes=own),
         steps,
         theme=options["theme"],
@@ -243,9 +245,12 @@ def command(**options: Any) -> int:
         reads_stdin=options["script"] == "-",
         share=options["share"],
     )
+    if code == VIOLATION and sim_command:
+        print(f"to search for a repeatable failure: {sim_command}")
+    return code
 
 
-def _warn_about_unused_options(options: dict[str, Any], own: UserNodeOptions) -> None:
+def warn_about_unused_options(options: dict[str, Any], own: UserNodeOptions) -> None:
     """Name the options that have no effect. They are not errors, because Maelstrom accepts them."""
     for name, workloads in _WORKLOADS_BY_OPTION.items():
         if options[name] is not None and own.workload not in workloads:

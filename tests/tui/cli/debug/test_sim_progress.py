@@ -6,7 +6,7 @@ import pytest
 
 from cluster.runtime import native
 from cluster.sweep.totals import SweepTotals
-from tui.cli.debug import sim
+from tui.cli.debug import sweep_progress
 
 
 @pytest.mark.parametrize(
@@ -17,7 +17,7 @@ def test_long_sweep_suggests_compiling(
     state: str, seeds: int, told: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(native, "STATE", state)
-    progress = sim._Progress(seeds)
+    progress = sweep_progress.Progress(seeds)
     totals = SweepTotals()
     totals.seed_count, totals.wall_s = 100, 10.0
     for _ in range(3):

@@ -1,0 +1,165 @@
+"""`faultline sim PROGRAM`: sweep the user's own nodes over many seeds, or replay one of their repros.
+
+Invariant: a replay that passes is followed by a new sweep. A changed program can miss the stored schedule and still
+have the bug.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from cluster.commands.script import ScriptLine
+from cluster.core.errors import UsageError
+from cluster.core.types import NODES_MAX
+from cluster.external.lab.options import parse_clients, parse_nodes
+from cluster.external.sim.determinism import find_divergence
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.plan import SweepPlan, build_plan
+from cluster.external.sim.report import build_program_report, derive_sweep_verdict
+from cluster.external.sim.repro import ProgramRepro, decode_program_repro, explain_difference
+from cluster.external.sim.setup import parse_commands
+from cluster.external.sim.sweep import FailureGroup, Program, ProgramTotals, open_program, sweep_program
+from cluster.sim.repro import REPRO_BYTES_MAX
+from cluster.sweep.engines import Engine
+from cluster.text.input_files import read_input, read_script
+from cluster.text.phrases import format_count
+from tui.cli.debug.sim_program_report import format_program_report
+from tui.cli.debug.sweep_progress import Progress, derive_exit_status
+from tui.cli.exits import ENVIRONMENT, GOOD, print_error
+from tui.cli.own import own
+from tui.cli.own.lab_spec import parse_shared_options
+from tui.option_types import list_given_options
+
+_REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after")
+
+
+def simulate_program(ctx: click.Context, engine: Engine) -> int:
+    """Run the command with the options in `ctx`, print the report, and return the exit code."""
+    options = ctx.params
+    name = options["program"][0]
+    if name.endswith(".toml"):
+        raise UsageError(f"{name} is a server file, and real servers cannot be simulated; use `faultline own`")
+    if name.endswith(".json"):
+        raise UsageError(f"{name} is not a program; to replay a repro, use --repro FILE")
+    if options["repro"]:
+        repro = _load_repro(ctx)
+        with open_program(options["program"]) as program:
+            report = _replay(ctx, program, repro, engine)
+    else:
+        plan, script = _build_plan(ctx)
+        with open_program(options["program"]) as program:
+            report = _sweep(options, program, plan, options["seeds"], engine, script)
+    if report["exit_code"] != GOOD:
+        print_error(report["reason"], report["exit_code"])
+    print(
+        json.dumps(report, ensure_ascii=False)
+        if options["as_json"]
+        else format_program_report(report, options["program"])
+    )
+    return int(report["exit_code"])
+
+
+def _is_given(ctx: click.Context, name: str) -> bool:
+    return ctx.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
+
+
+def _build_plan(ctx: click.Context) -> tuple[SweepPlan, list[ScriptLine]]:
+    options = own.command.make_context("own", []).params | ctx.params
+    if options["workload"] == "none":
+        raise UsageError("--workload none applies only to a server file with `faultline own`")
+    node_count = options["node_count"] or options["nodes"]
+    if not 1 <= node_count <= NODES_MAX:
+        raise UsageError(f"a simulated cluster must have 1 to {NODES_MAX} nodes, not {node_count}")
+    nodes = parse_nodes(node_count, "")
+    node_options = parse_shared_options(options, command=())
+    own.warn_about_unused_options(options, node_options)
+    if _is_given(ctx, "latency_dist") and not _is_given(ctx, "latency"):
+        print_error("ignoring --latency-dist: it needs --latency", GOOD)
+    script = []
+    if options["script"]:
+        name, text = read_script(options["script"])
+        script = parse_commands(text, name, nodes, node_options.workload)
+    plan = build_plan(
+        node_options,
+        nodes,
+        parse_clients(options["clients"], len(nodes)),
+        rate=options["rate"] if _is_given(ctx, "rate") else None,
+        varies_latency=not (options["calm"] or _is_given(ctx, "latency")),
+        duration_us=options["for_us"],
+        faults=options["faults"],
+        script=script,
+    )
+    return plan, script
+
+
+def _sweep(
+    options: dict[str, Any],
+    program: Program,
+    plan: SweepPlan,
+    seed_range: tuple[int, int],
+    engine: Engine,
+    script: Sequence[ScriptLine] = (),
+) -> dict[str, Any]:
+    seeds = range(seed_range[0], seed_range[1] + 1)
+    progress = Progress(len(seeds), may_suggest_compile=False)
+
+    def show_shrinking(group: FailureGroup) -> None:
+        setup = group.smallest.setup
+        size = f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
+        progress.show_line(f"shrinking seed {setup.seed}: {size}")
+
+    try:
+        totals = sweep_program(
+            program,
+            plan,
+            seeds,
+            engine,
+            stop_after=options["stop_after"],
+            out=Path(options["out"]),
+            file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
+            script=script,
+            progress=progress.show,
+            shrink_progress=show_shrinking,
+        )
+    finally:
+        progress.end()
+    if totals.write_error:
+        print_error(totals.write_error, ENVIRONMENT)
+    code, reason = derive_exit_status(totals, derive_sweep_verdict(totals)[1], len(seeds))
+    return build_program_report(program.identity, plan, totals) | {"exit_code": code, "reason": reason}
+
+
+def _load_repro(ctx: click.Context) -> ProgramRepro:
+    path = ctx.params["repro"]
+    repro = decode_program_repro(read_input(path, REPRO_BYTES_MAX), path)
+    if repro is None:
+        raise UsageError(f"{path} is a repro of the built-in cluster; replay it without a program")
+    if ignored := list_given_options(ctx, allowed=_REPLAY_OPTIONS):
+        print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
+    return repro
+
+
+def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine) -> dict[str, Any]:
+    """Run the stored setup, and sweep again if it no longer fails. Return the report of whichever ran last."""
+    outcome = run_program(program.launcher, repro.setup)
+    totals = ProgramTotals(trace_hash=outcome.trace_hash, divergence=find_divergence(program.launcher, outcome))
+    totals.add(outcome)
+    difference = explain_difference(repro, program.identity, outcome)
+    replay = {
+        "file": ctx.params["repro"],
+        "same": not difference,
+        "difference": difference,
+        "reproduced": outcome.find(repro.finding.kind) is not None,
+        "swept": not outcome.findings and totals.divergence is None,
+        "stored": {"monitor": repro.finding.check, "code": repro.finding.code, "evidence": repro.finding.evidence},
+    }
+    if not replay["swept"]:
+        return build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
+    seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else repro.seeds
+    print_error(f"the stored run no longer fails; sweeping seeds {seeds[0]}..{seeds[1]} again", GOOD)
+    return _sweep(ctx.params, program, repro.plan, seeds, engine) | {"replay": replay}

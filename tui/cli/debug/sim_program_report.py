@@ -1,0 +1,121 @@
+"""Formats the JSON report of `faultline sim PROGRAM` as text."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from cluster.core.types import MS, SECOND
+from cluster.telemetry.check_names import display_check
+from cluster.text.escaping import quote_path
+from cluster.text.phrases import format_count
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, UNKNOWN
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.script_report import Row, format_rows, script_rows, verdict_row, warning_rows
+
+_SEEDS_SHOWN_MAX = 8
+_FAULTS_SHOWN_MAX = 8
+_WITNESS_LINES_MAX = 12
+
+
+def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str:
+    """Format the report. `argv` is the program's command line, for the suggested commands."""
+    heading = (
+        f"{format_count(report['nodes'], 'node')} of {report['program']['command']}, workload {report['workload']}"
+    )
+    replay = report.get("replay")
+    is_sweep = replay is None or replay["swept"]
+    rows = _replay_rows(replay) if replay else []
+    if is_sweep and report["seeds"]:
+        rows += _summary_rows(report)
+    rows += [*script_rows(report["script"] if report["seeds"] else ()), *warning_rows(report)]
+    for failure in report["violations"]:
+        rows += _failure_rows(failure, is_sweep)
+    if report["divergence"]:
+        rows += _divergence_rows(report["divergence"])
+    elif repro := next(filter(None, (each["repro"] for each in report["violations"])), ""):
+        rows += _command_rows(repro, argv)
+    rows.append(_verdict_row(report))
+    return "\n".join([mask_controls(heading), *format_rows(rows)])
+
+
+def _replay_rows(replay: Mapping[str, Any]) -> list[Row]:
+    run = "the same run as" if replay["same"] else "a different run from"
+    rows = [("replay", f"{run} {replay['file']}" + ("" if replay["same"] else f": {replay['difference']}"))]
+    if not replay["reproduced"]:
+        stored = replay["stored"]
+        rows.append(
+            ("", f"it no longer shows the stored failure ({display_check(stored['monitor'])}: {stored['evidence']})")
+        )
+    return rows
+
+
+def _summary_rows(report: Mapping[str, Any]) -> list[Row]:
+    verdicts = ", ".join(f"{count:,} {verdict}" for verdict, count in sorted(report["seed_verdicts"].items()))
+    faults = ", ".join(f"{count:,} {kind}" for kind, count in sorted(report["faults"].items()))
+    return [
+        (
+            "seeds",
+            f"{report['seeds']:,} ({verdicts}); {report['virtual_s']:,.0f} simulated s in {report['wall_s']:.1f} s",
+        ),
+        ("operations", f"{report['operations']:,} invoked, {report['succeeded']:,} succeeded"),
+        ("messages", f"{report['messages']:,} sent, {report['dropped']:,} dropped"),
+        ("faults", faults or "none"),
+        ("trace hash", report["trace_hash"]),
+    ]
+
+
+def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
+    rows = [("violation", f"{display_check(failure['monitor'])}: {failure['evidence']}")]
+    if is_sweep:
+        seeds = ", ".join(map(str, failure["seeds"][:_SEEDS_SHOWN_MAX]))
+        more = ", …" if failure["count"] > _SEEDS_SHOWN_MAX else ""
+        rows.append(("  found in", f"{format_count(failure['count'], 'seed')}: {seeds}{more}"))
+    conditions = failure["conditions"]
+    latency_ms = conditions["latency_us"] / MS
+    size = [
+        format_count(failure["operations"], "operation"),
+        format_count(len(failure["faults"]), "fault"),
+        format_count(failure["messages"], "message"),
+    ]
+    settings = [
+        f"{conditions['latency_distribution']} latency of {latency_ms:g} ms" if latency_ms else "no latency",
+        *(["thread stalls"] if conditions["thread_stalls"] else []),
+        f"final reads at {conditions['duration_us'] / SECOND:.2f} s",
+    ]
+    rows += [
+        ("  shrunk" if failure["minimized"] else "  run", f"seed {failure['seed']}: {', '.join(size)}"),
+        ("  setup", ", ".join(settings)),
+        *_list_rows("  faults", failure["faults"], _FAULTS_SHOWN_MAX),
+        *_list_rows("  witness", failure["witness"], _WITNESS_LINES_MAX),
+    ]
+    return [*rows, ("  repro", failure["repro"] or "not written")] if is_sweep else rows
+
+
+def _list_rows(label: str, lines: Sequence[str], count_max: int) -> list[Row]:
+    more = [f"and {len(lines) - count_max} more (see --json)"] if len(lines) > count_max else []
+    return [("" if number else label, line) for number, line in enumerate([*lines[:count_max], *more])]
+
+
+def _divergence_rows(divergence: Mapping[str, Any]) -> list[Row]:
+    runs = [("run 1", divergence["first"]), ("run 2", divergence["second"])] if divergence["first"] else []
+    return [*runs, ("cause", f"probably {divergence['cause']}")]
+
+
+def _command_rows(repro: str, argv: Sequence[str]) -> list[Row]:
+    program = shlex.join(["--", *argv] if any(word.startswith("-") for word in argv) else argv)
+    return [
+        ("explain", f"{with_launcher_name('faultline debug')} {quote_path(repro)} --do 'why violation'"),
+        ("recheck", f"{with_launcher_name('faultline sim')} --repro {quote_path(repro)} {program}"),
+    ]
+
+
+def _verdict_row(report: Mapping[str, Any]) -> Row:
+    code = report["exit_code"]
+    reason = report["reason"].partition("\n")[0]
+    if code == GOOD and "replay" in report:
+        reason = f"the failure is gone from the stored run and from {format_count(report['seeds'], 'seed')}"
+    label = "VACUOUS" if code == UNKNOWN and report["verdict"] == "vacuous" else ""
+    return verdict_row(code, reason, len(report["warnings"]), label)

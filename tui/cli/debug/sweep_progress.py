@@ -1,0 +1,73 @@
+"""Shows the progress of a sweep on standard error, and how far it came if it was interrupted."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+
+from cluster.runtime import native
+from cluster.sweep.totals import BaseTotals
+from cluster.telemetry.script.verdict import RunVerdict
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+
+_PROGRESS_INTERVAL_S = 2.0
+# Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is about
+# twice as fast, so it then saves more time than compiling takes.
+SUGGEST_COMPILE_REMAINING_S = 240.0
+
+
+class Progress:
+    """Shows a sweep's progress: one updating line on a terminal, and an occasional line on other streams."""
+
+    def __init__(self, seed_count: int, *, may_suggest_compile: bool = True) -> None:
+        self._seeds = seed_count
+        self._shown_s = time.monotonic()
+        self._line_shown = False
+        self._is_terminal = sys.stderr.isatty()
+        self._advised = not may_suggest_compile or native.STATE in (native.USED, native.OFF)
+
+    def _is_due(self) -> bool:
+        return time.monotonic() - self._shown_s >= (0.2 if self._is_terminal else _PROGRESS_INTERVAL_S * 5)
+
+    def show(self, totals: BaseTotals) -> None:
+        if not self._is_due():
+            return
+        left_s = totals.wall_s * (self._seeds - totals.seed_count) / max(1, totals.seed_count)
+        if not self._advised and totals.wall_s > _PROGRESS_INTERVAL_S and left_s > SUGGEST_COMPILE_REMAINING_S:
+            self._advised = True
+            self.end()
+            print_error(
+                f"about {left_s / 60:.0f} minutes remaining; "
+                "`faultline compile` takes one minute and halves the time of later sweeps",
+                GOOD,
+            )
+        rate = totals.messages / max(totals.wall_s, 1e-9)
+        self.show_line(
+            f"{totals.seed_count}/{self._seeds} seeds, {totals.steps:,} steps, "
+            f"{rate:,.0f} messages/s, {totals.violating_seeds} failing"
+        )
+
+    def show_line(self, line: str) -> None:
+        if not self._is_due():
+            return
+        self._shown_s = time.monotonic()
+        self._line_shown = self._is_terminal
+        sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
+        sys.stderr.flush()
+
+    def end(self) -> None:
+        if self._line_shown:
+            self._line_shown = False
+            sys.stderr.write(os.linesep)
+
+
+def derive_exit_status(totals: BaseTotals, verdict: RunVerdict, seed_count: int) -> tuple[int, str]:
+    """Return the exit code and a message for standard error, which may be empty."""
+    if not totals.interrupted:
+        return int(verdict.code), verdict.reason
+    progress = f"interrupted after {totals.seed_count:,} of {seed_count:,} seeds"
+    if not totals.error_message:
+        return INTERRUPTED, progress
+    first_line, newline, details = totals.error_message.partition("\n")
+    return ENVIRONMENT, f"{first_line}: {progress}{newline}{details}"

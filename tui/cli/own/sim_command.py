@@ -1,0 +1,40 @@
+"""Formats the `faultline sim` command that `faultline own` suggests after a violation."""
+
+from __future__ import annotations
+
+import os
+import shlex
+
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from tui.cli.launcher_name import with_launcher_name
+
+
+def format_sim_command(spec: LabSpec) -> str:
+    """Return the command that simulates the same program with the same checks, or "" if it cannot be simulated."""
+    own = spec.user_nodes
+    if own is None or own.servers is not None:
+        return ""
+    from cluster.external.sim.runtimes import has_shim
+
+    argv = [os.fsdecode(word) for word in own.command]
+    if not has_shim(argv):
+        return ""
+    first_option = next((index for index, word in enumerate(argv) if word.startswith("-")), len(argv))
+    words = [*argv[:first_option], "-w", own.workload, "-n", str(spec.nodes), *_list_options(own)]
+    if first_option < len(argv):
+        words += ["--", *argv[first_option:]]
+    return f"{with_launcher_name('faultline sim')} {shlex.join(words)}"
+
+
+def _list_options(own: UserNodeOptions) -> list[str]:
+    """Return the options that decide what is checked. Each seed chooses its own load, latency and faults."""
+    values = {
+        "--topology": "" if own.topology == "grid" else own.topology,
+        "--consistency": ",".join(own.consistency),
+        "--availability": f"{own.availability:g}" if own.availability else "",
+        "--leader": f"{own.leader_type}.{own.leader_field}".removesuffix(".") if own.leader_type else "",
+        "--faults": "partition,latency,loss,pause,crash" if "kill" in own.nemesis else "",
+    }
+    return [word for option, value in values.items() if value for word in (option, value)] + [
+        "--strict"
+    ] * own.is_strict
