@@ -97,6 +97,7 @@ class ReadOnlyDebugger(Generic[RunT]):
             "chrome": export_chrome,
             "mermaid": export_mermaid,
         }
+        self.read_only_reason = ""  # replaces the default explanation of why a recording has no branches
         self._step = 0
         self._current_match: Match | None = None  # the match that the user went to, which a bare `why` explains
         self._current_pattern: Pattern | None = None  # the pattern that led to the current step
@@ -140,6 +141,8 @@ class ReadOnlyDebugger(Generic[RunT]):
         """Explain why this run does not support a command."""
         if isinstance(command, debug_commands.Break):
             return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
+        if self.read_only_reason:
+            return self.read_only_reason
         if isinstance(command, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):
             return "a recording has no branches: this command needs a simulated run (a seed or a repro file)"
         return "a recording is read-only: use this command with a seed or a repro file"

@@ -11,6 +11,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.traffic import RunChecked, StderrLine
 
 STDERR_LINES_MAX: Final = 20_000  # per node
+SIMULATED_RUN: Final = "sim"  # the value of `LabOpened.run` in virtual time
 _at_us = attrgetter("at_us")
 
 

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.builder import LabEvent, TraceBuilder
+from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.participants import sort_participants
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
@@ -74,7 +75,7 @@ class ObservedRun(LoggedRun):
         self._builder = TraceBuilder(opened.nodes, opened.at_us)
         self._evidence = self._builder.protocols.explainer.evidence
         self._evidence.workload = opened.workload
-        self._evidence.is_simulated = opened.run == "sim"
+        self._evidence.is_simulated = opened.run == SIMULATED_RUN
         self._steps_max = steps_max
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`

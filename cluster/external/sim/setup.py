@@ -67,7 +67,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
 def parse_commands(text: str, name: str, nodes: tuple[NodeId, ...], workload: str) -> list[ScriptLine]:
     """Parse a script. Raise a `UsageError` that lists the lines that are invalid or cannot be simulated."""
     lines = parse_script_lines(text, name, nodes, USER_NODE_LAB)
-    reasons = ((line.number, _explain_unsupported(line, workload)) for line in lines)
+    reasons = ((line.number, explain_unsupported(executed_command(line.command), workload)) for line in lines)
     reject_bad_lines([f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason])
     return lines
 
@@ -77,8 +77,8 @@ def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script")
     return parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload) if lines else []
 
 
-def _explain_unsupported(line: ScriptLine, workload: str) -> str:
-    command = executed_command(line.command)
+def explain_unsupported(command: model.Command, workload: str) -> str:
+    """Return why a command cannot be simulated, or "" if it can."""
     if not isinstance(command, _SCRIPT_COMMANDS):
         return f"{display_command(command.verb)} cannot be simulated with a program; use it with `faultline own`"
     if isinstance(command, model.Put | model.Get) and workload != "lin-kv":

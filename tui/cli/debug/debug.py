@@ -24,7 +24,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.specs import SEED_MAX, LabSpec
-from cluster.text.input_files import read_script, starts_with
+from cluster.text.escaping import quote_path
+from cluster.text.input_files import read_input, read_script, starts_with
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug.live import run_live_commands
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
@@ -37,6 +38,7 @@ from tui.option_types import Duration, keep_going_option, list_given_options, se
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.commands.script import ScriptLine
+    from cluster.external.sim.repro import ProgramRepro
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from cluster.telemetry.skips import RunWarning
@@ -84,6 +86,7 @@ Examples:
   faultline debug 4 --calm --do 'to VoteResponse' --do drop --do compare
   faultline debug 4 --calm --script pause.txt --do 'why n3 suspected'
   faultline debug repro-17.json --do 'why violation' --do blame
+  faultline debug repro.json ./node.py --do 'to m7' --do drop --do compare
   faultline debug --live --do 'crash leader' --do 'to RequestVote'
 
 \b
@@ -98,6 +101,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 
 @click.command("debug", epilog=EPILOG)
 @click.argument("target", metavar="SEED|REPRO|RECORDING", default="")
+@click.argument("program", metavar="[PROGRAM [-- ARGS]]", nargs=-1)
 @click.option("--live", is_flag=True, help="Debug a real cluster, which is frozen between commands.")
 @click.option(
     "--for",
@@ -157,6 +161,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 def command(
     ctx: click.Context,
     target: str,
+    program: tuple[str, ...],
     live: bool,
     for_us: Micros,
     nodes: int,
@@ -177,7 +182,10 @@ def command(
     """Step through a run, trace causes, and branch from any step.
 
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
+    To branch a repro of your own program, also name the PROGRAM. Without it, the repro's recording is opened.
     """
+    if program and (live or target.isdigit() or _is_recording(target)):
+        raise UsageError(f"unexpected argument {program[0]!r}: a program can follow only one of its repro files")
     is_interactive = not commands and not as_json and supports_full_screen()
     if not is_interactive:
         reject_share(share, "--do or --json")
@@ -230,7 +238,7 @@ def command(
         source = f"seed {target}"
     else:
         _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed=("rerun",))
-        debugger, warning = _open_repro(target, rerun=rerun)
+        debugger, warning = _open_repro(ctx, target, program, rerun=rerun)
     debugger.formats["svg"] = render_svg
 
     def run(notices: Sequence[str], extra_json: Callable[[], Mapping[str, object]]) -> int:
@@ -344,13 +352,19 @@ def _open_recording(recording: Recording, path: str) -> tuple[ReadOnlyDebugger[A
 # ---- repros ---------------------------------------------------------------------------------------------------------
 
 
-def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
+def _open_repro(
+    ctx: click.Context, path: str, program: Sequence[str], *, rerun: bool
+) -> tuple[ReadOnlyDebugger[Any], str]:
     """Open a repro at its violation. Return the debugger, and a warning if the replay differs from the stored run."""
     from cluster.sim.debugger import Debugger
-    from cluster.sim.repro import is_same_run, try_replay
-    from tui.cli.debug.repro_files import divergence_note, has_usable_recording, load_repro, open_stored_recording
+    from cluster.sim.repro import REPRO_BYTES_MAX, Repro, is_same_run, try_replay
+    from tui.cli.debug.repro_files import decode_any_repro, divergence_note, has_usable_recording, open_stored_recording
 
-    repro = load_repro(path)
+    repro = decode_any_repro(read_input(path, REPRO_BYTES_MAX), path)
+    if not isinstance(repro, Repro):
+        return _open_program_repro(ctx, repro, path, program, rerun=rerun)
+    if program:
+        raise UsageError(f"unexpected argument {program[0]!r}: {path} is a repro of the built-in cluster")
     outcome = try_replay(repro)
     same = is_same_run(repro, outcome)
     shows_recording = not same and not rerun and has_usable_recording(repro)
@@ -369,7 +383,35 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
     return debugger, warning
 
 
+def _open_program_repro(
+    ctx: click.Context, repro: ProgramRepro, path: str, argv: Sequence[str], *, rerun: bool
+) -> tuple[ReadOnlyDebugger[Any], str]:
+    """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
+    from cluster.external.sim.debugger import ProgramDebugger
+    from cluster.external.sim.repro import explain_difference
+    from cluster.external.sim.sweep import open_program
+    from tui.cli.debug.repro_files import open_stored_recording
+
+    debugger: ReadOnlyDebugger[Any]
+    warning = ""
+    if argv:
+        program = ctx.with_resource(open_program(argv))
+        debugger = ProgramDebugger(program, repro, _write_output_file)
+        if difference := explain_difference(repro, program.identity, debugger.run.outcome):
+            warning = f"{path}: this run differs from the stored one, because {difference}"
+    elif rerun:
+        raise UsageError(f"--rerun needs the program: faultline debug {quote_path(path)} PROGRAM")
+    else:
+        debugger, _ = _open_recording(open_stored_recording(repro, path), path)
+        debugger.read_only_reason = f"branches need the program: faultline debug {quote_path(path)} PROGRAM"
+    if debugger.run.violation is not None:
+        debugger.go_to_violation()
+    return debugger, warning
+
+
 def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = ()) -> None:
     """Raise `UsageError` if the user gave an option that configures a new run, unless it is in `allowed`."""
-    if given := list_given_options(ctx, ("target", "commands", "as_json", "share", *NETWORK_PARAMETERS, *allowed)):
+    if given := list_given_options(
+        ctx, ("target", "program", "commands", "as_json", "share", *NETWORK_PARAMETERS, *allowed)
+    ):
         raise UsageError(f"{', '.join(given)}: {reason}")

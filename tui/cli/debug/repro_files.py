@@ -9,6 +9,8 @@ from __future__ import annotations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from cluster.core.errors import UsageError
+from cluster.external.sim.repro import ProgramRepro, decode_program_repro
 from cluster.session.journal import Journal
 from cluster.session.recording import Recording
 from cluster.session.recording_format import HEADER_PREFIX
@@ -27,6 +29,11 @@ _RECORDING_HEADER = HEADER_PREFIX + b"1\n"
 def load_repro(path: str) -> Repro:
     """Read a repro file. Raise `UsageError` if it is invalid."""
     return decode_repro(read_input(path, REPRO_BYTES_MAX), path)
+
+
+def decode_any_repro(data: bytes, path: str) -> Repro | ProgramRepro:
+    """Decode a repro of the built-in cluster or of a user's program. Raise `UsageError` if it is invalid."""
+    return decode_program_repro(data, path) or decode_repro(data, path)
 
 
 def describe_divergence(repro: Repro) -> str:
@@ -59,8 +66,10 @@ def divergence_note(repro: Repro, path: str, *, shows_recording: bool) -> str:
     return f"{note}. Stored violation: {stored}. To search for it again: faultline sim --repro {quote_path(path)}"
 
 
-def open_stored_recording(repro: Repro, path: str) -> Recording:
-    """Open the recording inside a repro. Raise `UsageError` if it is damaged."""
+def open_stored_recording(repro: Repro | ProgramRepro, path: str) -> Recording:
+    """Open the recording inside a repro. Raise `UsageError` if it is missing or damaged."""
+    if not repro.recording:
+        raise UsageError(f"{path} contains no recording; to run it again: faultline debug {quote_path(path)} PROGRAM")
     frames = decompress_recording(repro.recording, path)
     with TemporaryDirectory(prefix="faultline-") as folder:
         file = Path(folder) / Path(path).name
@@ -68,8 +77,13 @@ def open_stored_recording(repro: Repro, path: str) -> Recording:
         return Recording(str(file))  # keeps the file open after it is deleted
 
 
-def open_as_recording(repro: Repro, path: str) -> Recording:
-    """Run a repro and return the recording of that run, or the stored recording if the run differs."""
+def open_as_recording(repro: Repro | ProgramRepro, path: str) -> Recording:
+    """Run a repro and return the recording of that run, or the stored recording if the run differs.
+
+    A user's program is never run.
+    """
+    if isinstance(repro, ProgramRepro):
+        return open_stored_recording(repro, path)
     notes: list[str] = []
     with TemporaryDirectory(prefix="faultline-") as folder:
         file = str(Path(folder) / "run")

@@ -158,12 +158,12 @@ def open_playback(file: str) -> Playback:
     """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
     from cluster.session.playback import Playback
     from cluster.session.recording_format import HEADER_PREFIX
-    from cluster.sim.repro import REPRO_BYTES_MAX, decode_repro
-    from tui.cli.debug.repro_files import open_as_recording
+    from cluster.sim.repro import REPRO_BYTES_MAX
+    from tui.cli.debug.repro_files import decode_any_repro, open_as_recording
 
     data = b"" if starts_with(file, HEADER_PREFIX) else read_input(file, REPRO_BYTES_MAX)
     return (
-        Playback(open_as_recording(decode_repro(data, file), file))
+        Playback(open_as_recording(decode_any_repro(data, file), file))
         if _looks_like_json_object(data)
         else Playback.open(file)
     )

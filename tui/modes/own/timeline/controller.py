@@ -13,6 +13,7 @@ from cluster.causes.claims import InputHandled
 from cluster.causes.debugger import WriteFile
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, HELD
 from cluster.causes.own.claims import SendCause
+from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage
 from tui.modes.debugger.controller import DebuggerController
@@ -159,7 +160,9 @@ class UserNodeTimelineController(ProgramDebuggerController):
 
     def run_command(self, line: str, *, focus_output: bool = False) -> None:
         """Run a typed line: answer a query such as `why` from the timeline, or send any other command to the lab."""
-        if commands.is_query(line):
+        lab = self._store.view.lab
+        # The debugger of a repro's recording explains how to get branches.
+        if commands.is_query(line) or (lab is not None and lab.run == SIMULATED_RUN and not self._store.ui.has_lab):
             super().run_command(line, focus_output=focus_output)
         elif self._view.is_live:
             # A command that needs a message ID defaults to the selected message.

@@ -1,0 +1,170 @@
+"""The debugger for a simulated run of the user's program.
+
+A process cannot be rewound, so each branch is a complete run whose trace is kept. A new branch runs the program again
+with one change: a dropped or delayed message, or one more script line.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, ClassVar
+
+from msgspec.structs import replace
+
+from cluster.causes import debug_commands
+from cluster.causes.debugger import CommandResult, WriteFile
+from cluster.causes.descriptions import format_seconds
+from cluster.causes.own.exchanges import outcome_step, record_of
+from cluster.causes.own.run import ObservedRun
+from cluster.causes.rendering import format_violation
+from cluster.commands import display_command, model
+from cluster.commands.quantities import format_exact_duration
+from cluster.core.errors import UsageError
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.repro import ProgramRepro, encode_program_repro, encode_recording
+from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
+from cluster.external.sim.sweep import Program
+from cluster.session.recorded_trace import END_OF_TIME_US
+from cluster.sim.branching import BranchingDebugger
+from cluster.sim.comparison import Comparison, compare_branches
+from cluster.sim.overrides import StepAction
+from cluster.sim.schedule import format_timed_command
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged
+from cluster.text.escaping import quote_path
+from cluster.text.phrases import format_count
+
+
+class ProgramBranch(ObservedRun):
+    """A finished run of a setup. `began_us` is when its workload began, from which script times count."""
+
+    def __init__(self, launcher: Launcher, setup: ProgramSetup) -> None:
+        self.recorded: list[Event | HistoryLine] = []
+        self.outcome = run_program(launcher, setup, self.recorded.append)
+        opened, *events = (event for event in self.recorded if not isinstance(event, HistoryLine))
+        assert isinstance(opened, LabOpened), "a run begins with this event"
+        super().__init__(opened, over=True)
+        for event in events:
+            self.add_event(event)
+        self.merge_until(END_OF_TIME_US)
+        phases = (event for event in events if isinstance(event, PhaseChanged))
+        self.began_us = next((event.at_us for event in phases if event.phase == PHASE_RUNNING), END_OF_TIME_US)
+
+
+class ProgramDebugger(BranchingDebugger[ProgramBranch]):
+    """Debugs the run that `program` makes of a repro's setup, and its branches."""
+
+    def __init__(self, program: Program, repro: ProgramRepro, write: WriteFile) -> None:
+        super().__init__(ProgramBranch(program.launcher, repro.setup), write)
+        self._launcher = program.launcher
+        self._repro = replace(repro, program=program.identity)
+
+    def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
+        if isinstance(command, debug_commands.Blame):
+            return "blame needs an injected bug in the built-in nodes; for your own program, use 'why violation'"
+        return super().unsupported_reason(command)
+
+    def _fork(self, name: str, action: StepAction) -> ProgramBranch:
+        if isinstance(action, debug_commands.LabCommand):
+            branch = self._fork_with_command(action.command)
+        else:
+            branch = self._fork_with_override(action)
+        branch.name = name
+        branch.parent = self.run.name
+        return branch
+
+    def _fork_with_override(self, action: debug_commands.Drop | debug_commands.DelayMessage) -> ProgramBranch:
+        """Rerun with a message dropped or delayed. The network decides this when the message is sent."""
+        number = action.message_id
+        message = self.run.find_message(number)
+        assert message is not None, "the message is in flight"
+        setup = self.run.outcome.setup
+        # The runs differ once the message would have arrived, and later IDs then belong to other messages.
+        earlier = {
+            override.message: override
+            for override in setup.overrides
+            if (other := self.run.find_message(override.message)) and other.sent.step < outcome_step(message)
+        }
+        if isinstance(action, debug_commands.Drop):
+            command = f"drop m{number}"
+            earlier[number] = MessageOverride(number)
+        else:
+            command = f"delay m{number} {format_exact_duration(action.delay_us)}"
+            previous_us = earlier[number].delay_us if number in earlier else 0
+            earlier[number] = MessageOverride(number, action.delay_us + (previous_us or 0))
+        branch = ProgramBranch(self._launcher, replace(setup, overrides=tuple(earlier.values())))
+        changed = branch.find_message(number)
+        original = record_of(message.sent)
+        if changed is None or (changed.sent.at_us, changed.sent.kind) != (message.sent.at_us, message.sent.kind):
+            raise UsageError(f"m{number} differs in the rerun: the program was edited, or is not deterministic")
+        if original.cause_kind == "duplicate":
+            raise UsageError(f"m{number} is a copy that a fault made; {command.split()[0]} m{original.cause} instead")
+        branch.branch_command = command
+        branch.fork_step = min(self.step, message.sent.step)
+        return branch
+
+    def _fork_with_command(self, command: model.Command) -> ProgramBranch:
+        """Rerun with a command that runs just after the time of the current step."""
+        outcome = self.run.outcome
+        setup = outcome.setup
+        if reason := explain_unsupported(command, setup.options.workload):
+            raise UsageError(reason)
+        now_us = self.run.at_us(self.step)
+        at_us = max(0, now_us + 1 - self.run.began_us)
+        if at_us >= outcome.ended_us:
+            ended = format_seconds(self.run.began_us + outcome.ended_us)
+            raise UsageError(f"the workload ended at {ended}, and all faults were healed: go to an earlier step")
+        overrides = tuple(
+            override
+            for override in setup.overrides
+            if (message := self.run.find_message(override.message)) and message.sent.at_us <= now_us
+        )
+        script = (*setup.script, format_timed_command((at_us, command)))
+        branch = ProgramBranch(self._launcher, replace(setup, script=script, overrides=overrides))
+        result = next(each.overall for each in branch.outcome.script_results if each.line.number == len(script))
+        if result.outcome is CommandOutcome.REJECTED:
+            raise UsageError(result.detail)
+        branch.branch_command = display_command(command.canonical())
+        branch.fork_step = self.step
+        return branch
+
+    def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
+        if isinstance(request.command, model.Expect | model.Repeat):
+            raise UsageError(f"{request.command.verb} works only in a script: use faultline sim --script")
+        return self._create_branch(request)
+
+    def _compare_with(self, base: ProgramBranch) -> Comparison:
+        return compare_branches(base, self.run, _describe_final_state)
+
+    def _save(self, request: debug_commands.Save) -> CommandResult:
+        outcome = self.run.outcome
+        if not outcome.findings:
+            raise UsageError(f"branch {self.run.name} has no violation, so there is no repro to save")
+        repro = replace(
+            self._repro,
+            finding=outcome.find(self._repro.finding.kind) or outcome.findings[0],
+            trace_hash=outcome.trace_hash,
+            setup=outcome.setup,
+            recording=encode_recording(self.run.recorded),
+        )
+        self._write(request.file, encode_program_repro(repro))
+        command = f"faultline sim --repro {quote_path(request.file)} {repro.program.command}"
+        return self._build_result(f"{request.file}: saved; '{command}' replays this branch{self._violation_suffix()}")
+
+    handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
+        **BranchingDebugger.handlers,
+        debug_commands.LabCommand: _apply_command,
+        debug_commands.Save: _save,
+    }
+
+
+def _describe_final_state(branch: ProgramBranch) -> str:
+    outcome = branch.outcome
+    verdicts = [format_violation(finding.check, finding.evidence) for finding in outcome.findings]
+    if not verdicts:
+        verdicts = [f"{outcome.verdict}: {outcome.reason}" if outcome.reason else "no violation"]
+    counts = f"{format_count(outcome.succeeded, 'operation')} succeeded, {format_count(outcome.messages, 'message')}"
+    return "; ".join([counts, *verdicts])
