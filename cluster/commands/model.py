@@ -14,6 +14,7 @@ from cluster.commands.verbs.lab_time import Freeze, RunTo, SetPace, StepPace, Th
 from cluster.commands.verbs.machine import Disk, Drift, Skew
 from cluster.commands.verbs.membership import Add, Forget, Remove, Replace, Rumour, Transfer
 from cluster.commands.verbs.network import (
+    Blackhole,
     Isolate,
     Latency,
     Partition,
@@ -21,6 +22,7 @@ from cluster.commands.verbs.network import (
     Reject,
     ShapedPartition,
     Throttle,
+    Truncate,
 )
 from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
@@ -33,7 +35,18 @@ FAULT_DEFAULT_US: Micros = 600_000_000
 PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 
 Fault = (
-    Partition | ShapedPartition | Isolate | Pause | Crash | Latency | RandomLinkFault | Throttle | Skew | Drift | Disk
+    Partition
+    | ShapedPartition
+    | Isolate
+    | Pause
+    | Crash
+    | Latency
+    | RandomLinkFault
+    | Throttle
+    | Truncate
+    | Skew
+    | Drift
+    | Disk
 )
 MembershipCommand = Add | Remove | Replace
 IncidentCommand = DropResponse | HoldResponse | ArmFailpoint | TypeInEditor  # only in an incident run
@@ -79,6 +92,7 @@ def active_duration_us(command: ExpiringCommand) -> Micros:
 __all__ = [
     "Add",
     "ArmFailpoint",
+    "Blackhole",
     "Command",
     "Crash",
     "Disk",
@@ -122,6 +136,7 @@ __all__ = [
     "Thaw",
     "Throttle",
     "Transfer",
+    "Truncate",
     "Tune",
     "TypeInEditor",
     "Undo",

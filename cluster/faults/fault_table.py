@@ -289,6 +289,10 @@ def _build_link_fault(command: model.ExpiringCommand, source: NodeId, target: No
             return msgspec.structs.replace(link, **{CHANCE_FIELDS[verb]: chance})
         case model.Reject():
             return LinkFault(source, target, cut=True, reject=True, fault_id=fault_id)
+        case model.Blackhole():
+            return LinkFault(source, target, cut=True, blackhole=True, fault_id=fault_id)
+        case model.Truncate(bytes_max=size):
+            return LinkFault(source, target, bytes_max=size, fault_id=fault_id)
         case model.Throttle(bytes_per_s=rate):
             return LinkFault(source, target, bytes_per_s=rate, fault_id=fault_id)
     return LinkFault(source, target, cut=True, fault_id=fault_id)

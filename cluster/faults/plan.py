@@ -31,6 +31,8 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     fault_id: int = msgspec.field(default=0, name="lease")
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
     corrupt: float = 0.0  # probability that one value in a message's body is altered
+    blackhole: bool = False  # if `cut` is also set, the TCP proxy does not even acknowledge packets
+    bytes_max: int | None = None  # the TCP proxy closes a connection that sends more than this
 
 
 # For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability.
@@ -146,6 +148,8 @@ def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
         fault_id=worse.fault_id,
         reject=first.reject or second.reject,
         corrupt=_combined_chance(first.corrupt, second.corrupt),
+        blackhole=first.blackhole or second.blackhole,
+        bytes_max=min((fault.bytes_max for fault in (first, second) if fault.bytes_max is not None), default=None),
     )
 
 

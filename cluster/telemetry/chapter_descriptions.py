@@ -49,7 +49,7 @@ def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.Fault
             return f"{subject} {are} paused"
         case "isolate":
             return f"{subject} {are} isolated"
-        case "cut" | "reject":
+        case "cut" | "reject" | "blackhole":
             return _without_duration(event.text, view)
         case "disk":
             command = _parse_fault(event.text, view)
@@ -73,7 +73,7 @@ def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.Fault
             return f"{subject} {are} reconnected"
         case "disk":
             return f"disk recovers on {subject}"
-        case "cut" | "reject":
+        case "cut" | "reject" | "blackhole":
             return f"{_without_duration(previous.fault.text, view)} heals"
     return f"{_without_duration(previous.fault.text, view)} ends"
 

@@ -112,6 +112,13 @@ class Reject(Partition, frozen=True, kw_only=True):
         return f"reject {' | '.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
 
 
+class Blackhole(Partition, frozen=True, kw_only=True):
+    """A partition between servers that drops packets, so that TCP keepalive and retransmission timeouts fire."""
+
+    def canonical(self) -> str:
+        return f"blackhole {' | '.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
+
+
 class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
     """A partition with a predefined topology.
 
@@ -228,6 +235,16 @@ class Throttle(LinkCommand, frozen=True, kw_only=True):
         return f"throttle {self.links_text} {format_data_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
 
 
+class Truncate(LinkCommand, frozen=True, kw_only=True):
+    """Closes each TCP connection that sends more than `bytes_max` on the links, after delivering that much."""
+
+    bytes_max: int
+    for_us: Micros = 0
+
+    def canonical(self) -> str:
+        return f"truncate {self.links_text} {self.bytes_max}B{duration_suffix(self.for_us)}"
+
+
 def _without_rest(targets: Targets) -> Targets:
     return tuple(atom for atom in targets if atom != "rest")
 
@@ -297,6 +314,11 @@ def _parse_reject(line: Line) -> Reject:
     return Reject(sides=sides, for_us=line.for_us)
 
 
+def _parse_blackhole(line: Line) -> Blackhole:
+    sides, _ = _take_sides(line, ("|",), "'|' (for one direction, use 'partition A > B')")
+    return Blackhole(sides=sides, for_us=line.for_us)
+
+
 def _take_sides(line: Line, separators: tuple[str, ...], expected: str) -> tuple[tuple[Targets, ...], str]:
     """Consume the rest of the line. Return the sides of a partition, and which of `separators` divides them."""
     sides = [take_targets(line)]
@@ -356,6 +378,15 @@ def _parse_throttle(line: Line) -> Throttle:
     return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
 
 
+def _parse_truncate(line: Line) -> Truncate:
+    links = take_links(line)
+    word = line.take("a size such as 100B")
+    size_bytes = parse_data_rate(f"{word.text}/s")
+    if size_bytes is None or size_bytes > _BYTES_PER_S_MAX:
+        raise invalid_quantity(word, "a size such as 100B (at most 10000MB)", "B", "kB")
+    return line.end_with(Truncate(links=links, bytes_max=size_bytes, for_us=line.for_us))
+
+
 VERBS = (
     Verb(
         verb="cut",
@@ -370,7 +401,16 @@ VERBS = (
         example="partition leader | rest",
         words=(ANY_TARGET, *PARTITION_SHAPES, "|", ">"),
         labs=EVERY_LAB,
-        fault=FaultDisplay("╳", "/", "partition", label="╳ partition"),
+        fault=FaultDisplay(
+            "╳",
+            "/",
+            "partition",
+            label="╳ partition",
+            choices=(
+                Choice("clients", "p", "partition", "partition client | {T}"),
+                Choice("clients", "o", "no replies", "partition {T} > client"),
+            ),
+        ),
     ),
     Verb(
         verb="isolate",
@@ -405,7 +445,10 @@ VERBS = (
             label="~ latency",
             narration="writes wait for a majority to respond; "
             "the leader is stable while latency is below the election timeout",
-            choices=(Choice("degrade", "d", "latency", "latency {T} 80ms ±20ms"),),
+            choices=(
+                Choice("degrade", "d", "latency", "latency {T} 80ms ±20ms"),
+                Choice("clients", "d", "latency", "latency client > {T} 500ms"),
+            ),
         ),
     ),
     Verb(
@@ -496,7 +539,10 @@ VERBS = (
             "v",
             "bandwidth limit",
             narration="messages queue on the throttled link, so the follower on that link lags",
-            choices=(Choice("degrade", "t", "throttle", "throttle {T} 64kB/s"),),
+            choices=(
+                Choice("degrade", "t", "throttle", "throttle {T} 64kB/s"),
+                Choice("clients", "t", "throttle", "throttle {T} > client 64kB/s"),
+            ),
         ),
     ),
     Verb(
@@ -510,6 +556,38 @@ VERBS = (
         example="reject leader | rest",
         words=(ANY_TARGET, "|"),
         labs=(LabKind.SERVERS,),
-        fault=FaultDisplay("╳", "/", "connection reset"),
+        fault=FaultDisplay(
+            "╳", "/", "connection reset", choices=(Choice("clients", "r", "reject", "reject client | {T}"),)
+        ),
+    ),
+    Verb(
+        verb="blackhole",
+        read=_parse_blackhole,
+        group="network",
+        lasts=True,
+        usage="blackhole A B | C D",
+        help="Drop all packets between the sides, so that TCP keepalive fails. Linux only.",
+        undo="restore connectivity",
+        example="blackhole client | leader",
+        words=(ANY_TARGET, "|"),
+        labs=(LabKind.SERVERS,),
+        fault=FaultDisplay(
+            "╳", "/", "blackhole", choices=(Choice("clients", "b", "blackhole", "blackhole client | {T}"),)
+        ),
+    ),
+    Verb(
+        verb="truncate",
+        read=_parse_truncate,
+        group="network",
+        lasts=True,
+        usage="truncate A>B 100B · truncate T 100B",
+        help="Close each connection that sends more than this many bytes.",
+        undo="stop closing connections",
+        example="truncate leader>client 100B",
+        words=(ANY_TARGET,),
+        labs=(LabKind.SERVERS,),
+        fault=FaultDisplay(
+            "¬", "]", "truncation", choices=(Choice("clients", "x", "truncate", "truncate {T} > client 0B"),)
+        ),
     ),
 )

@@ -13,7 +13,7 @@ from cluster.telemetry.script.results import repetition_client_name
 NEMESIS: Final = "nemesis"
 # The prefix of the issuer's name if the `every` command injects the fault repeatedly.
 _REPEATED_FAULT_PREFIX = repetition_client_name(0).removesuffix("0")
-_PARTITION_KINDS = ("cut", "isolate", "reject")
+_PARTITION_KINDS = ("cut", "isolate", "reject", "blackhole")
 
 
 class PartitionTracker:

@@ -4,7 +4,7 @@ A connection that n1 opens to the port n2.peer uses two links: n1 to n2.peer for
 responses. A fault that names the server n2 applies to the links of all its ports.
 
 An ordinary partition *holds* the bytes of open connections and *stalls* new connections until it heals. A partition
-created by the `reject` command resets or refuses connections instead.
+created by the `reject` command resets connections instead, and a `blackhole` also drops their packets.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ class LinkCounters(msgspec.Struct):
         sent_bytes: The bytes read from the source, including those that a fault holds or delays.
         held_bytes: The bytes that a partition held, even if they were delivered later.
         connections: The connections that the source opened to the target.
+        dropped_packets: The packets that a blackhole dropped.
         fault_id: The ID of the partition that last blocked something, or 0.
     """
 
@@ -42,12 +43,13 @@ class LinkCounters(msgspec.Struct):
     open_connections: int = 0
     stalled_connections: int = 0
     rejected_connections: int = 0
+    dropped_packets: int = 0
     fault_id: int = 0
 
     @property
     def blocked(self) -> int:
-        """The sum of held bytes and of stalled and rejected connections. It shows whether partitions had any effect."""
-        return self.held_bytes + self.stalled_connections + self.rejected_connections
+        """The sum of the bytes, connections and packets that partitions blocked."""
+        return self.held_bytes + self.stalled_connections + self.rejected_connections + self.dropped_packets
 
     def add(self, other: LinkCounters) -> None:
         for name in self.__struct_fields__:
@@ -63,15 +65,14 @@ class Link:
         self._table = table
         self._partition_ids: set[int] = set()
         self._degradation_ids: set[int] = set()
+        self._truncation_ids: set[int] = set()
         self._blocked_since_healthy = 0
         self.counters = LinkCounters(without_port(source), without_port(target))
         self.fault = LinkFault(source, target)
         self.throttle: Throttle | None = None
 
     def set_faults(self, faults: list[LinkFault]) -> None:
-        combined = reduce(compose_links, faults, LinkFault(self.fault.source, self.fault.target))
-        # A byte stream cannot lose, duplicate or reorder data.
-        self.fault = msgspec.structs.replace(combined, loss=0.0, duplicate=0.0, reorder=0.0)
+        self.fault = _combine(self.fault.source, self.fault.target, faults)
         partition_ids = {fault.fault_id for fault in faults if fault.cut}
         if not partition_ids:
             self._blocked_since_healthy = 0
@@ -82,6 +83,10 @@ class Link:
             )
         self._partition_ids = partition_ids
         self._degradation_ids = {fault.fault_id for fault in faults if fault.delay_us or fault.bytes_per_s}
+        self._truncation_ids = {fault.fault_id for fault in faults if fault.bytes_max is not None}
+
+    def count_truncation(self) -> None:
+        self._table.effective_faults |= self._truncation_ids
 
     def count_read(self, size_bytes: int) -> None:
         self.counters.reads += 1
@@ -91,13 +96,16 @@ class Link:
         if self.fault.cut:
             self.count_blocked(held_bytes=size_bytes)
 
-    def count_blocked(self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0) -> None:
-        """Count held bytes and stalled or rejected connections, for every partition that covers this link."""
+    def count_blocked(
+        self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0, dropped_packets: int = 0
+    ) -> None:
+        """Count blocked traffic for every partition that covers this link."""
         self.counters.held_bytes += held_bytes
         self.counters.stalled_connections += stalled
         self.counters.rejected_connections += rejected
+        self.counters.dropped_packets += dropped_packets
         self.counters.fault_id = self.fault.fault_id
-        blocked = held_bytes + stalled + rejected
+        blocked = held_bytes + stalled + rejected + dropped_packets
         self._blocked_since_healthy += blocked
         self._table.blocked_by_fault.update(dict.fromkeys(self._partition_ids, blocked))
 
@@ -134,7 +142,11 @@ class LinkTable:
             for fault in faults
         )
 
-    def find_faults(self, source: str, target: str) -> list[LinkFault]:
+    def find_fault(self, source: str, target: str) -> LinkFault:
+        """Return the combined fault between two endpoints, without creating their link."""
+        return _combine(source, target, self._list_faults(source, target))
+
+    def _list_faults(self, source: str, target: str) -> list[LinkFault]:
         """Return the faults between two endpoints, including those that name the server of a port."""
         pairs = dict.fromkeys([(source, target), (without_port(source), without_port(target))])
         return [fault for pair in pairs for fault in self._faults.get(pair, ())]
@@ -144,7 +156,7 @@ class LinkTable:
         for fault in faults:
             self._faults.setdefault((fault.source, fault.target), []).append(fault)
         for fault in list(self._throttles):
-            if fault not in self.find_faults(fault.source, fault.target):
+            if fault not in self._list_faults(fault.source, fault.target):
                 del self._throttles[fault]
         for pair in self._links:
             self._update(pair)
@@ -159,8 +171,14 @@ class LinkTable:
 
     def _update(self, pair: Pair) -> None:
         link = self._links[pair]
-        faults = self.find_faults(*pair)
+        faults = self._list_faults(*pair)
         link.set_faults(faults)
         # The throttle belongs to the fault, so that the ports of a throttled server share its bandwidth.
         slowest = next((fault for fault in faults if 0 < fault.bytes_per_s == link.fault.bytes_per_s), None)
         link.throttle = None if slowest is None else self._throttles[slowest]
+
+
+def _combine(source: str, target: str, faults: Iterable[LinkFault]) -> LinkFault:
+    combined = reduce(compose_links, faults, LinkFault(source, target))
+    # A byte stream cannot lose, duplicate or reorder data.
+    return msgspec.structs.replace(combined, loss=0.0, duplicate=0.0, reorder=0.0)

@@ -3,7 +3,7 @@
 The *target* is the process behind the proxy.
 
 Invariants:
-- A partition is a black hole: it hides data, EOF and errors until it heals. Only `Relay.reset` bypasses the queues.
+- A partition hides data, EOF and errors until it heals. Only `Relay.reset` bypasses the queues.
 - Buffers are bounded by pausing reads.
 """
 
@@ -124,6 +124,12 @@ class RelayEnd(asyncio.Protocol):
     def is_writable(self) -> bool:
         return self.is_open and not self._is_write_paused and not self._transport.is_closing()
 
+    @property
+    def connection(self) -> socket.socket | None:
+        """The socket, or None if it is not connected."""
+        connection: socket.socket | None = self._transport.get_extra_info("socket") if self.is_open else None
+        return connection if connection is not None and connection.fileno() >= 0 else None
+
     def write(self, data: bytes) -> None:
         self._transport.write(data)
 
@@ -168,7 +174,7 @@ class RelayEnd(asyncio.Protocol):
             self._reset_transport()
 
     def _reset_transport(self) -> None:
-        if (connection := self._transport.get_extra_info("socket")) is not None and connection.fileno() >= 0:
+        if (connection := self.connection) is not None:
             reset_on_close(connection)
         self._transport.abort()
 

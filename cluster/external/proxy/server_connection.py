@@ -11,12 +11,14 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable
 
 from cluster.core.types import Micros, Rng
 from cluster.external.proxy.delay_queue import DelayQueue
 from cluster.external.proxy.links import Link
 from cluster.external.proxy.relay import Relay, RelayEnd
+from cluster.runtime.platform.packet_drops import PacketDropper
 
 
 class ServerConnection(Relay):
@@ -42,7 +44,16 @@ class ServerConnection(Relay):
         self._notify_closed = on_closed
         self._dialing: asyncio.Task[bool] | None = None
         self._is_closed = False
+        self._droppers: dict[RelayEnd, PacketDropper] = {}
+        self._limited_bytes: Counter[RelayEnd] = Counter()  # read from each end since a `truncate` fault began
         self._count_opened()
+
+    @property
+    def has_dialed(self) -> bool:
+        return self._dialing is not None
+
+    def _link_from(self, end: RelayEnd) -> Link:
+        return self.forward if end is self.caller_end else self.backward
 
     def reassign_links(self, links: tuple[Link, Link]) -> None:
         """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
@@ -64,7 +75,12 @@ class ServerConnection(Relay):
             (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
             self.reset()
             return
-        for link, queue in ((self.forward, self.caller_end.to_opposite), (self.backward, self.target_end.to_opposite)):
+        for end in (self.caller_end, self.target_end):
+            link = self._link_from(end)
+            queue = end.to_opposite
+            self._set_dropping(end, link.fault.blackhole)
+            if link.fault.bytes_max is None:
+                self._limited_bytes.pop(end, None)
             if link.fault.cut and not queue.cut and queue.waiting_bytes:
                 link.count_blocked(held_bytes=queue.waiting_bytes)
             queue.set_fault(link.fault, link.throttle)
@@ -73,6 +89,15 @@ class ServerConnection(Relay):
             self._dialing = self._dial(self.target_end)
             self._dialing.add_done_callback(self._handle_dial_result)
         self.pump()
+
+    def _set_dropping(self, end: RelayEnd, is_dropping: bool) -> None:
+        if (is_dropping or end in self._droppers) and (connection := end.connection) is not None:
+            self._droppers.setdefault(end, PacketDropper(connection, is_connection=True)).set_active(is_dropping)
+
+    def count_dropped_packets(self) -> None:
+        for end, dropper in self._droppers.items():
+            if end.connection is not None and (count := dropper.take_count()):
+                self._link_from(end).count_blocked(dropped_packets=count)
 
     def _handle_dial_result(self, dialing: asyncio.Task[bool]) -> None:
         if not dialing.cancelled() and not dialing.result():
@@ -83,8 +108,16 @@ class ServerConnection(Relay):
         self.apply_faults()
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
-        link = self.forward if end is self.caller_end else self.backward
+        link = self._link_from(end)
         link.count_read(len(data))
+        if link.fault.bytes_max is not None:
+            allowed_bytes = max(0, link.fault.bytes_max - self._limited_bytes[end])
+            self._limited_bytes[end] += len(data)
+            if len(data) > allowed_bytes:
+                link.count_truncation()
+                super().on_data(end, data[:allowed_bytes])
+                end.close()  # the opposite socket is closed after the data
+                return
         super().on_data(end, data)
 
     def should_read(self, end: RelayEnd) -> bool:

@@ -7,8 +7,6 @@ The kernel knows the caller as the owner of the connecting socket. A caller that
 user is a *client*. Connections from other users are refused.
 
 Faults and traffic counters are kept per link.
-
-Invariant: the proxy listens only on 127.0.0.1.
 """
 
 from __future__ import annotations
@@ -19,19 +17,19 @@ from collections import Counter
 from collections.abc import Callable, Coroutine, Iterable
 from enum import StrEnum
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, TypeVar
 
 from cluster.clock import monotonic
 from cluster.commands.targets import CLIENT
-from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
 from cluster.external.proxy.links import Link, LinkCounters, LinkTable
+from cluster.external.proxy.listener import HOST, Listener, Route
 from cluster.external.proxy.owners import NonNodeOwner, find_owner
 from cluster.external.proxy.relay import RelayEnd, reset_on_close
 from cluster.external.proxy.server_connection import ServerConnection
 from cluster.faults.plan import LinkFault
-from cluster.runtime.platform.socket_owners import TcpAddress
+from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, supports_socket_lookup
 from cluster.runtime.platform.sockets import set_connection_option
 
 CONNECTIONS_MAX = 2_048
@@ -39,39 +37,19 @@ CONNECTIONS_MAX = 2_048
 # together count as one caller.
 LINK_CONNECTIONS_MAX = 256
 
-_HOST: Final = "127.0.0.1"
-_ACCEPT_RETRY_S: Final = 0.1
 _UNIDENTIFIED_EOF_TIMEOUT_S: Final = 1.0
 
 _Result = TypeVar("_Result")
 
 
 class Refusal(StrEnum):
-    """Why the proxy reset a new connection, other than for a fault."""
+    """Why the proxy reset or refused a new connection, other than for a fault."""
 
     OTHER_USER = "other_user"
     UNKNOWN_OWNER = "unknown_owner"  # the caller could not be identified
     CONNECTION_LIMIT = "connection_limit"
     TARGET_DOWN = "target_down"
-
-
-class Route(NamedTuple):
-    """A proxied port: `port` is the proxy's, and `target_port` is the one on which `server` listens.
-
-    Attributes:
-        is_attached: The server was already running, so the proxy is never given its process group.
-    """
-
-    server: NodeId
-    port_name: str
-    port: int
-    target_port: int
-    target_host: str = _HOST
-    is_attached: bool = False
-
-    @property
-    def endpoint(self) -> str:
-        return f"{self.server}.{self.port_name}"
+    PORT_TAKEN = "port_taken"
 
 
 class ServerProxy:
@@ -92,22 +70,18 @@ class ServerProxy:
         self._now_us = now_us
         self._links = LinkTable()
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
-        self._listeners: list[socket.socket] = []
+        self._listeners: list[Listener] = []
+        self._following: dict[Listener, asyncio.Task[None]] = {}  # the listeners whose servers are running
         self._unidentified: set[socket.socket] = set()
         self._connections: dict[ServerConnection, tuple[TcpAddress, Route]] = {}
         self._tasks: set[asyncio.Task[Any]] = set()
 
     def listen(self, route: Route) -> None:
         """Forward the connections to a proxy port. Raise `EnvironmentFailed` if binding fails."""
-        try:
-            listener = socket.create_server((_HOST, route.port), backlog=LINK_CONNECTIONS_MAX)
-        except OSError as error:
-            raise EnvironmentFailed(
-                f"cannot open the proxy of {route.server} on port {route.port}: {error.strerror}"
-            ) from error
-        listener.setblocking(False)
+        listener = Listener(route, self._accept)
         self._listeners.append(listener)
-        self._watch(listener, route)
+        if route.is_attached:
+            self._following[listener] = self._start(listener.follow_target())
 
     def set_process_group(self, server: NodeId, group: int | None) -> None:
         """Record the process group of a server that has started, or None for one that has exited.
@@ -115,19 +89,65 @@ class ServerProxy:
         A caller is recognized as a server by its process group.
         """
         self._groups = {known: name for known, name in self._groups.items() if name != server}
+        if group is not None:
+            self._groups[group] = server
+        for listener in self._listeners:
+            if listener.route.server == server and not listener.route.is_attached:
+                self._set_running(listener, group is not None)
+        self._update_listeners()
         if group is None:
             return
-        self._groups[group] = server
         # A connection that the server opened before this call was attributed to a client, so look up its caller again.
         for connection in self._connections:
             if connection.forward.counters.source == CLIENT:
                 self._start(self._identify_again(connection))
 
+    def _set_running(self, listener: Listener, is_running: bool) -> None:
+        if listener in self._following:
+            self._following.pop(listener).cancel()
+        if is_running:
+            self._following[listener] = self._start(listener.follow_target())
+        else:
+            listener.set_target_up(False)
+
+    def open_ready_ports(self) -> None:
+        """Open the proxy ports whose servers have started to listen, without waiting for the next poll."""
+        for listener in self._following:
+            listener.open_if_target_listens()
+
     def set_faults(self, faults: Iterable[LinkFault]) -> None:
         """Replace the faults, which may overlap. They apply to all connections by the time this method returns."""
+        self.poll()
         self._links.set_faults(faults)
+        self._update_listeners()
         for connection in tuple(self._connections):
             connection.apply_faults()
+
+    def _update_listeners(self) -> None:
+        """Drop the connection requests for each port that has a blackhole to every caller.
+
+        The caller of a connection is unknown until it has been accepted, so the other ports must accept all of them.
+        """
+        for listener in self._listeners:
+            route = listener.route
+            callers = {CLIENT, *self._groups.values()} - {route.server}
+            faults = (self._links.find_fault(caller, route.endpoint) for caller in callers)
+            listener.set_dropping(all(fault.blackhole and not fault.reject for fault in faults))
+
+    def poll(self) -> None:
+        """Update what produces no event: the counts of dropped packets, and `refusals`. Call this periodically."""
+        for listener in self._listeners:
+            if listener.is_port_taken:
+                listener.is_port_taken = False
+                self.refusals[Refusal.PORT_TAKEN] += 1
+            if count := listener.take_drop_count():
+                self._links.get(CLIENT, listener.route.endpoint).count_blocked(dropped_packets=count)
+        for connection, (source, route) in list(self._connections.items()):
+            if connection.forward.fault.blackhole:
+                connection.count_dropped_packets()
+                # A blackhole hides the EOF of a caller that has given up. The server must never see that connection.
+                if not connection.has_dialed and _has_closed(source, route):
+                    connection.reset()
 
     def counters(self) -> tuple[LinkCounters, ...]:
         """Return a snapshot of the counters of every link that has had a connection in either direction."""
@@ -148,10 +168,9 @@ class ServerProxy:
 
     def close(self) -> None:
         """Stop listening, reset all connections and cancel the proxy's tasks."""
+        self._following.clear()
         while self._listeners:
-            listener = self._listeners.pop()
-            asyncio.get_running_loop().remove_reader(listener)
-            listener.close()
+            self._listeners.pop().close()
         for connection in tuple(self._connections):
             connection.reset()
         for task in self._tasks:
@@ -168,31 +187,19 @@ class ServerProxy:
 
     # ---- new connections --------------------------------------------------------------------------------------------
 
-    def _watch(self, listener: socket.socket, route: Route) -> None:
-        """Start accepting connections on `listener`, unless it has been closed."""
-        if listener in self._listeners:
-            asyncio.get_running_loop().add_reader(listener, self._accept, listener, route)
-
-    def _accept(self, listener: socket.socket, route: Route) -> None:
-        try:
-            accepted, source = listener.accept()
-        except (BlockingIOError, ConnectionAbortedError):
-            return
-        except OSError:  # out of descriptors; the listener stays readable, so retrying at once would spin
-            loop = asyncio.get_running_loop()
-            loop.remove_reader(listener)
-            loop.call_later(_ACCEPT_RETRY_S, self._watch, listener, route)
-            return
+    def _accept(self, accepted: socket.socket, source: TcpAddress, listener: Listener) -> None:
+        self.open_ready_ports()  # a server that joins a cluster expects its peers to connect back at once
         if not source:  # macOS has no peer address for a connection that was reset before it was accepted
             self._refuse(accepted, Refusal.UNKNOWN_OWNER)
         elif len(self._connections) + len(self._unidentified) >= CONNECTIONS_MAX:
             self._refuse(accepted, Refusal.CONNECTION_LIMIT)
         else:
             self._unidentified.add(accepted)
-            self._start(self._admit(accepted, source, route))
+            self._start(self._admit(accepted, source, listener))
 
-    async def _admit(self, accepted: socket.socket, source: TcpAddress, route: Route) -> None:
+    async def _admit(self, accepted: socket.socket, source: TcpAddress, listener: Listener) -> None:
         """Identify the caller of an accepted connection, and then relay or refuse the connection."""
+        route = listener.route
         owner = await self._find_owner(source, route)
         if owner is NonNodeOwner.UNKNOWN:
             await self._deliver_unidentified(accepted, route)
@@ -206,7 +213,7 @@ class ServerProxy:
             self._refuse(accepted, Refusal.CONNECTION_LIMIT)
             return
         set_connection_option(accepted, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        dial = partial(self._start_dialing, route)
+        dial = partial(self._start_dialing, listener)
         connection = ServerConnection(links, self._rng, self._now_us, dial, self._connections.pop)
         self._connections[connection] = (source, route)
         try:
@@ -254,7 +261,7 @@ class ServerProxy:
         while True:
             groups = self._groups
             try:
-                owner = await asyncio.to_thread(find_owner, source, (_HOST, route.port), groups)
+                owner = await asyncio.to_thread(find_owner, source, (HOST, route.port), groups)
             except OSError:  # out of descriptors
                 return NonNodeOwner.UNKNOWN
             if groups is self._groups or not isinstance(owner, NonNodeOwner):
@@ -272,17 +279,27 @@ class ServerProxy:
     def _links_between(self, caller: NodeId, route: Route) -> tuple[Link, Link]:
         return self._links.get(caller, route.endpoint), self._links.get(route.endpoint, caller)
 
-    def _start_dialing(self, route: Route, target_end: RelayEnd) -> asyncio.Task[bool]:
-        return self._start(self._dial(route, target_end))
+    def _start_dialing(self, listener: Listener, target_end: RelayEnd) -> asyncio.Task[bool]:
+        return self._start(self._dial(listener, target_end))
 
-    async def _dial(self, route: Route, target_end: RelayEnd) -> bool:
+    async def _dial(self, listener: Listener, target_end: RelayEnd) -> bool:
         """Connect the server side of a relay, `target_end`, to the server. Return whether it succeeded."""
+        route = listener.route
         try:
             await asyncio.get_running_loop().create_connection(lambda: target_end, route.target_host, route.target_port)
-        except OSError:
+        except OSError as error:
             self.refusals[Refusal.TARGET_DOWN] += 1
+            if isinstance(error, ConnectionRefusedError):
+                listener.set_target_up(False)
             return False
         return True
+
+
+def _has_closed(source: TcpAddress, route: Route) -> bool:
+    try:
+        return supports_socket_lookup() and find_tcp_socket(source, (HOST, route.port)) is None
+    except OSError:  # out of descriptors
+        return False
 
 
 async def _read_until_eof(connection: socket.socket) -> bytes | None:

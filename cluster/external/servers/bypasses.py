@@ -1,6 +1,7 @@
-"""Detects connections that bypass an injected network partition.
+"""Detects traffic that bypasses a network fault: direct TCP connections between servers, and UDP.
 
-A partition is enforced by proxies between the servers, so it has no effect on a direct connection.
+A fault is enforced by TCP proxies, so it has no effect on either. Traffic that bypasses a partition makes the run
+vacuous. Traffic that bypasses another fault, or that only might exist, causes a warning.
 
 The servers' sockets are sampled, so a short-lived connection can be missed.
 """
@@ -8,18 +9,22 @@ The servers' sockets are sampled, so a short-lived connection can be missed.
 from __future__ import annotations
 
 import asyncio
+import socket
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Final, NamedTuple
 
 import psutil
 
+from cluster.commands.targets import is_port
 from cluster.core.types import NodeId
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.proxy.listener import Route
 from cluster.external.router.process_groups import find_members
 from cluster.faults.plan import FaultPlan
+from cluster.runtime.platform.sockets import ephemeral_ports
 
 _INTERVAL_MIN_S: Final = 1.0
 # Sampling many processes is slow, so the wait after a sample is at least this many times as long as the sample took.
@@ -34,27 +39,73 @@ class DirectConnection(NamedTuple):
     port: int
 
 
-def find_direct_connections(groups: Mapping[int, NodeId]) -> set[DirectConnection]:
-    """Return the connections whose two ends belong to different servers. `groups` maps process groups to servers."""
+class UdpSocket(NamedTuple):
+    """A UDP socket of `server`. `remote_port` is 0 unless the socket is connected."""
+
+    server: NodeId
+    port: int
+    remote_port: int
+
+
+class Sockets(NamedTuple):
+    direct: list[DirectConnection]
+    udp: list[UdpSocket]
+
+
+def sample_sockets(groups: Mapping[int, NodeId]) -> Sockets:
+    """Return the TCP connections between different servers, and all UDP sockets. `groups` maps PGIDs to servers."""
     listening: set[tuple[NodeId, int]] = set()
     owners: dict[tuple[int, int], NodeId] = {}  # by local and remote port
+    udp: set[UdpSocket] = set()
     for group, processes in find_members(groups).items():
         for process in processes:
             with suppress(psutil.Error):
-                for each in process.net_connections("tcp"):
-                    if each.status == psutil.CONN_LISTEN:
+                for each in process.net_connections("inet"):
+                    if each.type == socket.SOCK_DGRAM:
+                        if each.laddr:
+                            udp.add(UdpSocket(groups[group], each.laddr.port, each.raddr.port if each.raddr else 0))
+                    elif each.status == psutil.CONN_LISTEN:
                         listening.add((groups[group], each.laddr.port))
                     elif each.raddr:
                         owners[each.laddr.port, each.raddr.port] = groups[group]
-    return {
+    direct = {
         DirectConnection(caller, target, port)
         for (port, caller_port), target in owners.items()
         if (target, port) in listening and (caller := owners.get((caller_port, port), target)) != target
     }
+    return Sockets(sorted(direct), sorted(udp))
+
+
+def find_udp_receiver(sockets: list[UdpSocket], pair: frozenset[str]) -> tuple[UdpSocket, bool] | None:
+    """Return a UDP socket through which one of `pair` can reach the other, and whether the other has a socket to use.
+
+    The kernel does not record who sends to a socket. A socket that is unconnected and has an ephemeral port is not
+    taken for a receiver, because metrics and DNS clients have those.
+    """
+    ephemeral = ephemeral_ports()
+    candidates = []
+    for receiver in sockets:
+        if receiver.server not in pair:
+            continue
+        destinations = {each.remote_port for each in sockets if each.server in pair - {receiver.server}}
+        if receiver.port in destinations:
+            return receiver, True
+        if not receiver.remote_port and receiver.port not in ephemeral:
+            candidates.append((receiver, 0 in destinations))
+    return max(candidates, key=lambda candidate: candidate[1], default=None)
+
+
+class _FaultyPair(NamedTuple):
+    endpoints: frozenset[str]
+    is_partitioned: bool
+
+    @property
+    def noun(self) -> str:
+        return "partition" if self.is_partitioned else "fault"
 
 
 class BypassDetector:
-    """Reports a problem the first time that it finds two partitioned servers directly connected to each other.
+    """Reports a problem the first time that it finds a bypass between the two endpoints of a faulty link.
 
     `pids` maps each running server to its process group ID. The caller keeps it up to date. `names` has the servers'
     display names.
@@ -63,24 +114,29 @@ class BypassDetector:
         is_busy: Whether a sample is due or in progress.
     """
 
-    def __init__(self, names: Mapping[NodeId, str], pids: Mapping[NodeId, int], outbox: Outbox) -> None:
+    def __init__(
+        self, names: Mapping[NodeId, str], pids: Mapping[NodeId, int], routes: Iterable[Route], outbox: Outbox
+    ) -> None:
         self._names = names
         self._pids = pids
+        self._endpoint_by_port = {route.target_port: route.endpoint for route in routes}
         self._outbox = outbox
-        self._partitioned: set[frozenset[NodeId]] = set()
-        self._unsampled: set[frozenset[NodeId]] = set()  # includes the pairs that have healed since the last sample
-        self._reported: set[frozenset[NodeId]] = set()
+        self._partitioned: set[_FaultyPair] = set()
+        self._unsampled: set[_FaultyPair] = set()  # includes the pairs that have healed since the last sample
+        self._reported: set[_FaultyPair] = set()
+        self._reported_udp: set[tuple[UdpSocket, ProblemKind]] = set()
         self._has_changed = asyncio.Event()
         self.is_busy = False
 
     def set_plan(self, plan: FaultPlan) -> None:
-        self._partitioned = {frozenset((link.source, link.target)) for link in plan.links if link.cut}
-        self._unsampled |= self._partitioned
+        faulty = {_FaultyPair(frozenset((link.source, link.target)), link.cut) for link in plan.links}
+        self._partitioned = {pair for pair in faulty if pair.is_partitioned}
+        self._unsampled |= faulty
         self.is_busy = True
         self._has_changed.set()
 
     async def run(self) -> None:
-        """Sample the connections when a partition begins, and periodically while it lasts."""
+        """Sample the sockets when a fault begins, and periodically while a partition lasts."""
         while True:
             self._has_changed.clear()
             pairs = (self._unsampled | self._partitioned) - self._reported
@@ -94,15 +150,39 @@ class BypassDetector:
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._has_changed.wait(), interval_s if pairs else None)
 
-    async def _sample(self, pairs: set[frozenset[NodeId]]) -> None:
-        groups = {pid: node for node, pid in self._pids.items()}
-        for caller, target, port in sorted(await asyncio.to_thread(find_direct_connections, groups)):
-            pair = frozenset((caller, target))
-            if pair in pairs and pair not in self._reported:
+    async def _sample(self, pairs: set[_FaultyPair]) -> None:
+        sockets = await asyncio.to_thread(sample_sockets, {pid: node for node, pid in self._pids.items()})
+        for pair in sorted(pairs, key=lambda pair: sorted(pair.endpoints)):
+            if self._report_direct_connection(pair, sockets.direct) or self._report_udp(pair, sockets.udp):
                 self._reported.add(pair)
+
+    def _report_direct_connection(self, pair: _FaultyPair, connections: list[DirectConnection]) -> bool:
+        for caller, target, port in connections:
+            if pair.endpoints in ({caller, target}, {caller, self._endpoint_by_port.get(port)}):
                 text = (
-                    f"{self._names[caller]} bypasses the partition: it is connected directly to port {port} of "
+                    f"{self._names[caller]} bypasses the {pair.noun}: it is connected directly to port {port} of "
                     f"{self._names[target]}; list that port in proxied, and make {self._names[target]} advertise "
                     "its {PORT.proxy}"
                 )
-                self._outbox.report_problem(caller, f"bypass {target}", text, ProblemKind.BYPASS)
+                kind = ProblemKind.BYPASS if pair.is_partitioned else ProblemKind.WARNING
+                self._outbox.report_problem(caller, f"bypass {target} {kind}", text, kind)
+                return True
+        return False
+
+    def _report_udp(self, pair: _FaultyPair, sockets: list[UdpSocket]) -> bool:
+        """Report a UDP socket that the fault does not cover. Return whether further samples are pointless."""
+        if any(map(is_port, pair.endpoints)):  # the fault is for one TCP port
+            return False
+        found = find_udp_receiver(sockets, pair.endpoints)
+        if found is None:
+            return False
+        receiver, has_sender = found
+        kind = ProblemKind.BYPASS if pair.is_partitioned and has_sender else ProblemKind.WARNING
+        text = (
+            f"{self._names[receiver.server]} receives UDP on port {receiver.port}, which bypasses the {pair.noun}: "
+            "the proxies carry only TCP; configure the servers to use TCP"
+        )
+        if (receiver, kind) not in self._reported_udp:
+            self._reported_udp.add((receiver, kind))
+            self._outbox.report_problem(receiver.server, f"udp {kind}", text, kind)
+        return has_sender

@@ -17,7 +17,8 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom import control
-from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, Refusal, Route, ServerProxy
+from cluster.external.proxy.listener import Route
+from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, Refusal, ServerProxy
 from cluster.external.router.loop import TICK_US, Router, run_router
 from cluster.external.router.pipes import NodePipes
 from cluster.external.servers.bypasses import BypassDetector
@@ -26,6 +27,7 @@ from cluster.external.servers.monitor import ServerMonitor
 from cluster.external.servers.roles import RoleTracker
 from cluster.external.servers.workload import ServerWorkload
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
+from cluster.runtime.platform.packet_drops import supports_packet_drops
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import FaultPlanApplied
 from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
@@ -35,7 +37,12 @@ _REFUSAL_TEXTS = {
     Refusal.OTHER_USER: "the proxy refused a connection from another user's process",
     Refusal.UNKNOWN_OWNER: "the proxy dropped a connection whose owner it could not identify",
     Refusal.CONNECTION_LIMIT: "the proxy refused a connection because too many are open",
+    Refusal.PORT_TAKEN: "a proxy cannot reopen its port, because another program took it while the server was down",
 }
+_NO_BLACKHOLE = (
+    "this system cannot drop packets, so blackhole acts as partition: "
+    "TCP keepalive and retransmission timeouts will not fire"
+)
 
 
 def run(payload: bytes) -> None:
@@ -62,11 +69,12 @@ class ServerRouter:
             server.node: ServerMonitor(server, spec.options, clock, outbox, self._roles) for server in spec.servers
         }
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
-        self._bypasses = BypassDetector(spec.names, router.pids, outbox)
+        routes = [Route(*route) for route in spec.proxies]
+        self._bypasses = BypassDetector(spec.names, router.pids, routes, outbox)
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         self._finish_request_id: int | None = None
-        for route in spec.proxies:
-            self._proxy.listen(Route(*route))
+        for route in routes:
+            self._proxy.listen(route)
         tasks.create_task(self._bypasses.run())
 
     def advance(self) -> Micros:
@@ -101,6 +109,8 @@ class ServerRouter:
             case control.SetPlan(plan=plan, links=links):
                 self._proxy.set_faults(links)
                 self._bypasses.set_plan(plan)
+                if any(link.blackhole for link in links) and not supports_packet_drops():
+                    self._outbox.report_problem("", "blackhole", _NO_BLACKHOLE, control.ProblemKind.WARNING)
                 for node in self._spec.nodes:
                     self._outbox.emit(FaultPlanApplied(node, self._clock.machine_us, plan.version))
             case SetRate(rate=rate):
@@ -158,10 +168,14 @@ class ServerRouter:
         if process not in self._monitors:  # a setup step
             return
         self._proxy.set_process_group(process, pipes.pid)
-        on_ready = partial(self._workload.gateway.set_server_ready, process, True)
+        on_ready = partial(self._handle_ready, process)
         self._monitoring[process] = self._tasks.create_task(
             self._monitors[process].run(pipes.epoch, pipes.pid, on_ready)
         )
+
+    def _handle_ready(self, node: NodeId) -> None:
+        self._proxy.open_ready_ports()
+        self._workload.gateway.set_server_ready(node, True)
 
     def forget(self, process: str) -> None:
         if process in self._adapter_nodes:
@@ -177,6 +191,7 @@ class ServerRouter:
     def count_traffic(self) -> TrafficCounted:
         self._roles.has_changed = False
         clients = self._workload.gateway.clients
+        self._proxy.poll()
         counts = self._links.sample(self._proxy.counters(), self._clock.machine_us)
         return replace(
             counts,

@@ -31,6 +31,8 @@ def links_of(fault: ActiveFault) -> set[str]:
         ("partition db1 > Clients", "n1>client"),
         ("partition client | leader", "client>n1 n1>client"),
         ("reject client | rest", "client>n1 n1>client client>n2 n2>client"),
+        ("blackhole client | db2", "client>n2 n2>client"),
+        ("truncate db1>client 0B for 2s", "n1>client"),
         ("isolate client", "client>n1 n1>client client>n2 n2>client"),
         ("partition client db1 | rest", "client>n2 n2>client n1>n2 n2>n1"),
         ("throttle db.client > client 1kB/s", "n1.client>client n2.client>client"),

@@ -13,6 +13,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from cluster.commands import Roster, resolve
+from cluster.commands.targets import CLIENT
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import Event
@@ -179,6 +180,8 @@ class ServersController(UserNodeController):
         """Run a key binding. The keys that disconnect servers open a preview first."""
         if action.name in _DISCONNECT_COMMAND_BY_ACTION:
             self._preview_disconnect(_DISCONNECT_COMMAND_BY_ACTION[action.name])
+        elif action.name == "degrade" and len(self._store.view.servers) == 1:
+            super().run_action(replace(action, name="clients"), key)
         else:
             super().run_action(action, key)
 
@@ -186,7 +189,7 @@ class ServersController(UserNodeController):
         """Open a prompt that previews a `partition` or `reject` command and asks the user to confirm it."""
         roster = self._roster
         try:
-            sides = f"{','.join(sorted_by_number(self._servers_to_disconnect(roster)))} | rest"
+            sides = f"{','.join(self._servers_to_disconnect(roster))} | rest"
             preview = preview_command(f"partition {sides}", roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(name_servers(self._store.view, str(error)), bad=True)
@@ -194,11 +197,13 @@ class ServersController(UserNodeController):
         self._open_partition_prompt(f"{verb} {sides}", preview)
 
     def _servers_to_disconnect(self, roster: Roster) -> Sequence[NodeId]:
-        """Return the servers that the user has marked, or else a minority that includes the leader."""
+        """Return the marked servers, or else a minority that includes the leader. A single server has only clients."""
+        if len(roster.nodes) == 1:
+            return (CLIENT,)
         if self._state.marked_nodes:
-            return self._state.marked_nodes
+            return sorted_by_number(self._state.marked_nodes)
         if len(roster.voters) >= _VOTERS_FOR_MINORITY:
-            return resolve(("minority",), roster)
+            return sorted_by_number(resolve(("minority",), roster))
         return (roster.leader or self._state.selected_node,)
 
     def _move_log_selection(self, offset: int) -> None:

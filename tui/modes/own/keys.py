@@ -1,7 +1,7 @@
 """The keys and footer of the Live and Faults screens for message nodes and servers.
 
 They are the keys of the built-in lab that work with any program, and one that runs the final checks. Servers also have
-`reject`, a partition that resets connections.
+`reject`, a partition that resets connections, and a menu of faults for their clients.
 """
 
 from __future__ import annotations
@@ -56,7 +56,16 @@ _FOOTER_GROUPS = (
     {"why-suspected": 3, "mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
 )
 _SERVER_FOOTER_GROUPS = (
-    {"create-partition": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
+    {
+        "create-partition": 1,
+        "reject": 5,
+        "isolate": 6,
+        "pause": 3,
+        "crash": 2,
+        "degrade": 7,
+        "clients": 4,
+        "restart": 4,
+    },
     {**_FOOTER_GROUPS[1], "freeze": 6},
     *_FOOTER_GROUPS[2:],
 )
@@ -97,6 +106,18 @@ SERVER_ACTIONS = (
         role="operator",
         description="Partition the servers: reset open connections and refuse new ones. Shows a preview first.",
         keywords="connection refused, firewall",
+    ),
+    Action(
+        name="clients",
+        scope="lab",
+        keys=("c",),
+        key_label="c",
+        group="break",
+        label="Clients",
+        role="operator",
+        description="Inject a fault between the target and the clients of its proxy ports.",
+        keywords="application, latency, blackhole, lost reply",
+        danger_override="reversible",
     ),
 )
 

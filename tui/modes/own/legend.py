@@ -50,7 +50,7 @@ _LIVE_LEGENDS: dict[LabKind, Legend] = {
         "Links": [
             Symbol("1.2k", "text", "bytes per second through the proxies"),
             Symbol("╳", "bad", "partitioned"),
-            Symbol("~", "warn", "delayed or throttled"),
+            Symbol("~", "warn", "degraded, or one of several ports is partitioned"),
         ],
     },
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import random
 import signal
@@ -12,7 +13,8 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager
 
 from cluster.external.proxy.links import LinkCounters
-from cluster.external.proxy.server_proxy import Route, ServerProxy
+from cluster.external.proxy.listener import Route
+from cluster.external.proxy.server_proxy import ServerProxy
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 
@@ -67,16 +69,27 @@ def is_silent(connection: socket.socket) -> bool:
     return False
 
 
+def is_refused(port: int) -> bool:
+    with socket.socket() as caller:
+        return caller.connect_ex(("127.0.0.1", port)) == errno.ECONNREFUSED
+
+
 class Network:
     """The proxy of the server `TARGET`, and the listener behind it."""
 
-    def __init__(self, tasks: asyncio.TaskGroup, resources: ExitStack) -> None:
+    def __init__(self, tasks: asyncio.TaskGroup, resources: ExitStack, is_attached: bool) -> None:
         self._resources = resources
-        self.port, target_port = resources.enter_context(closing(ports.allocate(2))).ports
-        self.listener = resources.enter_context(socket.create_server(("127.0.0.1", target_port)))
-        self.listener.setblocking(False)
+        self.port, self._target_port = resources.enter_context(closing(ports.allocate(2))).ports
+        self.start_listening()
         self.proxy = ServerProxy(tasks, random.Random(1))
-        self.proxy.listen(Route(TARGET, "main", self.port, target_port))
+        self.proxy.listen(Route(TARGET, "main", self.port, self._target_port, is_attached=is_attached))
+
+    def start_listening(self) -> None:
+        self.listener = self._resources.enter_context(socket.create_server(("127.0.0.1", self._target_port)))
+        self.listener.setblocking(False)
+
+    def stop_listening(self) -> None:
+        self.listener.close()
 
     def set_faults(self, *faults: LinkFault) -> None:
         self.proxy.set_faults(faults)
@@ -118,10 +131,10 @@ class Network:
 
 
 @asynccontextmanager
-async def running_network() -> AsyncIterator[Network]:
+async def running_network(*, is_attached: bool = True) -> AsyncIterator[Network]:
     with ExitStack() as resources:
         async with asyncio.TaskGroup() as tasks:
-            network = Network(tasks, resources)
+            network = Network(tasks, resources, is_attached)
             try:
                 yield network
             finally:

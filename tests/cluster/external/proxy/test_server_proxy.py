@@ -15,8 +15,9 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.external.proxy import owners, server_proxy
 from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
+from cluster.external.proxy.listener import Route
 from cluster.external.proxy.relay import reset_on_close
-from cluster.external.proxy.server_proxy import Refusal, Route
+from cluster.external.proxy.server_proxy import Refusal
 from cluster.faults.plan import LinkFault
 from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.external.proxy.network import is_silent, process_group_holding, receive, running_network, send, until
@@ -88,6 +89,25 @@ async def test_partition_of_clients_spares_servers(target: str) -> None:
         assert network.proxy.blocked_by_fault() == {7: 4}
         network.set_faults()
         assert await receive(client_target, 4) == b"held"
+
+
+@pytest.mark.parametrize(("bytes_max", "delivered"), [(0, b""), (5, b"abcde")])
+async def test_truncate_closes_each_connection_that_exceeds_the_limit(bytes_max: int, delivered: bytes) -> None:
+    async with running_network() as network:
+        caller, target = await network.connect()
+        await send(target, b"not counted")
+        await receive(caller, 11)
+        network.set_faults(LinkFault("n2", CLIENT, bytes_max=bytes_max, fault_id=3))
+        await send(target, delivered[:3])
+        assert await receive(caller, len(delivered[:3])) == delivered[:3]
+        assert network.proxy.effective_faults() == ()
+        await send(target, b"defgh")
+        assert await receive(caller, 100) == delivered[3:]
+        assert await receive(target) == b""
+        assert network.proxy.effective_faults() == (3,)
+        caller, target = await network.connect()  # requests still pass
+        await send(target, b"abcdefgh")
+        assert await receive(caller, 100) == delivered
 
 
 async def test_fault_on_another_port_has_no_effect() -> None:
@@ -173,15 +193,6 @@ async def test_reset_by_the_target_reaches_the_caller() -> None:
         target.close()
         with pytest.raises(ConnectionResetError):
             await receive(caller)
-
-
-async def test_connection_to_a_stopped_server_is_reset() -> None:
-    async with running_network() as network:
-        network.listener.close()
-        with pytest.raises(ConnectionResetError):
-            await receive(await network.dial("n1"))
-        assert network.proxy.refusals == {Refusal.TARGET_DOWN: 1}
-        await until(lambda: network.counters("n1", "n2").open_connections == 0)
 
 
 @pytest.mark.parametrize("fault", [LinkFault("n1", "n2", delay_us=HOUR_US), LinkFault("n1", "n2", bytes_per_s=1)])

@@ -10,12 +10,15 @@ from collections.abc import Sequence
 from cluster.commands import Command, Roster, parse, resolve
 from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.model import Isolate, Partition, ShapedPartition, Throttle
+from cluster.commands.roster import Pair
+from cluster.commands.targets import is_client_or_port
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.faults.plan import FaultPlan, LinkFault, partition_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import SIDE_LETTERS
 from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
+from tui.widgets.drawing.spans import join_names
 
 NODE_NAMES_MAX = 12
 # The height of the preview. If a partition has more sides than this, several sides share the last row.
@@ -57,6 +60,9 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
     if command.has_random_target:
         command.resolved(roster)
         return hints(f"when the command runs, 'any' picks a random node from {' '.join(roster.running)}")
+    links = command.resolved(roster).affected_links(roster)
+    if any(is_client_or_port(end) for link in links for end in link):
+        return hints(f"blocks {_describe_links(links)}")
     sides = _sides_after(command, roster)
     if dialect.has_user_nodes:
         return tuple(
@@ -67,6 +73,16 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
         _describe_side(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)
         for letter, side in zip(SIDE_LETTERS, sides, strict=False)
     )
+
+
+def _describe_links(links: Sequence[Pair]) -> str:
+    blocked = set(links)
+    names = [
+        f"{source} {'↔' if (target, source) in blocked else '→'} {target}"
+        for source, target in links
+        if source < target or (target, source) not in blocked
+    ]
+    return join_names(names)
 
 
 def _sides_after(command: Command, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:

@@ -8,11 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from msgspec.structs import replace
+
+from cluster.commands.roster import Pair
+from cluster.commands.targets import CLIENT, is_port, without_port
 from cluster.core.types import sorted_by_number
-from cluster.faults.plan import LinkFault
-from cluster.telemetry.traffic import LinkTraffic, TypeTraffic
+from cluster.faults.plan import LinkFault, compose_links
+from cluster.telemetry.traffic import ALL_CLIENTS, LinkTraffic, TypeTraffic
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import faulty_links
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, format_number
 
@@ -25,10 +28,11 @@ _TYPE_TABLE_LINES_MIN = 4
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     counts = view.traffic.counts
-    if not counts.links:
+    faults = _faults_by_cell(view)
+    if not counts.links and not (view.servers and faults):
         text = " no traffic through a proxy yet" if view.servers else " no messages yet"
         return fit([((text, "dim"),)], width, height)
-    others = {end for link in counts.links for end in (link.source, link.target)} - view.nodes.keys()
+    others = {end for link in counts.links for end in (link.source, link.target)}.union(*faults) - view.nodes.keys()
     ends = [*sorted_by_number(view.nodes), *sorted(others)]
     name_width = max(len(view.name_of(end)) for end in ends) if view.servers else 8
     column_width = min(11 if view.servers else 9, (width - name_width - 2) // len(ends))
@@ -42,6 +46,18 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         types = sorted(counts.types, key=lambda each: (-each.sent_per_s, -each.sent))
         lines += _type_rows(types, height - len(lines))
     return fit(lines, width, height, ascii=ui.ascii)
+
+
+def _faults_by_cell(view: ClusterView) -> dict[Pair, LinkFault]:
+    """Return the faults by the names in the traffic counters. A partition of a single port only degrades its server."""
+    faults: dict[Pair, LinkFault] = {}
+    for link in view.plan.links:
+        source, target = (ALL_CLIENTS if end == CLIENT else without_port(end) for end in (link.source, link.target))
+        ports = [end for end in (link.source, link.target) if is_port(end)]
+        is_partial = any(len(server.proxied) > 1 for server in view.servers if server.node in map(without_port, ports))
+        fault = replace(link, cut=False) if is_partial else link
+        faults[source, target] = compose_links(faults.get((source, target), LinkFault(source, target)), fault)
+    return faults
 
 
 def format_bytes(size_bytes: float) -> str:
@@ -82,7 +98,7 @@ def _shorten(name: str, width: int) -> str:
 
 def _matrix_rows(view: ClusterView, endpoints: Sequence[str], name_width: int, column_width: int) -> list[Row]:
     links = {(link.source, link.target): link for link in view.traffic.counts.links}
-    faults = faulty_links(view)
+    faults = _faults_by_cell(view)
     headings = "".join(_shorten(view.name_of(end), column_width - 1).rjust(column_width) for end in endpoints)
     lines: list[Row] = [((" " * (name_width + 1) + headings, "axis"),)]
     for source in endpoints:
@@ -93,7 +109,7 @@ def _matrix_rows(view: ClusterView, endpoints: Sequence[str], name_width: int, c
 
 
 def _byte_list_rows(view: ClusterView, label_width: int, height: int) -> list[Row]:
-    faults = faulty_links(view)
+    faults = _faults_by_cell(view)
     links = sorted(
         view.traffic.counts.links, key=lambda link: ((link.source, link.target) not in faults, -link.sent_bytes)
     )
@@ -116,7 +132,7 @@ def _byte_list_rows(view: ClusterView, label_width: int, height: int) -> list[Ro
 
 
 def _message_list_rows(view: ClusterView, height: int) -> list[Row]:
-    faults = faulty_links(view)
+    faults = _faults_by_cell(view)
     links = sorted(view.traffic.counts.links, key=lambda link: (-link.held, -link.dropped_per_s, -link.sent_per_s))
     shown = links[: height - 1]
     title = f" {len(shown)} of {len(links)} links"

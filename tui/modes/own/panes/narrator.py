@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from cluster.commands import display_command
+from cluster.commands.targets import CLIENT
 from cluster.telemetry import traffic
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import UNRESPONSIVE
@@ -118,7 +119,10 @@ def _narrate_active_fault(view: ClusterView) -> Narration | None:
     fault = view.faults[max(view.faults)].fault
     text = f"Active fault: {display_command(fault.text)}."
     if view.servers:
-        return Narration(text + _describe_roles(view), "warn", "Press H to heal.")
+        ports = [port for server in view.servers if server.node in fault.targets for port in server.ports]
+        proxies = [port.proxy_address for port in ports if port.proxy_port] if CLIENT in fault.targets else []
+        advice = f" It affects clients of {join_names(proxies)}." if proxies else ""
+        return Narration(text + _describe_roles(view), "warn", f"Press H to heal.{advice}")
     if stale := names_in_state(view, "stale"):
         text += f" Stale leader: {join_names(stale)}."
     if dropped := view.traffic.counts.drops_by_fault.get(fault.id):
