@@ -78,6 +78,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         chance=st.floats(0, 1, exclude_min=True),
         for_us=for_us,
     ),
+    model.Truncate: st.builds(model.Truncate, links=links, bytes_max=st.integers(0, 10_000_000_000), for_us=for_us),
     model.Throttle: st.builds(model.Throttle, links=links, bytes_per_s=st.integers(1, 10_000_000_000), for_us=for_us),
     model.Skew: st.builds(
         model.Skew, targets=targets, skew_us=st.integers(-3_600_000_000, 3_600_000_000).filter(bool), for_us=for_us

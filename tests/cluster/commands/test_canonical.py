@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.commands import model
-from cluster.commands.dialect import LAB
+from cluster.commands.dialect import LAB, server_dialect
 from cluster.commands.grammar import parse
 from cluster.commands.settings import validate_setting
 from cluster.commands.verbs import BY_STORED_NAME, INCIDENT_VERBS_BY_NAME
@@ -30,6 +30,8 @@ def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.Da
         return
     text = command.canonical()
     dialect = RUN if isinstance(command, model.IncidentCommand) else LAB
+    if kind is model.Truncate:
+        dialect = server_dialect({"db": ("n1",)})
     assert command.verb in BY_STORED_NAME | (INCIDENT_VERBS_BY_NAME if dialect is RUN else {})
     if len(text) <= LINE_CHARS_MAX:
         assert parse(text, dialect) == command

@@ -16,6 +16,8 @@ def test_every_choice_has_its_own_key_and_parses(dialect):
     offered = [choice for menu in MENUS for choice in menu_choices(menu, dialect.lab_kind).values()]
     assert sorted(offered) == sorted(choice for fault in faults_of(dialect.lab_kind) for choice in fault.choices)
     for choice in offered:
+        if choice.menu == "clients" and not dialect.is_servers:  # only a lab of servers has a key for this menu
+            continue
         assert choice in BY_STORED_NAME[parse(choice.text.format(T="n1"), dialect).verb].fault.choices
 
 
@@ -28,8 +30,8 @@ def test_degrade_menu_has_the_faults_of_the_lab(lab, keys):
 
 def test_server_legend_explains_reject_under_the_glyph_that_is_drawn():
     meanings = {symbol.glyph: symbol.meaning for symbol in fault_symbols(LabKind.SERVERS)}
-    assert meanings["╳"] == "partition or isolation or connection reset"
-    assert [*meanings] == ["╳", "»", "▾", "‖", "✖", "#2"]
+    assert meanings["╳"] == "partition or isolation or connection reset or blackhole"
+    assert [*meanings] == ["╳", "»", "▾", "¬", "‖", "✖", "#2"]
 
 
 def test_exactly_the_lasting_verbs_have_a_fault_display():
