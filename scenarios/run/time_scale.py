@@ -22,7 +22,7 @@ _CPU_PROBE_S = 0.03  # CPU time that is spent on measuring the core share
 _LOW_CORE_SHARE = 1 / 6  # below this core share, the real delays are longer than the measured wake-up latency
 _SCALE_FOR_LOW_SHARE = 4  # the minimum scale when the core share is below `_LOW_CORE_SHARE`
 # The largest scale that is chosen for a run. Larger scales make runs too long to wait for.
-_SCALE_MAX = 8
+SCALE_MAX = 8
 
 
 def measure_wakeup_latency_ms() -> float:
@@ -60,7 +60,7 @@ def _required_scale(wakeup_latency_ms: float, core_share: float, core_demand: fl
 
 def capped_scale(wakeup_latency_ms: float, core_share: float, core_demand: float = 0.0) -> int:
     """Return the scale to use for the given measurements, from 1 to 8."""
-    return min(_SCALE_MAX, _required_scale(wakeup_latency_ms, core_share, core_demand))
+    return min(SCALE_MAX, _required_scale(wakeup_latency_ms, core_share, core_demand))
 
 
 def measure_scale(core_demand: float = 0.0) -> int:
@@ -75,7 +75,7 @@ def measure_uncapped_scale(core_demand: float = 0.0) -> int:
 
 def retry_scale(scale: float) -> float:
     """Return the scale for retrying a run that timed out at `scale`."""
-    return min(_SCALE_MAX, 2 * scale)
+    return min(SCALE_MAX, 2 * scale)
 
 
 def scale_notice(scale: float) -> str:

@@ -202,6 +202,9 @@ class FakeDrill:
         self.commands.append(line)
         return "pending: waiting for the current request batch to confirm recovery" if line == "resolve" else ""
 
+    def end_early(self) -> None:
+        self.commands.append("end")
+
     def list_completions(self, text: str) -> tuple[str, ...]:
         return ()
 

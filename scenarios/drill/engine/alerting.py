@@ -56,14 +56,16 @@ class AlertMonitor:
 
     Attributes:
         baselines: The value of each rule's metric in the last baseline batch, by metric.
+        scale: The time scale of the next workload.
     """
 
     def __init__(self, spec: IncidentSpec, scale: float, on_alert: Callable[[AlertFired], None]) -> None:
         self._rules = spec.drill.alert_rules
-        self._scale = scale
+        self.scale = scale
         self._on_alert = on_alert
         self._evaluators: list[AlertEvaluator] = []
         self._ended_ns = 0
+        self._unsent: list[AlertFired] = []
         self._states: dict[str, AlertState] = {}
         self.baselines: dict[str, float] = {}
 
@@ -75,12 +77,13 @@ class AlertMonitor:
     def reset(self) -> None:
         """Forget the previous batch, but keep the baselines."""
         self._evaluators = []
+        self._unsent = []
         self._ended_ns = 0
 
     def start_workload(self, at_ns: int) -> None:
         """Start evaluating the rules for a workload that began at `at_ns`."""
         self._evaluators = [
-            AlertEvaluator(rule, at_ns, self._scale, rule.baseline(self.baselines)) for rule in self._rules
+            AlertEvaluator(rule, at_ns, self.scale, rule.baseline(self.baselines)) for rule in self._rules
         ]
 
     def end_workload(self, at_ns: int) -> None:
@@ -94,14 +97,22 @@ class AlertMonitor:
             for evaluator in self._evaluators:
                 evaluator.add(record)
 
-    def check(self, now_ns: int, *, is_final: bool = False) -> None:
-        """Evaluate the rules at `now_ns`. Set `is_final` if the batch will have no more records."""
+    def check(self, now_ns: int, *, is_final: bool = False, hold: bool = False) -> None:
+        """Evaluate the rules at `now_ns`.
+
+        Args:
+            is_final: The batch will have no more records.
+            hold: Report nothing until a later call without `hold`.
+        """
         for evaluator in self._evaluators:
             # Never evaluate past the end of the workload: the lack of traffic would fire alerts.
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)
-            self._update_state(evaluator, is_final=is_final)
             if alert is not None:
-                self._on_alert(alert)
+                self._unsent.append(alert)
+            if not hold:
+                self._update_state(evaluator, is_final=is_final)
+        while self._unsent and not hold:
+            self._on_alert(self._unsent.pop(0))
 
     def _update_state(self, evaluator: AlertEvaluator, *, is_final: bool) -> None:
         rule = evaluator.alert
@@ -119,7 +130,12 @@ class AlertMonitor:
         )
         self.baselines = {measure: value for measure, value in values if value is not None}
 
-    def finish_affected_batch(self) -> None:
-        """Evaluate the rules a last time, and clear the alerts that did not fire in this batch."""
-        if self._ended_ns:
+    def finish_affected_batch(self, *, discard: bool = False) -> None:
+        """Evaluate the rules a last time, and clear the alerts that did not fire in this batch.
+
+        With `discard`, drop the alerts that were held, and clear all alerts.
+        """
+        if discard:
+            self._states = {name: replace(state, is_firing=False, current=None) for name, state in self._states.items()}
+        elif self._ended_ns:
             self.check(self._ended_ns, is_final=True)

@@ -20,6 +20,7 @@ class BatchResult(msgspec.Struct, frozen=True):
         served: The completed work, from 0 to 1, relative to what the service completes with the incident fixed.
         truth: The facts that the trainee's answers are scored against. They stay hidden until the drill ends.
         host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
+        scale: The time scale of the run; 0 if an earlier release saved the drill.
     """
 
     number: int
@@ -34,6 +35,7 @@ class BatchResult(msgspec.Struct, frozen=True):
     served: float = 1.0
     host_overloaded: bool = msgspec.field(default=False, name="busy")
     truth: GroundTruth = GroundTruth()
+    scale: float = 0.0
 
     @property
     def clean(self) -> bool:

@@ -49,6 +49,9 @@ class Driver(Protocol):
     async def run_batch(self, batch: Batch) -> BatchResult:
         """Run a planned batch to its end. Record its start time in `Journal.batch_began_monotonic_s`."""
 
+    def rescale(self, scale: float) -> bool:
+        """Run later batches at another time scale. Return False if the service's timeouts cannot be scaled."""
+
     def finish(self) -> None:
         """After the last batch, mark the trainee's operations that are still in progress as unfinished."""
 

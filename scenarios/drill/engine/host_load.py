@@ -1,14 +1,18 @@
-"""Decides whether this machine was too overloaded to score a batch of an on-call drill."""
+"""Decides whether this machine was too overloaded to score a batch of a drill, and which time scale it needs."""
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from statistics import median_low
 
 import msgspec
 
+from scenarios.run.time_scale import SCALE_MAX
+
 LOAD_SAMPLE_INTERVAL_S = 1.5
 BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
+CANNOT_SLOW_DOWN = "the host is busy, and the drill cannot slow down; stop other programs"
 
 
 class LoadProbes(msgspec.Struct):
@@ -46,3 +50,20 @@ class LoadSamples:
     def was_cpu_busy(self) -> bool:
         """Return whether most samples of the core share were below `BUSY_CORE_SHARE`; False without such samples."""
         return 2 * sum(share < BUSY_CORE_SHARE for share in self._core_shares) > len(self._core_shares)
+
+    def raise_scale(self, scale: float) -> float:
+        """Return the scale for an overloaded host: at least twice `scale`, unless that exceeds `SCALE_MAX`."""
+        shortfall = median_low(self._required_scales or [1.0]) / max(1.0, scale)
+        return max(scale, min(SCALE_MAX, scale * max(2.0, shortfall)))
+
+    def has_room_to_halve(self, scale: float) -> bool:
+        """Return whether the host was fast enough for half of `scale` in every sample, and had CPU time to spare."""
+        needed = max(self._required_scales, default=float("inf"))
+        return needed <= max(1.0, scale / 2) and not self.was_cpu_busy()
+
+
+def describe_scale_change(before: float, after: float) -> str:
+    """Return the notice that the drill's time scale has changed."""
+    if after > before:
+        return f"the host is busy, so the drill slowed down from time scale {before:g} to {after:g}"
+    return f"the host is less busy, so the drill sped up from time scale {before:g} to {after:g}"

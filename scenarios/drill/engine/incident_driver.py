@@ -97,6 +97,10 @@ class IncidentDriver:
         """Return an empty context, because each batch starts its own processes."""
         return nullcontext()
 
+    def rescale(self, scale: float) -> bool:
+        self._scale = self._monitor.scale = scale
+        return True
+
     def build_resume_state(self) -> ResumeState | None:
         """Return the time scale and the baseline metrics of the alerts.
 
@@ -121,7 +125,7 @@ class IncidentDriver:
         return self._observer.snapshot(self._now_ns if is_running else 0)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
-        return replace(observe_run(Path(batch.run_dir), self._spec), setup_s=batch.began_s)
+        return replace(observe_run(Path(batch.run_dir), self._spec), setup_s=batch.began_s, scale=batch.scale)
 
     # ---- settings
 
@@ -263,7 +267,8 @@ class IncidentDriver:
             if monitored and baseline:
                 self._monitor.finish_baseline_batch()
             elif monitored:
-                self._monitor.finish_affected_batch()
+                has_violations = outcome is not None and outcome.violations.count > 0
+                self._monitor.finish_affected_batch(discard=self._holds_alerts and not has_violations)
         finally:
             self._session = None
             await session.close()
@@ -271,6 +276,11 @@ class IncidentDriver:
         return outcome
 
     # ---- events of the running batch
+
+    @property
+    def _holds_alerts(self) -> bool:
+        """Whether alerts must wait for the run's verdict, because the overload alone can fire them."""
+        return self._journal.is_host_overloaded() and self._journal.paged.is_set()
 
     def _handle_run_update(self, event: RunUpdate, *, is_baseline: bool) -> None:
         """Route an update of the running batch: a response to an injected fault, a clock reading or new records."""
@@ -282,7 +292,7 @@ class IncidentDriver:
         elif isinstance(event, Clock):
             self._now_ns = event.mono_ns
             if not is_baseline:
-                self._monitor.check(event.mono_ns)
+                self._monitor.check(event.mono_ns, hold=self._holds_alerts)
         elif isinstance(event, RecordLines):
             self._handle_records(event)
 

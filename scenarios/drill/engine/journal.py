@@ -33,6 +33,7 @@ class Journal:
         batch_began_monotonic_s: When the latest batch started, on the monotonic clock; 0 before the first.
         observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
         paged: Set once the first alert has fired.
+        is_host_overloaded: Returns whether the host has been overloaded for most of the running batch.
     """
 
     def __init__(self, listener: Listener, describe: Callable[[BatchResult], str] = describe_batch) -> None:
@@ -48,6 +49,7 @@ class Journal:
         self.alerts: list[AlertFired] = []
         self.remarks: list[Remark] = []
         self.paged = asyncio.Event()
+        self.is_host_overloaded: Callable[[], bool] = lambda: False
         self._began_s = time.monotonic()
         self._pauses: list[Pause] = []
         self._ongoing_pause: Pause | None = None
@@ -100,7 +102,7 @@ class Journal:
         """Record a completed batch. The log lines of older batches are dropped; the driver can reload them."""
         self.observations = [
             *(replace(older, lines=()) for older in self.observations),
-            replace(observation, setup_s=result.began_s),
+            replace(observation, setup_s=result.began_s, scale=result.scale),
         ]
         self.batches.append(result)
         self.is_batch_running = False

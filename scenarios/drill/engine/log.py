@@ -9,11 +9,12 @@ A batch's result can be *invalid*, for example because the machine was overloade
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import takewhile
+from itertools import pairwise, takewhile
 
 import msgspec
 from msgspec import UNSET, UnsetType
 
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.plan import Plan
@@ -21,7 +22,7 @@ from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.engine.team import Member
 from scenarios.records.outcome import AlertFired
 
-INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its batches has an invalid result
+INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its runs has an invalid result
 REPEAT_LABEL = "FIRING (repeat)"  # replaces "PAGE" in front of an alert that has already paged
 
 
@@ -85,7 +86,7 @@ class DrillLog(msgspec.Struct, frozen=True):
     Attributes:
         unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
         target_multiplier: The factor applied to the rubric's target times. It accounts for the difficulty level and
-            for the speed at which the drill ran.
+            for the largest time scale at which the drill ran.
         rubric: Used only by version 2 of the scoring rules.
         pauses: The periods that do not count towards any response time.
         is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill
@@ -165,9 +166,14 @@ def is_repeat_alert(alert: AlertFired, alerts: Sequence[AlertFired], batches: Se
 
 def unscored_reason(log: DrillLog, affected_batches: Sequence[BatchResult]) -> str:
     """Return why the drill has no valid score, or "" if it has one."""
-    invalid_count = sum(batch.invalid for batch in log.batches)
+    # A run does not count against the drill if the drill then slowed down, because that extends the target times.
+    slowed = [run for run, following in pairwise(log.batches) if following.scale > run.scale > 0]
+    counted = [run for run in log.batches if not (run.invalid and run in slowed)]
     all_affected_invalid = not affected_batches and any(batch.affected for batch in log.batches)
-    if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
-        counts = f"{invalid_count} of {len(log.batches)} batches had no valid result"
+    if all_affected_invalid or sum(run.invalid for run in counted) > len(counted) * INVALID_SHARE_MAX:
+        invalid_count = sum(run.invalid for run in log.batches)
+        counts = f"{invalid_count} of {format_count(len(log.batches), 'run')} had no valid result"
         return f"the host was overloaded ({counts})" if any(batch.host_overloaded for batch in log.batches) else counts
-    return "" if affected_batches else "the drill ended before the incident started"
+    if affected_batches:
+        return ""
+    return "the drill ended before any batch completed during the incident"

@@ -6,6 +6,8 @@ result is a `DrillLog`, a snapshot of the journal that is scored and saved.
 
 The score needs one batch that shows the incident without any mitigation. If the trainee acts too early for that, the
 session runs an extra batch at the end, the *unmitigated rerun*.
+
+If the host is overloaded during a batch, the session raises the time scale, and lowers it again when the load has gone.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from scenarios.drill.engine.action_records import ActionRecord, current_pins, la
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.changes import list_changes
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
-from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
+from scenarios.drill.engine.host_load import CANNOT_SLOW_DOWN, LoadProbes, LoadSamples, describe_scale_change
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.log import DrillLog, Remark, Rubric
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
@@ -59,7 +61,9 @@ class DrillSession:
             once the service has recovered and the script has finished.
         are_settings_a_fix: Returns whether the given settings are known to fix the incident. If a batch fails despite
             such settings, the session checks whether the host was short of CPU time.
+        scale: The present time scale. It is never below the one that the drill started with.
         is_rerunning_unmitigated: Whether the unmitigated rerun has started.
+        was_ended_early: Whether `end_early` cut the drill short.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -78,7 +82,7 @@ class DrillSession:
         self._script = script
         self._unattempted_actions = list(script)
         self._rejected_lines: list[str] = []
-        self._scale = scale
+        self.scale = self._initial_scale = scale
         self._journal = journal
         self._driver = driver
         self._console = console
@@ -88,29 +92,43 @@ class DrillSession:
         self._may_start_batch.set()
         self.interactive = False
         self.load_probes = LoadProbes()
+        self._load_samples = LoadSamples()  # of the latest batch
         self.are_settings_a_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
         self.is_rerunning_unmitigated = False
         self.team = Team()
         self.instructors: set[object] = set()
         self._has_ended = False
+        self._end_requested = asyncio.Event()
+        self.was_ended_early = False
 
     # ---- running the drill
 
     async def run(self) -> DrillLog:
-        """Run the drill to its end and return its log."""
+        """Run the drill to its end, or until `end_early` is called, and return its log."""
         async with self._driver.start():
             async with asyncio.TaskGroup() as tasks:
                 script_task = tasks.create_task(self._run_script())
+                batches_task = tasks.create_task(self._run_batches(script_task))
+                end_task = tasks.create_task(self._end_requested.wait())
                 try:
-                    await self._run_batches(script_task)
+                    await asyncio.wait((batches_task, end_task), return_when=asyncio.FIRST_COMPLETED)
+                    self.was_ended_early = not batches_task.done()
                 finally:
                     self._has_ended = True
-                    script_task.cancel()
+                    for task in (script_task, batches_task, end_task):
+                        task.cancel()
             self._driver.finish()
+            if self.was_ended_early:
+                self._journal.is_batch_running = False
+                return self.log()
             if self._driver.needs_unmitigated_rerun:
                 self.is_rerunning_unmitigated = True
                 self._journal.announce(f"drill finished; {RERUN_NOTICE}")
             return self.log(await self._driver.measure_unmitigated_violations())
+
+    def end_early(self) -> None:
+        """Make `run` return now, without the running batch and without the unmitigated rerun."""
+        self._end_requested.set()
 
     def restore(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore an interrupted drill from its saved state. The batch that was interrupted will run again."""
@@ -138,7 +156,7 @@ class DrillSession:
             tuple(journal.actions),
             tuple(journal.alerts),
             unmitigated_violations,
-            LEVELS[self._plan.level].target_multiplier * self._scale,
+            LEVELS[self._plan.level].target_multiplier * max([self.scale, *(run.scale for run in journal.batches)]),
             tuple(journal.remarks),
             self._rules_version,
             self._rubric,
@@ -164,14 +182,16 @@ class DrillSession:
     async def _run_script(self) -> None:
         """Wait until the trainee is first paged, then perform each timed action of the script after its delay."""
         await self._journal.paged.wait()
-        paged_s = time.monotonic()
+        due_s = time.monotonic()
+        previous_at_s = 0.0
         for action in self._script:
             if not action.batch:
-                await asyncio.sleep(max(0.0, paged_s + action.at_s * self._scale - time.monotonic()))
+                due_s += (action.at_s - previous_at_s) * self.scale
+                previous_at_s = action.at_s
+                await asyncio.sleep(max(0.0, due_s - time.monotonic()))
                 self._perform_scripted(action)
 
     async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
-        interval_s = LEVELS[self._plan.level].batch_interval_s * self._scale
         completed = self.batches[-1].number if self.batches else 0
         for batch in self._plan.batches[completed:]:
             began_s = time.monotonic()
@@ -184,7 +204,7 @@ class DrillSession:
             await self._run_batch(batch)
             if self._is_finished(script_task) or batch is self._plan.batches[-1]:
                 return
-            await self._wait_for_next_batch(began_s + interval_s)
+            await self._wait_for_next_batch(began_s + self.batch_interval_s)
 
     def _is_finished(self, script_task: asyncio.Task[None]) -> bool:
         return self._console.resolved or (self._journal.recovered and script_task.done() and not self.interactive)
@@ -201,24 +221,46 @@ class DrillSession:
             self._journal.is_batch_running = True
             result = await self._run_batch_and_sample_load(batch)
             self._journal.add_batch(result, self._driver.observe())
+            self._adapt_scale(result)
             if not result.invalid or self._console.resolved:
                 return
 
+    def _adapt_scale(self, result: BatchResult) -> None:
+        samples = self._load_samples
+        scale = self.scale
+        if result.host_overloaded or samples.were_timers_delayed(scale):
+            scale = samples.raise_scale(scale)
+        elif not result.invalid and samples.has_room_to_halve(scale):
+            scale = max(self._initial_scale, scale / 2)
+        if scale != self.scale and self._driver.rescale(scale):
+            notice = describe_scale_change(self.scale, scale)
+            self.scale = scale
+            self._journal.announce(notice)
+        elif result.host_overloaded:
+            self._journal.announce(CANNOT_SLOW_DOWN)
+
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
-        """Run a batch while sampling the load on the host. Mark the result invalid if the host was overloaded."""
-        samples = LoadSamples()
+        """Run a batch while sampling the load on the host. Mark the result invalid if the load may have changed it."""
+        samples = self._load_samples = LoadSamples()
         has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
+        expects_clean = has_fix or not batch.affected
         interventions = self._count_interventions()
+        self._journal.is_host_overloaded = lambda: samples.were_timers_delayed(self.scale)
+        with_core_share = expects_clean or self.scale > self._initial_scale
         async with asyncio.TaskGroup() as tasks:
-            sampler = tasks.create_task(samples.collect(self.load_probes, with_core_share=has_fix))
+            sampler = tasks.create_task(samples.collect(self.load_probes, with_core_share=with_core_share))
             try:
                 result = await self._driver.run_batch(batch)
             finally:
                 sampler.cancel()
-        # If an undisturbed batch failed despite a known fix while the host was busy, the service may have lacked CPU
+        result = replace(result, scale=self.scale)
+        if has_fix and result.clean:  # an idle host would have given the same result
+            return result
+        # If an undisturbed batch that should be clean failed while the host was busy, the service may have lacked CPU
         # time. That counts as overload too.
-        was_starved = samples.was_cpu_busy() and not result.clean and self._count_interventions() == interventions
-        return replace(result, host_overloaded=was_starved or samples.were_timers_delayed(self._scale))
+        failed_unexpectedly = expects_clean and not result.clean and self._count_interventions() == interventions
+        was_starved = failed_unexpectedly and samples.was_cpu_busy()
+        return replace(result, host_overloaded=was_starved or samples.were_timers_delayed(self.scale))
 
     def _count_interventions(self) -> int:
         """Count the restarts, immediate setting changes and injected faults, each of which can disturb a batch."""
@@ -350,6 +392,11 @@ class DrillSession:
         return self._journal.current_batch
 
     @property
+    def batch_interval_s(self) -> float:
+        """The time between the starts of two batches at the present time scale."""
+        return LEVELS[self._plan.level].batch_interval_s * self.scale
+
+    @property
     def batch_began_monotonic_s(self) -> float:
         """When the latest batch started."""
         return self._journal.batch_began_monotonic_s
@@ -364,7 +411,7 @@ class DrillSession:
         """The logs and metrics of the running batch so far, as the trainee sees them; None between batches."""
         if not self._journal.is_batch_running:
             return None
-        return replace(self._driver.observe(is_running=True), setup_s=self._journal.batch_offset_s)
+        return replace(self._driver.observe(is_running=True), setup_s=self._journal.batch_offset_s, scale=self.scale)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""

@@ -110,6 +110,10 @@ class LabDriver:
         """Return None: a lab drill cannot be resumed, because the cluster stops with the drill's process."""
         return None
 
+    def rescale(self, scale: float) -> bool:
+        """Return False: the cluster keeps running between batches, with the timeouts that it started with."""
+        return False
+
     def restore(self, checkpoint: ClaimedCheckpoint) -> None:
         """Do nothing: a lab drill cannot be resumed."""
 

@@ -12,7 +12,7 @@ from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.resumable import describe_write_error, is_active_checkpoint
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.report.saved_drill import SavedDrill, format_version, read, write
+from scenarios.drill.report.saved_drill import ENDED_EARLY, SavedDrill, format_version, read, write
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.spec.model import IncidentSpec
 
@@ -32,15 +32,16 @@ def save(folder: Path, drill: SavedDrill) -> Path:
 
 
 def score_and_save(
-    log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool, trainee: str = ""
+    log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool, trainee: str = "", stop_reason: str = ""
 ) -> SavedDrill:
-    """Score a finished drill, and save it unless `folder` is None.
+    """Score a drill, and save it unless `folder` is None.
 
-    `blind` records whether the incident's name was hidden from the trainee.
+    `blind` records whether the incident's name was hidden from the trainee. A `stop_reason` marks it as unfinished.
     """
     effects = None if spec.slug == LAB or log.plan.cause else load_effects(None, spec.slug)
     score = score_drill(log, spec.drill)
     drill = SavedDrill(format_version(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
+    drill = replace(drill, ended=not stop_reason, stop_reason=stop_reason)
     if folder is not None:
         save(folder, drill)
     return drill
@@ -63,4 +64,5 @@ def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
             errors.append(str(error))
         else:
             found.append(replace(drill, stop_reason=drill.stop_reason or describe_write_error(path)))
-    return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors
+    shown = (drill for drill in found if drill.ended or drill.log.batches or drill.stop_reason == ENDED_EARLY)
+    return sorted(shown, key=lambda drill: drill.at_s), errors

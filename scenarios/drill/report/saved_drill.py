@@ -25,6 +25,9 @@ from scenarios.spec.model import IncidentSpec
 
 FORMAT = 3  # the newest version of the file format; only team drills need it
 SOLO_FORMAT = 2  # the version in which a drill without a team is saved
+# The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
+ENDED_EARLY = "ended on request"
+QUIT = "quit on request"
 _UNIX_TIME_MAX_S = 2**35  # the year 3058: later dates overflow the time functions of some platforms
 
 
@@ -34,11 +37,11 @@ class SavedDrill(msgspec.Struct, frozen=True):
     Attributes:
         at_s: When the drill ended, as Unix time.
         blind: Whether the incident's name was hidden from the trainee until the debrief.
-        ended: False if the drill was interrupted; `log` then holds only the completed batches.
+        ended: False if the drill was interrupted or ended early; `log` then holds only the completed batches.
         trainee: The trainee's name; empty if none was given.
         spec: The incident spec at the time of the drill, so that reports need not load the incident. None in format 1.
         effects: How each setting change affected the incident, if that had been measured at the time of the drill.
-        stop_reason: The error that interrupted the drill, such as a full disk; empty if there was none.
+        stop_reason: `ENDED_EARLY`, `QUIT`, or the error that interrupted the drill, such as a full disk; else empty.
     """
 
     format: int
@@ -51,6 +54,11 @@ class SavedDrill(msgspec.Struct, frozen=True):
     spec: IncidentSpec | None = None
     effects: Effects | None = None
     stop_reason: str = ""
+
+    @property
+    def stop_label(self) -> str:
+        """How an unfinished drill stopped: "ended early" or "interrupted"."""
+        return "ended early" if self.stop_reason in (ENDED_EARLY, QUIT) else "interrupted"
 
     @property
     def has_final_score(self) -> bool:

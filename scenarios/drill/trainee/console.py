@@ -200,6 +200,8 @@ class Console:
         """Handle `resolve` and describe the outcome: rejected, pending or resolved."""
         self.has_accepted_resolve = self.would_accept_resolve
         if not self.has_accepted_resolve:
+            if self._journal.batches and self._journal.batches[-1].invalid:
+                return "rejected: recovery is unknown, because the last batch was not scored; wait for the next one"
             return "rejected: the service has not recovered yet"
         if not self._journal.recovered:
             return "pending: waiting for a second clean request batch to confirm recovery"

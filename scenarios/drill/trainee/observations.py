@@ -111,6 +111,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         files: The log files that are not empty.
         setup_ns: When the batch was set up, on the same clock as the log lines.
         setup_s: The same moment, in seconds since the drill started.
+        scale: The batch's time scale; 0 if it is unknown.
     """
 
     began_ns: int = 0
@@ -122,6 +123,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     setup_ns: int = 0
     setup_s: float = 0.0
     signals: tuple[Signal, ...] = ()
+    scale: float = 0.0
 
     def signal(self, name: str) -> Signal | None:
         """Return the signal with this name, if the batch has it."""

@@ -51,7 +51,8 @@ Respond:
   note TEXT               write the summary for the post-mortem
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
-  quit                    leave without a score"""
+  end                     end the drill now, and show the answer
+  quit                    end the drill now, without showing the answer"""
 # `mitigate` or `diagnose` without an argument runs a query instead, which lists the possible arguments.
 _QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes"}
 

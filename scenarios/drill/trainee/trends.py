@@ -97,18 +97,25 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
     baseline = baseline_observations(batches)
     trends = []
     for name, unit in units.items():
-        in_baseline = (observation.signal(name) for observation in baseline)
-        normal = [signal.value for signal in in_baseline if signal is not None and signal.value is not None]
+        normal = _list_values(name, baseline)
         signals = tuple(batch.observation.signal(name) for batch in batches)
         directions: list[int] = []
         for signal, batch in zip(signals, batches, strict=True):
-            direction = _compare_with_normal_range(signal, normal)
+            # Rates and latencies depend on the time scale, which changes when the host becomes busy.
+            same_scale = [observation for observation in baseline if observation.scale == batch.observation.scale]
+            comparable = _list_values(name, same_scale) if name in (TRAFFIC, LATENCY) else normal
+            direction = _compare_with_normal_range(signal, comparable)
             # In a running batch, totals are incomplete and traffic comes in bursts. A low value or high traffic is
             # therefore marked only if the previous batch had it too.
             is_provisional = batch.state == BatchState.RUNNING and (direction < 0 or name == TRAFFIC)
             directions.append(0 if is_provisional and directions[-1:] != [direction] else direction)
         trends.append(SignalTrend(name, unit, signals, tuple(directions), fmean(normal) if normal else None))
     return trends
+
+
+def _list_values(name: str, observations: Sequence[BatchObservation]) -> list[float]:
+    signals = (observation.signal(name) for observation in observations)
+    return [signal.value for signal in signals if signal is not None and signal.value is not None]
 
 
 def _compare_with_normal_range(signal: Signal | None, baseline_values: Sequence[float]) -> int:

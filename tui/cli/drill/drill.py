@@ -37,6 +37,7 @@ from tui.cli.incident.options import (
     probe_backends,
     run_options,
 )
+from tui.cli.launcher_name import with_launcher_name
 from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
 from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
 # The role in which a user joins a drill.
 JoinRole = Literal["trainee", "instructor", "observer"]
 NAME_CHARS_MAX = 60
+_QUIT_NOTICE = "The drill was ended early and saved. To see the answer: faultline drills --postmortem"
 
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
 _CAUSE_HELP = (
@@ -93,7 +95,7 @@ In a terminal you respond from the on-call console (or a text prompt, with --lin
 With --json, the console still opens on your terminal, and standard output receives only the result.
 
 Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctly diagnosed, 2 usage error,
-3 not scored, 4 environment failure.
+3 not scored or ended early, 4 environment failure.
 """
 
 
@@ -324,14 +326,16 @@ def _run_solo_drill_and_report(
 
 
 def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
-    """Return the exit code. With `as_json`, also print an empty result if the trainee quit before finishing a drill."""
+    """Return the exit code. With `as_json`, also print an empty result if the trainee quit before the incident."""
     if interrupted:
         return INTERRUPTED
-    if sink.latest is None and as_json:  # the trainee quit: print a document that `drills` accepts
-        print_result({"drills": []}, str, as_json=True)
+    if sink.latest is None:
+        print_progress("drill not scored: you quit before it finished")
+        if as_json:  # print a document that `drills` accepts
+            print_result({"drills": []}, str, as_json=True)
     if sink.errors:
         return ENVIRONMENT
-    if sink.latest is None or sink.latest.score.unscored_reason:
+    if sink.latest is None or not sink.latest.has_final_score:
         return UNKNOWN
     return GOOD if sink.latest.succeeded else VIOLATION
 
@@ -394,13 +398,15 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
 
 def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
     """Print the last drill's result, if there is one, and say which files were written."""
+    from scenarios.drill.report.saved_drill import QUIT
     from tui.cli.drill.report import build_drill_json, format_drill_report
 
     if (drill := sink.latest) is None:
         return
-    print_result(build_drill_json(drill), lambda: format_drill_report(drill), as_json=as_json)
+    text = with_launcher_name(_QUIT_NOTICE) if drill.stop_reason == QUIT else format_drill_report(drill)
+    print_result(build_drill_json(drill), lambda: text, as_json=as_json)
     if as_json and interactive and not sys.stdout.isatty():
-        click.echo(format_drill_report(drill), err=True)
+        click.echo(text, err=True)
     for notice in sink.notices:
         print_progress(notice)
     for error in sink.errors:

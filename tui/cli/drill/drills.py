@@ -273,16 +273,16 @@ def _format_comparability_notes(drills: Sequence[SavedDrill]) -> list[str]:
 
 def _format_interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
     causes = dict.fromkeys(
-        mask_controls(drill.stop_reason) or "the terminal closed or the host went down"
+        f"{drill.stop_label}: {mask_controls(drill.stop_reason) or 'the terminal closed or the host went down'}"
         for drill in drills
         if not drill.ended
     )
-    return [f"interrupted: {cause}; `faultline drills --score` shows the partial score" for cause in causes]
+    return [f"{cause}; `faultline drills --score` shows the partial score" for cause in causes]
 
 
 def _format_recovery(drill: SavedDrill) -> str:
     if not drill.ended:
-        return "interrupted"
+        return drill.stop_label
     return (
         f"in {drill.score.times.recover_s:g} s"
         if drill.score.recovered and drill.score.times.recover_s is not None

@@ -8,7 +8,6 @@ import sys
 from typing import TYPE_CHECKING
 
 from tui.cli.drill.output import is_terminal_lost
-from tui.cli.incident.options import print_progress
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home
 
@@ -33,10 +32,7 @@ def run_full_screen_drill(options: DrillOptions) -> bool:
     require_terminal()
     drill = DrillRun(options)
     ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only)
-    interrupted = asyncio.run(_run_app(drill, ui, options.theme))
-    if drill.last_saved is None and not interrupted:
-        print_progress("drill not scored: you quit before it finished")
-    return interrupted
+    return asyncio.run(_run_app(drill, ui, options.theme))
 
 
 async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:

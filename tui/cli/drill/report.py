@@ -36,7 +36,7 @@ from scenarios.drill.report.debrief.score_breakdown import (
 )
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
@@ -73,7 +73,7 @@ def _wrap(line: str) -> str:
 
 def _format_headline(drill: SavedDrill) -> str:
     plan = drill.log.plan
-    name = plan.slug if drill.ended else f"{plan.slug} (interrupted)"
+    name = plan.slug if drill.ended else f"{plan.slug} ({drill.stop_label})"
     if drill.score.unscored_reason:
         return f"{name}: not scored: {drill.score.unscored_reason}"
     return f"{name}: {drill.score.total} of 100"
@@ -103,7 +103,7 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
     for participant in list_participants(log):
         yield participant.role.value, f"{participant.name}: {participant.activity}"
     yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules_version}"
-    if drill.stop_reason:
+    if drill.stop_reason not in ("", ENDED_EARLY, QUIT):
         yield "stopped", drill.stop_reason
     yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
     if all(part.reason != describe_impact(log, drill.score, spec.drill) for part in explain_parts(drill, spec)):

@@ -49,6 +49,7 @@ Commands:
   revoke NAME   disconnect a participant and disable the link
   renew NAME    replace a link with a new one
   resume        resume a drill that the instructor has paused
+  end           end the drill now, and show the debrief to everyone
   quit          stop sharing"""
 _STDIN_DESCRIPTOR: Final = 0
 
@@ -107,6 +108,7 @@ class HostPrompt:
             "who": self._print_presence,
             "links": self._print_links,
             "resume": self._shared.resume,
+            "end": self._shared.end_early,
             "help": lambda: self._write(HOST_HELP),
             "quit": self.request_quit,
         }
@@ -132,7 +134,9 @@ class HostPrompt:
         """Stop the server. If the drill is still running, warn instead, and stop only if the request is repeated."""
         if self._shared.has_started and self._shared.view.in_progress and not self._is_quit_pending:
             self._is_quit_pending = True
-            self._write("The drill is still running. Quit again to end it for everyone without a score.")
+            self._write(
+                "The drill is still running. Type `end` to show everyone the debrief, or quit again to stop now."
+            )
         else:
             self.stopped.set()
 
@@ -279,8 +283,6 @@ async def _serve_drill(options: DrillOptions, team: Team, settings: ShareSetting
                 "You can resume the drill within ten minutes (the links will change): faultline drill --join --share"
             )
         )
-    elif final_view.in_progress:
-        _print_to_host("faultline: drill not scored: you quit before it finished")
     elif final_view.debrief is not None and options.history_dir is not None:
         _print_to_host(with_launcher_name("Post-mortem: faultline drills --postmortem"))
         _print_to_host(with_launcher_name("Timeline: faultline drills --timeline"))

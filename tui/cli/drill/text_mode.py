@@ -38,7 +38,7 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
     from scenarios.drill.engine.checkpoints import checkpointing
     from scenarios.drill.engine.factory import create_session
     from scenarios.drill.engine.host_load import LoadProbes
-    from scenarios.drill.report.history import save, score_and_save
+    from scenarios.drill.report.saved_drill import ENDED_EARLY
 
     spec = options.spec
     checkpoint = options.checkpoint
@@ -69,11 +69,12 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
         trainee=options.trainee,
         result_file=options.result_file,
     ):
-        log = asyncio.run(_run_session(session, options, plan, interactive=interactive))
-    drill = score_and_save(log, spec, None, blind=options.blind, trainee=options.trainee)
-    options.on_finished(drill)
-    if options.history_dir is not None:
-        save(options.history_dir, drill)
+        try:
+            log = asyncio.run(_run_session(session, options, plan, interactive=interactive))
+        except KeyboardInterrupt:
+            options.save_quit_drill(session.log())
+            raise
+    options.save_result(log, ENDED_EARLY if session.was_ended_early else "")
 
 
 async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan, *, interactive: bool) -> DrillLog:
@@ -95,6 +96,9 @@ async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan,
             watcher.stop()
             # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
             os.kill(os.getpid(), signal.SIGTERM if is_terminal_lost() else signal.SIGINT)
+            return
+        if word == "end":
+            session.end_early()
             return
         try:
             output = prompt.execute(line)

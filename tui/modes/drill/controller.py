@@ -26,7 +26,7 @@ from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, syn
 from tui.modes.drill.view import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
-from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
+from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.shell.prompts import CommandLine
 from tui.state import UiState, hints
@@ -128,7 +128,16 @@ class DrillController(Controller):
         return f"{APP_NAME} drill"
 
     def quit_notice(self) -> QuitNotice:
-        return QuitNotice("The drill will end and will not be scored." if self._console.view.in_progress else "")
+        view = self._console.view
+        if not view.in_progress:
+            return QuitNotice()
+        explanation = "View answer also ends the drill, and opens the debrief."
+        show_answer = QuitOption(
+            "answer", "v", "View answer", "Answer", "view the answer", explanation, self._drill.end_early, lambda: False
+        )
+        return QuitNotice(
+            f"The drill will end early{', and its result will be saved' if view.pages else ''}.", show_answer
+        )
 
     def _on_view_changed(self, view: DrillView) -> None:
         """Show the drill's new state, ring the bell for an unacknowledged page, and load the selected batch's log."""

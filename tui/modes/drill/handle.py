@@ -78,6 +78,10 @@ class DrillHandle:
         """Execute a typed command and return its result, if it has one. Raise `UsageError` if it is rejected."""
         return self._drill.execute(line)
 
+    def end_early(self) -> None:
+        """End the drill now, and show the debrief."""
+        self._drill.end_early()
+
     def list_completions(self, text: str) -> tuple[str, ...]:
         return self._drill.list_completions(text)
 

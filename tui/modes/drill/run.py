@@ -33,7 +33,7 @@ from scenarios.drill.engine.checkpoints import checkpointing
 from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.engine.host_load import LoadProbes
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.plan import LEVELS, Plan
+from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint
 from scenarios.drill.engine.session import DrillSession
@@ -41,7 +41,7 @@ from scenarios.drill.engine.team import Member, Team
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.report.history import save, score_and_save
 from scenarios.drill.report.postmortem import render_postmortem
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
@@ -101,6 +101,19 @@ class DrillOptions(msgspec.Struct, frozen=True):
     ascii_only: bool = False
     session_context: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
     team: Team | None = None
+
+    def save_result(self, log: DrillLog, stop_reason: str = "") -> SavedDrill:
+        """Score a drill, pass it to `on_finished`, and add it to the history."""
+        drill = score_and_save(log, self.spec, None, blind=self.blind, trainee=self.trainee, stop_reason=stop_reason)
+        self.on_finished(drill)  # first, so that a full state disk does not lose the result
+        if self.history_dir is not None:
+            save(self.history_dir, drill)
+        return drill
+
+    def save_quit_drill(self, log: DrillLog) -> None:
+        """Save a drill that the trainee quit, unless there was nothing to respond to yet."""
+        if log.alerts or any(batch.affected for batch in log.batches):
+            self.save_result(log, QUIT)
 
 
 class DrillRun:
@@ -203,12 +216,9 @@ class DrillRun:
             self._failure = str(_first_error(errors))
             self._checkpoint_file = None
         else:
-            self.last_saved = await asyncio.to_thread(
-                score_and_save, log, options.spec, None, blind=options.blind, trainee=options.trainee
-            )
-            options.on_finished(self.last_saved)  # first, so that a full state disk does not lose the result
-            if options.history_dir is not None:
-                await asyncio.to_thread(save, options.history_dir, self.last_saved)
+            self._checkpoint_file = None
+            stop_reason = ENDED_EARLY if self._session.was_ended_early else ""
+            self.last_saved = await asyncio.to_thread(options.save_result, log, stop_reason)
             self.view = replace(
                 self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last_saved)
             )
@@ -240,13 +250,19 @@ class DrillRun:
             await asyncio.sleep(VIEW_UPDATE_INTERVAL_S)
 
     async def close(self, *, keep_checkpoint: bool = False) -> None:
-        """Cancel the drill and wait for it to stop. With `keep_checkpoint`, the drill can be resumed later."""
+        """Cancel the drill, wait for it to stop and save it. With `keep_checkpoint`, leave it resumable instead."""
         if self._task is not None and not self._ended.is_set():
             if not self._task.cancelling():  # the dashboard may have done so
                 self._task.cancel()
             await self._ended.wait()
         if self._checkpoint_file is not None and not keep_checkpoint:
             self._checkpoint_file.unlink(missing_ok=True)
+            self._checkpoint_file = None
+            self._options.save_quit_drill(self._session.log())
+
+    def end_early(self) -> None:
+        """End the drill now, and show the debrief."""
+        self._session.end_early()
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
@@ -304,7 +320,7 @@ class DrillRun:
         session = self._session
         spec = self._options.spec
         now_s = time.monotonic() - self._began_s
-        interval_s = LEVELS[self._plan.level].batch_interval_s * self._options.scale
+        interval_s = session.batch_interval_s
         last_arguments = {record.action.verb: record.action.argument for record in session.actions}
         log = session.log()
         meter = ImpactMeter.for_drill(log, spec.drill)
@@ -318,6 +334,7 @@ class DrillRun:
             objective=spec.report.goal,
             level=self._plan.level,
             batch_interval_s=interval_s,
+            scale=session.scale,
             batches_max=len(self._plan.batches),
             now_s=now_s,
             next_batch_in_s=max(0.0, session.batch_began_monotonic_s + interval_s - time.monotonic()),
@@ -408,7 +425,14 @@ class DrillRun:
 
 
 def _build_batch_view(result: BatchResult) -> BatchView:
-    return BatchView(result.number, batch_state(result), result.violations, result.began_s, served=result.served)
+    return BatchView(
+        result.number,
+        batch_state(result),
+        result.violations,
+        result.began_s,
+        served=result.served,
+        is_overloaded=result.host_overloaded,
+    )
 
 
 def _first_error(group: BaseExceptionGroup[FaultlineError]) -> BaseException:

@@ -34,6 +34,7 @@ class BatchView(msgspec.Struct, frozen=True):
         observation: Observed metrics and processes. Only the latest batch keeps its log lines.
         served: Fraction of the expected requests that were served.
         impact: The customer impact, counted in `DrillView.impact_unit`. If it is None, `violations` is shown instead.
+        is_overloaded: Whether the batch is not scored because the host was overloaded.
     """
 
     number: int
@@ -43,6 +44,7 @@ class BatchView(msgspec.Struct, frozen=True):
     observation: BatchObservation = BatchObservation()
     served: float = 1.0
     impact: int | None = None
+    is_overloaded: bool = False
 
 
 class Page(msgspec.Struct, frozen=True):
@@ -84,6 +86,7 @@ class DrillView(ModeView, frozen=True):
     batches: tuple[BatchView, ...] = ()
     batches_max: int = 0
     batch_interval_s: float = 20.0  # between batch starts
+    scale: float = 1.0  # the present time scale
     next_batch_in_s: float = 0.0
     impact_unit: str = "violations"  # a plural noun for `BatchView.impact`
     older_batch: BatchView | None = None  # an earlier batch that the trainee selected, with its log lines loaded

@@ -122,6 +122,11 @@ class SharedDrill:
         self.run.session.set_paused(False)
         self.run.update_view()
 
+    def end_early(self) -> None:
+        """End the drill at the host's request, and show the debrief. Raise `UsageError` if it is not running."""
+        self._require_running()
+        self.run.end_early()
+
     def dismiss_instructor(self, member: Member) -> None:
         """Remove an instructor whose invitation URL was revoked. If no instructor remains, resume a paused drill."""
         if (instructor := self._instructors.pop(member, None)) is not None:

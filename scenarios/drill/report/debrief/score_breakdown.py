@@ -64,7 +64,7 @@ def explain_penalties(saved: SavedDrill) -> list[tuple[float, str]]:
 def explain_incomparability(saved: SavedDrill) -> str:
     """Return why a score cannot be compared with others under the same scoring rules, or "" if it can."""
     if not saved.ended:
-        return "the drill was interrupted"
+        return f"the drill was {saved.stop_label}"
     if saved.log.has_injected_fault:
         return "an instructor injected a fault"
     return saved.score.incomparable_reason

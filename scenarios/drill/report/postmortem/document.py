@@ -125,7 +125,7 @@ def _describe_status(facts: IncidentFacts) -> str:
         status = (
             "ongoing" if facts.log.valid_affected_batches[-1] in facts.impacted_batches else "recovery not confirmed"
         )
-    return status if facts.drill.ended else f"{status} (the drill was interrupted)"
+    return status if facts.drill.ended else f"{status} (the drill was {facts.drill.stop_label})"
 
 
 def _summary_section(facts: IncidentFacts) -> Iterator[str]:
@@ -136,6 +136,8 @@ def _summary_section(facts: IncidentFacts) -> Iterator[str]:
             if began
             else "The drill ended before any batch of requests completed during the incident."
         )
+        if began or facts.log.alerts:
+            yield escape_markdown(as_sentence(f"Root cause: {facts.log.plan.root_cause}"))
     else:
         cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())

@@ -68,7 +68,7 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     if request is not None and facts.resolved_s is not None and facts.resolved_s > request.at_s:
         events.append(Event(facts.resolved_s, "Incident resolved"))
     if not facts.drill.ended:
-        events.append(Event(log.duration_s, "Last event recorded before the drill was interrupted"))
+        events.append(Event(log.duration_s, f"Last event recorded before the drill was {facts.drill.stop_label}"))
     elif facts.impacted_batches and facts.recovery_confirmed_s is None:
         events.append(Event(log.duration_s, "Drill ended without a confirmed recovery"))
     return sorted(events, key=lambda event: event.at_s)

@@ -1,4 +1,4 @@
-"""A batch that ran on an overloaded host is retried and not scored."""
+"""A batch that ran on an overloaded host is not scored, and the drill adapts its time scale."""
 
 from __future__ import annotations
 
@@ -11,11 +11,17 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.engine import host_load
+from scenarios.drill.engine.alerting import AlertMonitor
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.factory import create_session, plan_drill
+from scenarios.drill.engine.log import DrillLog, unscored_reason
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.trainee.actions import DrillAction, Verb
-from tests.scenarios.drill.fakes import LoadSampledSession
+from scenarios.drill.trainee.observations import TRAFFIC, BatchObservation, Signal
+from scenarios.drill.trainee.trends import BatchState, ObservedBatch, signal_trends
+from scenarios.records.outcome import AlertFired
+from scenarios.watch.messages import RecordLines
+from tests.scenarios.drill.fakes import FakeSession, LoadSampledSession
 
 CARD = load_incident("stale-lock-holder").spec
 
@@ -38,7 +44,7 @@ async def test_batch_is_busy_if_most_samples_exceed_the_time_scale(
     samples = count(1)
     drill.load_probes.measure_required_scale = lambda: pace(next(samples))
     await drill.run()
-    assert {batch.host_overloaded for batch in drill.batches} == {busy}
+    assert [batch.host_overloaded for batch in drill.batches] == [busy] + [False] * (len(drill.batches) - 1)
     assert [batch.number for batch in drill.batches][:2] == ([1, 1] if busy else [1, 2])
 
 
@@ -76,6 +82,82 @@ async def test_failure_of_a_measured_fix_on_a_busy_host_is_not_scored(
     drill.driver.result = result
     await drill.run()
     assert {batch.host_overloaded for batch in drill.batches if batch.affected} == {is_overloaded}
+
+
+async def run_under_load(needs: list[float], monkeypatch: pytest.MonkeyPatch) -> tuple[DrillLog, list[str]]:
+    """Run six batches on a host that needs the scale `needs[n]` during run n, and the last one after that."""
+    monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    said: list[str] = []
+    drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 6), listener=said.append)
+    drill.load_probes.measure_required_scale = lambda: needs[min(len(drill.batches), len(needs) - 1)]
+    return await drill.run(), [text for text in said if text.startswith("the host")]
+
+
+async def test_drill_slows_down_on_a_busy_host_and_stays_scored(monkeypatch: pytest.MonkeyPatch) -> None:
+    log, notices = await run_under_load([1, 4], monkeypatch)
+    assert [(run.number, run.scale, run.invalid) for run in log.batches[:4]] == [
+        (1, 1, False),
+        (2, 1, True),
+        (2, 4, False),
+        (3, 4, False),
+    ]
+    assert notices == ["the host is busy, so the drill slowed down from time scale 1 to 4"]
+    assert log.target_multiplier == 4
+    assert unscored_reason(replace(log, batches=(log.batches[1], log.batches[-1])), log.valid_affected_batches) == ""
+
+
+async def test_drill_speeds_up_again_but_keeps_the_longer_targets(monkeypatch: pytest.MonkeyPatch) -> None:
+    log, notices = await run_under_load([4, 1], monkeypatch)
+    assert [run.scale for run in log.batches] == [1, 4, 2, 1, 1, 1, 1]
+    assert notices[-1] == "the host is less busy, so the drill sped up from time scale 2 to 1"
+    assert log.target_multiplier == 4
+
+
+async def test_drill_says_when_it_cannot_slow_down_any_further(monkeypatch: pytest.MonkeyPatch) -> None:
+    log, notices = await run_under_load([16], monkeypatch)
+    assert {run.scale for run in log.batches[1:]} == {8}
+    assert set(notices[1:]) == {host_load.CANNOT_SLOW_DOWN}
+    assert unscored_reason(log, []) == "the host was overloaded (12 of 12 runs had no valid result)"
+
+
+async def test_clean_batch_with_a_fix_counts_on_a_busy_host(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 8))
+    drill.load_probes.measure_required_scale = lambda: 16
+    drill.are_settings_a_fix = lambda settings: True
+    drill.perform(DrillAction(Verb.MITIGATE, "fencing=on"))
+    await drill.run()
+    assert drill.journal.recovered
+
+
+def test_resolve_after_an_unscored_batch_does_not_claim_that_the_incident_continues() -> None:
+    drill = FakeSession(CARD, plan_drill(CARD, 7, 2))
+    drill.journal.page(AlertFired("DuplicateCharges", 0.0, 10, ""))
+    drill.journal.add_batch(BatchResult(4, True, 0, 1, "PASS", 0, {}, "", host_overloaded=True), BatchObservation())
+    assert drill.perform(DrillAction(Verb.RESOLVE)).startswith("rejected: recovery is unknown")
+
+
+@pytest.mark.parametrize("discard", [False, True])
+def test_held_alert_pages_only_if_the_run_confirms_it(discard: bool) -> None:
+    pages: list[AlertFired] = []
+    monitor = AlertMonitor(CARD, 1.0, pages.append)
+    monitor.start_workload(1)
+    charge = {"kind": "charged", "order": "order-1", "mono_ns": 2}
+    monitor.add_records(RecordLines(file="ledger/payd.jsonl", first=1, lines=(charge, charge)))
+    monitor.check(3, hold=True)
+    assert (pages, monitor.states) == ([], ())
+    monitor.end_workload(4)
+    monitor.finish_affected_batch(discard=discard)
+    assert [page.message for page in pages] == ([] if discard else ["duplicate charges: 1"])
+
+
+def test_traffic_is_not_compared_with_a_baseline_at_another_scale() -> None:
+    batches = [
+        ObservedBatch(1, state, BatchObservation(signals=(Signal(TRAFFIC, "/s", rate, ()),), scale=scale))
+        for state, rate, scale in [(BatchState.CLEAN, 40, 1)] * 2
+        + [(BatchState.IMPACTED, 10, scale) for scale in (1, 4)]
+    ]
+    assert signal_trends(batches)[0].directions == (0, 0, -1, 0)
 
 
 @pytest.mark.parametrize(

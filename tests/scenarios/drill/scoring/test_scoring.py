@@ -123,19 +123,19 @@ def test_twice_the_target_time_scores_half() -> None:
 
 def test_overloaded_batches_are_ignored_and_too_many_give_no_score() -> None:
     assert score("..✖!✖✓✓", *CURE).unscored_reason == ""
-    assert "3 of 8 batches" in score("..✖!!!✓✓", *CURE).unscored_reason
-    assert "2 of 6 batches" in score("....!!").unscored_reason
+    assert "3 of 8 runs" in score("..✖!!!✓✓", *CURE).unscored_reason
+    assert "2 of 6 runs" in score("....!!").unscored_reason
 
 
 def test_overloaded_batch_is_ignored_whatever_its_verdict() -> None:
     played = log("..✖✖✓✓", *CURE)
     busy = tuple(replace(batch, host_overloaded=batch.number in (2, 3, 4)) for batch in played.batches)
-    assert "3 of 6 batches" in score_drill(replace(played, batches=busy), DRILL).unscored_reason
+    assert "3 of 6 runs" in score_drill(replace(played, batches=busy), DRILL).unscored_reason
     assert describe_batch(busy[3]) == "not scored (host overloaded)"
 
 
 def test_drill_without_an_incident_has_no_score() -> None:
-    assert score("..").unscored_reason == "the drill ended before the incident started"
+    assert score("..").unscored_reason == "the drill ended before any batch completed during the incident"
 
 
 def test_vacuous_batch_with_violations_is_not_clean() -> None:

@@ -114,7 +114,7 @@ def test_result_is_written_and_printed_if_the_history_fails(monkeypatch: pytest.
     def fail(folder: Path, drill: SavedDrill) -> None:
         raise EnvironmentFailed("disk full")
 
-    monkeypatch.setattr("scenarios.drill.report.history.save", fail)
+    monkeypatch.setattr("tui.modes.drill.run.save", fail)
     assert run([*DRILL, "--out", "ann.json", "--json"]) == ENVIRONMENT
     assert json.loads(capsys.readouterr().out) == json.loads(Path("ann.json").read_text())
 

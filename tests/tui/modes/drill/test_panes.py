@@ -359,7 +359,16 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
     )
     assert "1 ? 1 ▸" in joined_text(MODES.load_renderer("batches")(unscored, CONSOLE, 78, 1))
     for view in (unscored, replace(unscored, pages=PAGING.pages, acknowledged_s=50.0)):
-        assert console_narrator.suggest_next_step(view, CONSOLE)[0].startswith(console_narrator.UNSCORED_NOTICE)
+        assert "not scored because it had no valid result" in console_narrator.suggest_next_step(view, CONSOLE)[0]
+
+
+@pytest.mark.parametrize(("scale", "notice"), [(4.0, "slowed down from time scale 2 to 4"), (2.0, "cannot slow down")])
+def test_overloaded_batch_says_how_the_drill_adapted(scale: float, notice: str) -> None:
+    first = QUIET.batches[0]
+    batch = replace(
+        first, state=BatchState.UNSCORED, is_overloaded=True, observation=replace(first.observation, scale=2)
+    )
+    assert notice in console_narrator.suggest_next_step(replace(QUIET, batches=(batch,), scale=scale), CONSOLE)[0]
 
 
 def selecting(view: DrillView, index: int) -> UiState:

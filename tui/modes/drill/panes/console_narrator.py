@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from cluster.text.durations import format_minutes
+from scenarios.drill.engine.host_load import CANNOT_SLOW_DOWN, describe_scale_change
+from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.panes.rendering import is_focused
@@ -15,10 +17,6 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 HINT_OFFER_AFTER_BATCHES = 3
 PINS_MIN = 2  # the recommended number of pins (log lines attached as evidence)
 PINS_MAX = 5
-UNSCORED_NOTICE = (
-    "The last batch (marked ?) is not scored because this host was overloaded. "
-    "If that persists, start a new drill with a larger --scale."
-)
 _DIALOG_ADVICE = {
     "mitigate": "Select a setting with ↑ ↓ and a value with ← →, then press enter. Needless changes cost points.",
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
@@ -80,13 +78,26 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
 def _suggest_before_page(view: DrillView) -> tuple[str, str]:
     if not view.completed_batches:
         return "You are on call. Press o for an overview of the service while you wait for a page.", "text"
-    if view.completed_batches[-1].state == BatchState.UNSCORED:
-        return UNSCORED_NOTICE, "text"
+    if notice := _describe_host_load(view):
+        return notice, "text"
     return (
         "No alerts. Press o for an overview of the service. "
         "To study the baseline, press tab to change panes, or ← → to see earlier request batches.",
         "text",
     )
+
+
+def _describe_host_load(view: DrillView) -> str:
+    """Say why the last batch is not scored and how the time scale has changed since. Return "" if neither applies."""
+    last = view.completed_batches[-1]
+    scale = last.observation.scale or view.scale
+    if last.state != BatchState.UNSCORED:
+        return "" if view.scale == scale else as_sentence(describe_scale_change(scale, view.scale))
+    if not last.is_overloaded:
+        return "The last batch (marked ?) is not scored because it had no valid result."
+    if view.scale > scale:
+        return f"Batch {last.number} (?) is not scored: {describe_scale_change(scale, view.scale)}."
+    return f"Batch {last.number} (?) is not scored: {CANNOT_SLOW_DOWN}."
 
 
 def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
@@ -101,7 +112,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"The last two batches had no violations. Press {keys}.", "good"
     if view.completed_batches and view.completed_batches[-1].state == BatchState.UNSCORED:
-        return UNSCORED_NOTICE, "text"
+        return _describe_host_load(view), "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
     last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
     if last is not None and last.state == BatchState.CLEAN and view.has_accepted_resolve:

@@ -48,6 +48,8 @@ def _list_title_fields(view: DrillView) -> list[list[Span]]:
             [(f"SEV{view.severity}", "title") if view.severity else ("no severity", "warn")],
             [_describe_last_update(view)],
         ]
+    if view.scale > 1:
+        parts.append([(f"slowed {view.scale:g}x", "warn")])
     if view.batches:
         parts.append([(f"batch {view.batches[-1].number} of {view.batches_max}", "text")])
     return [*parts, [(f"level {view.level}", "dim")]]
