@@ -1,8 +1,8 @@
 """The entry point of the `faultline` command. It sets up the import path and starts the CLI.
 
 Invariants:
-- `cluster`, `scenarios` and `tui` are common package names, so they are always imported from this file's directory.
-  This module's own name is unique.
+- `cluster`, `scenarios` and `tui` are common package names, so they are always imported from faultline's own
+  folder: this file's directory in a checkout, and `faultline_packages` beside it in an installation.
 - The PYTHONPATH of the caller of `./faultline` is searched last, so it can add packages but not shadow any.
 """
 
@@ -11,10 +11,8 @@ from __future__ import annotations
 import gc
 import os
 import sys
-from importlib import import_module
 from pathlib import Path
 
-PACKAGES = ("cluster", "scenarios", "tui")
 # The start script moves the caller's PYTHONPATH here.
 SEARCHED_LAST = "FAULTLINE_PYTHONPATH"
 EXIT_ENVIRONMENT = 4  # the exit code, as in tui/cli/exits.py
@@ -32,13 +30,10 @@ def main() -> None:
 
 
 def _start() -> None:
-    here = str(Path(__file__).resolve().parent)
+    here = Path(__file__).resolve().parent
+    root = here / "faultline_packages" if (here / "faultline_packages").is_dir() else here
     # Change `sys.path` itself, so that child processes that inherit it import the same packages.
-    sys.path[:] = [here, *sys.path, *filter(None, os.environ.get(SEARCHED_LAST, "").split(os.pathsep))]
-    for name in PACKAGES:
-        if not _is_ours(name):
-            sys.stderr.write(f"faultline: {_describe_overwritten_package(here, name)}\n")
-            sys.exit(EXIT_ENVIRONMENT)
+    sys.path[:] = [str(root), *sys.path, *filter(None, os.environ.get(SEARCHED_LAST, "").split(os.pathsep))]
     gc.disable()  # imports create long-lived objects, and scanning them takes a fifth of the startup time
     if _opens_a_lab(sys.argv[1:]):
         from cluster.processes import prestart
@@ -56,20 +51,3 @@ def _opens_a_lab(arguments: list[str]) -> bool:
     """Guess whether the arguments start a lab. If the guess is wrong, the prestarted process exits with this one."""
     wants_info = any(argument in ("-h", "--help", "--version", "?") for argument in arguments)
     return not wants_info and (not arguments or arguments[0] in ("live", "own") or arguments[0].startswith("-"))
-
-
-def _is_ours(name: str) -> bool:
-    """Return whether a package is faultline's. A project installed later into the same directory may overwrite it."""
-    try:
-        return getattr(import_module(name), "PROJECT", "") == "faultline"
-    except Exception:  # noqa: BLE001  # ours has no dependencies, but another project's may fail in any way
-        return False
-
-
-def _describe_overwritten_package(here: str, name: str) -> str:
-    from importlib import metadata  # slow to import
-
-    others = [project for project in metadata.packages_distributions().get(name, ()) if project != "faultline"]
-    owner = f"the project {others[0]}" if others else "another project"
-    remedy = "install faultline in its own environment (uv tool install or pipx install)"
-    return f"{owner} has overwritten faultline's package {name!r} in {here}: {remedy}"

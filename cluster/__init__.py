@@ -17,7 +17,5 @@ from cluster.runtime import native  # noqa: F401
 from cluster import compat
 
 __version__ = "0.1.0"
-# Lets `faultline_start` distinguish this package from another project's package of the same name.
-PROJECT = "faultline"
 
 compat.install(__name__)

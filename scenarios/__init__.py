@@ -14,6 +14,4 @@ Start with `catalog`, which loads incidents, and docs/new-incident.md.
 
 from cluster import compat
 
-PROJECT = "faultline"
-
 compat.install(__name__)

@@ -2,6 +2,4 @@
 
 from cluster import compat
 
-PROJECT = "faultline"
-
 compat.install(__name__)

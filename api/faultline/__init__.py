@@ -7,8 +7,11 @@
         report = await lab.finish()
     assert report.passed, report.reason
 
-Invariant: importing this package imports nothing else of faultline. Each name is loaded on first use, because pytest
-imports the package in every run to load faultline's pytest plugin.
+Invariants:
+- The user's process never imports `cluster`, `scenarios` or `tui`, because a project may use those names itself. The
+  API is a client of a child process, in which `faultline._engine` does the work.
+- Importing this package imports nothing else of faultline. Each name is loaded on first use, because pytest imports the
+  package in every run to load faultline's pytest plugin.
 """
 
 from __future__ import annotations
@@ -16,6 +19,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from faultline._base_lab import CommandResult as CommandResult
+    from faultline._base_lab import Endpoint as Endpoint
+    from faultline._base_lab import Fault as Fault
     from faultline._errors import CommandError as CommandError
     from faultline._errors import CommandFailed as CommandFailed
     from faultline._errors import CommandRejected as CommandRejected
@@ -37,9 +43,6 @@ if TYPE_CHECKING:
     from faultline._histories import check as check
     from faultline._incidents import IncidentReport as IncidentReport
     from faultline._incidents import run_incident as run_incident
-    from faultline._lab import CommandResult as CommandResult
-    from faultline._lab import Endpoint as Endpoint
-    from faultline._lab import Fault as Fault
     from faultline._lab import Lab as Lab
     from faultline._lab import LabFactory as LabFactory
     from faultline._report import CheckStatus as CheckStatus
@@ -48,10 +51,12 @@ if TYPE_CHECKING:
     from faultline._simulation import SeedFailure as SeedFailure
     from faultline._simulation import SimulationReport as SimulationReport
     from faultline._simulation import simulate as simulate
+    from faultline._sync_lab import SyncLab as SyncLab
     from faultline._verdicts import Verdict as Verdict
     from faultline._verdicts import Violation as Violation
 else:  # hidden from type checkers, which would otherwise accept any misspelled name
     _NAMES_BY_MODULE = {
+        "_base_lab": ("CommandResult", "Endpoint", "Fault"),
         "_errors": (
             *("CommandError", "CommandFailed", "CommandRejected", "EnvironmentFailed", "ExpectationMissed"),
             *("FaultlineError", "LabStopped", "UsageError", "WaitTimeout"),
@@ -62,9 +67,10 @@ else:  # hidden from type checkers, which would otherwise accept any misspelled 
         ),
         "_histories": ("CheckReport", "check"),
         "_incidents": ("IncidentReport", "run_incident"),
-        "_lab": ("CommandResult", "Endpoint", "Fault", "Lab", "LabFactory"),
+        "_lab": ("Lab", "LabFactory"),
         "_report": ("CheckStatus", "Operations", "Report"),
         "_simulation": ("SeedFailure", "SimulationReport", "simulate"),
+        "_sync_lab": ("SyncLab",),
         "_verdicts": ("Verdict", "Violation"),
     }
     _MODULE_OF = {name: module for module, names in _NAMES_BY_MODULE.items() for name in names}
@@ -75,9 +81,6 @@ else:  # hidden from type checkers, which would otherwise accept any misspelled 
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from importlib import import_module
 
-        from faultline._shadowing import require_own_package
-
-        require_own_package("cluster")
         value = globals()[name] = getattr(import_module(f"{__name__}.{_MODULE_OF[name]}"), name)
         return value
 

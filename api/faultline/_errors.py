@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-from cluster.core.errors import EnvironmentFailed as EnvironmentFailed
-from cluster.core.errors import FaultlineError as FaultlineError
-from cluster.core.errors import UsageError as UsageError
-
 
 def is_deliberate(caught: object) -> bool:
     """Return whether `caught`, a pytest `ExceptionInfo`, holds a `FaultlineError`.
@@ -14,6 +10,18 @@ def is_deliberate(caught: object) -> bool:
     such an error, so that the traceback ends in the user's test.
     """
     return isinstance(getattr(caught, "value", None), FaultlineError)
+
+
+class FaultlineError(Exception):
+    """Base class of all errors that the API raises deliberately."""
+
+
+class UsageError(FaultlineError):
+    """An argument, a command or a file is invalid, or the lab is not running."""
+
+
+class EnvironmentFailed(FaultlineError):
+    """A program is missing, a node did not start, or the machine lacks a resource."""
 
 
 class LabStopped(EnvironmentFailed):

@@ -4,15 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import cast
 
-from cluster.session.driver import LabDriver
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.script.verdict import ExitCode
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict, verdict_name
 from faultline._events import CheckState
-from faultline._verdicts import BaseReport, Verdict, Violation
+from faultline._verdicts import BaseReport, Violation
 
 
 @dataclass(frozen=True)
@@ -50,58 +44,3 @@ class Report(BaseReport):
     seed: int
     checks: Mapping[str, CheckStatus] = field(repr=False)
     witness: tuple[str, ...] = field(repr=False)
-
-
-def build_report(driver: LabDriver) -> Report:
-    """Build the report of a lab that has run its final checks and stopped."""
-    reporter = driver.reporter
-    view = reporter.view
-    if view.has_user_nodes:
-        environment = driver.connection_error or (
-            "" if view.clean else f"the lab did not shut down cleanly: {view.closed}"
-        )
-        verdict = derive_user_node_verdict(view, (), environment_error=environment)
-        details = build_user_node_report(reporter, verdict, int(verdict.code))
-    else:
-        verdict = driver.derive_verdict()
-        details = {**reporter.build_report(), "exit_code": int(verdict.code), "reason": verdict.reason}
-    name = cast("Verdict", verdict_name(view, verdict.code))
-    ops = details["ops"]
-    if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
-        name = "vacuous"
-    checks = {
-        display_check(check.check_name): CheckStatus(
-            cast("CheckState", check.state), name_servers(view, check.evidence), check.checked_count
-        )
-        for check in view.checks.values()
-    }
-    violations = [Violation(check, status.evidence) for check, status in checks.items() if status.state == "violated"]
-    reason = verdict.reason
-    if name == "violation" and not violations:  # a node crashed, or a `reset` has since cleared the check
-        crashes = (
-            Violation("no crashes", f"{exit.process}: {exit.description}") for exit in view.exits if exit.crashed
-        )
-        violations = list(crashes)
-    if name == "violation":
-        reason = str(violations[0]) if violations else "a check was violated earlier in the run"
-    return Report(
-        verdict=name,
-        reason=reason,
-        details=details,
-        warnings=tuple(name_servers(view, warning["text"]) for warning in details["warnings"]),
-        linearizable=_is_linearizable(checks.get(display_check("linearizable")), name),
-        violations=tuple(violations),
-        operations=Operations(ops["ok"], ops["failed"], ops["unknown"]),
-        leaders=tuple(view.name_of(leader["node"]) for leader in details["leaders"]),
-        seed=details["seed"],
-        checks=checks,
-        witness=tuple(name_servers(view, line) for line in details.get("witness", ())),
-    )
-
-
-def _is_linearizable(status: CheckStatus | None, verdict: Verdict) -> bool | None:
-    if status is None or status.state == "unknown":
-        return None
-    if status.state == "violated":
-        return False
-    return True if status.checked and verdict != "vacuous" else None

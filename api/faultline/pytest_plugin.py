@@ -1,22 +1,24 @@
-"""The pytest plugin: the fixtures `lab` and `make_lab`, which give a test a local cluster (a *lab*).
+"""The pytest plugin: the fixtures `lab`, `sync_lab` and `make_lab`, which give a test a local cluster (a *lab*).
 
 If the test fails, the plugin keeps each lab's *recording*: the saved events, which `faultline replay` plays back.
 
-Invariant: pytest loads this module in every run. Until a test requests a fixture, it imports nothing that pytest has
-not loaded already, and it never requires pytest-asyncio.
+Invariants:
+- pytest loads this module in every run. Until a test requests a fixture, it imports nothing that pytest has not loaded
+  already.
+- The fixtures are synchronous, so they depend on no plugin for asynchronous tests and on no event loop.
+- Any other fixture of the same name takes precedence.
 """
 
 from __future__ import annotations
 
-import inspect
 import os
 import shlex
 import shutil
 import sys
-from collections.abc import AsyncIterator, Generator, Iterator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
@@ -25,29 +27,60 @@ import faultline
 if TYPE_CHECKING:
     from _pytest.terminal import TerminalReporter
 
+    from faultline._base_lab import BaseLab
+
+AnyLab = TypeVar("AnyLab", bound="BaseLab")
+
 # An attribute of a test report. xdist copies it from the workers to the process that prints the summary.
 _REPORT_ATTRIBUTE = "faultline_artifacts"
+_SCOPES = ("function", "module", "session")
+_earlier_fixtures: set[str] = set()
 
 
-class _TestLabs:
-    """The labs of one test, and the directory for their recordings and logs."""
+class _ScopeLabs:
+    """The labs of one test, module or session, and the directory for their recordings and logs.
+
+    Attributes:
+        shared: The labs that the fixtures have started, each with its class and options.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.labs: list[faultline.Lab] = []
-        self.log_dirs: list[Path] = []
+        self.log_dirs: dict[BaseLab, Path] = {}
+        self.shared: list[tuple[object, BaseLab]] = []
+        self.is_needed_for_failure = False
+        self.has_ended = False
+
+    def add_output_paths(self, options: dict[str, Any]) -> dict[str, Any]:
+        name = f"lab{len(self.log_dirs) + 1}"
+        return options | {
+            "record": options.get("record") or self.directory / f"{name}.flt",
+            "log_dir": options.get("log_dir") or self.directory / f"{name}-logs",
+        }
+
+
+class _TestLabs:
+    """The labs that one test has used, each with its scope."""
+
+    def __init__(self) -> None:
+        self.scopes: dict[BaseLab, _ScopeLabs] = {}
         self.has_failed = False
 
-    def describe_artifacts(self) -> list[str]:
-        """Return a `replay` command for each recording, and the location of the nodes' logs."""
-        recordings = [lab.recording for lab in self.labs if lab.recording is not None and lab.recording.exists()]
-        return [
-            *(shlex.join([*_find_command(), "replay", str(path)]) for path in recordings),
-            *(f"logs: {path}" for path in self.log_dirs if path.exists()),
-        ]
+    def add(self, lab: BaseLab, scope: _ScopeLabs, log_dir: str | Path) -> None:
+        scope.log_dirs[lab] = Path(log_dir)
+        self.scopes[lab] = scope
+
+    def describe_artifacts(self) -> Iterator[str]:
+        """Yield a `replay` command for each recording, and the location of the nodes' logs."""
+        for lab, scope in self.scopes.items():
+            if lab.recording is not None and lab.recording.exists():
+                yield shlex.join([*_find_command(), "replay", str(lab.recording)])
+            if scope.log_dirs[lab].exists():
+                yield f"logs: {scope.log_dirs[lab]}"
 
 
-_LABS = pytest.StashKey[_TestLabs]()
+_TEST_LABS = pytest.StashKey[_TestLabs]()
+_OPEN_SCOPES = pytest.StashKey[list[_ScopeLabs]]()
 
 
 def _find_command() -> list[str]:
@@ -60,76 +93,128 @@ def _find_command() -> list[str]:
     return [str(launcher) if launcher.is_file() else "faultline"]
 
 
+def _provide_scope(pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory) -> Iterator[_ScopeLabs]:
+    scope = _ScopeLabs(tmp_path_factory.mktemp("faultline"))
+    pytestconfig.stash.setdefault(_OPEN_SCOPES, []).append(scope)
+    yield scope
+    # Stop those of `make_lab` too: an exception from a signal handler can abandon a test in its `async with` block.
+    for each in scope.log_dirs:
+        each._stop()
+    scope.has_ended = True
+
+
+_faultline_function = pytest.fixture(scope="function", name="_faultline_function")(_provide_scope)
+_faultline_module = pytest.fixture(scope="module", name="_faultline_module")(_provide_scope)
+_faultline_session = pytest.fixture(scope="session", name="_faultline_session")(_provide_scope)
+
+
 @pytest.fixture
-def make_lab(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[faultline.LabFactory]:
+def make_lab(request: pytest.FixtureRequest, _faultline_function: _ScopeLabs) -> faultline.LabFactory:
     """Create faultline labs: `async with make_lab(nodes=3) as lab`. Their recordings are kept if the test fails."""
-    test = request.node.stash[_LABS] = _TestLabs(tmp_path_factory.mktemp("faultline"))
+    test = request.node.stash.setdefault(_TEST_LABS, _TestLabs())
 
     class RecordedLab(faultline.Lab):
         def __init__(self, **options: Any) -> None:
-            name = f"lab{len(test.labs) + 1}"
-            options["record"] = options.get("record") or test.directory / f"{name}.flt"
-            options["log_dir"] = options.get("log_dir") or test.directory / f"{name}-logs"
+            options = _faultline_function.add_output_paths(options)
             super().__init__(**options)
-            test.labs.append(self)
-            test.log_dirs.append(Path(options["log_dir"]))
+            test.add(self, _faultline_function, options["log_dir"])
 
-    yield RecordedLab
-    # An exception from a signal handler, such as a timeout or Ctrl-C, abandons the test inside its `async with` block.
-    for each in test.labs:
-        each._terminate()
+    return RecordedLab
 
 
-# `pytest_configure` registers one of these two functions as the fixture `lab`: the first if pytest-asyncio is active,
-# and otherwise the second, which fails the test. Their docstrings are the fixture's help in `pytest --fixtures`.
-async def _start_lab(request: pytest.FixtureRequest, make_lab: faultline.LabFactory) -> AsyncIterator[faultline.Lab]:
-    """A running faultline lab. Pass the options of `faultline.Lab` with `@pytest.mark.faultline(nodes=3)`."""
+@pytest.fixture
+def lab(request: pytest.FixtureRequest) -> Iterator[faultline.Lab]:
+    """A running `faultline.Lab`. Set its options with `@pytest.mark.faultline(nodes=3, scope="module")`."""
+    yield from _provide_lab(request, faultline.Lab)
+
+
+@pytest.fixture
+def sync_lab(request: pytest.FixtureRequest) -> Iterator[faultline.SyncLab]:
+    """A running `faultline.SyncLab`. Set its options with `@pytest.mark.faultline(nodes=3, scope="module")`."""
+    yield from _provide_lab(request, faultline.SyncLab)
+
+
+def _provide_lab(request: pytest.FixtureRequest, lab_type: type[AnyLab]) -> Iterator[AnyLab]:
+    """Yield the scope's running lab that has the test's options, or start one. Heal a shared lab after the test."""
+    __tracebackhide__ = True
+    options = _read_markers(request.node)
+    scope_name = options.pop("scope", "function")
+    if scope_name not in _SCOPES:
+        raise faultline.UsageError(
+            f"unknown scope {scope_name!r} in the `faultline` marker (choose from {', '.join(_SCOPES)})"
+        )
+    scope: _ScopeLabs = request.getfixturevalue(f"_faultline_{scope_name}")
+    test = request.node.stash.setdefault(_TEST_LABS, _TestLabs())
+    candidates = (each for used, each in scope.shared if used == options and each._is_running)
+    running = next((each for each in candidates if isinstance(each, lab_type)), None)
+    if running is None:
+        complete_options = scope.add_output_paths(options)
+        running = lab_type(**complete_options)
+        test.add(running, scope, complete_options["log_dir"])
+        running._start()
+        scope.shared.append((options, running))
+    test.scopes[running] = scope
+    yield running
+    if scope_name != "function" and running._is_running:
+        try:
+            running._request(type(None), "heal").wait()
+        except BaseException:
+            running._stop()  # the next test starts a new lab
+            raise
+
+
+def _read_markers(item: pytest.Item) -> dict[str, Any]:
     options: dict[str, Any] = {}
-    for marker in reversed(list(request.node.iter_markers("faultline"))):  # the closest marker wins
+    for marker in reversed(list(item.iter_markers("faultline"))):  # the closest marker wins
         if marker.args:
             raise faultline.UsageError("the `faultline` marker takes only keyword arguments, such as nodes=3")
         options.update(marker.kwargs)
-    async with make_lab(**options) as running:
-        yield running
-
-
-def _require_pytest_asyncio() -> None:
-    """A running faultline lab. It needs pytest-asyncio, which is not active."""
-    pytest.fail("the `lab` fixture needs pytest-asyncio: install it (pip install pytest-asyncio)", pytrace=False)
+    return options
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the marker, and the fixture `lab`, whose definition depends on whether pytest-asyncio is active."""
-    config.addinivalue_line("markers", "faultline(**options): options of faultline.Lab for the `lab` fixture")
-    plugin = sys.modules.get("pytest_asyncio.plugin")
-    fixtures = ModuleType("faultline_lab_fixture")
-    if plugin is not None and config.pluginmanager.is_registered(plugin):
-        # Versions before 0.24 have no `loop_scope`, and always use the test's loop.
-        has_loop_scope = "loop_scope" in inspect.signature(plugin.fixture).parameters
-        scope = {"loop_scope": "function"} if has_loop_scope else {}
-        vars(fixtures)["lab"] = plugin.fixture(name="lab", **scope)(_start_lab)
-    else:
-        vars(fixtures)["lab"] = pytest.fixture(name="lab")(_require_pytest_asyncio)
-    config.pluginmanager.register(fixtures)
+    config.addinivalue_line(
+        "markers", "faultline(scope='function', **options): options for the fixtures `lab` and `sync_lab`"
+    )
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Note the fixtures of the plugins that were loaded before this one. pytest would let ours override them."""
+    _earlier_fixtures.clear()
+    for plugin in pluginmanager.get_plugins():
+        if isinstance(plugin, ModuleType) and plugin.__name__ != __name__:
+            for name, value in vars(plugin).items():
+                if type(value) is type(lab):  # before pytest 8.4, this is any function
+                    _earlier_fixtures.add(getattr(value, "name", name))
+
+
+def __dir__() -> list[str]:
+    """List the names among which pytest looks for this module's fixtures."""
+    return [name for name in globals() if name not in _earlier_fixtures & {"lab", "sync_lab", "make_lab"}]
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # outermost, to see the outcome after `xfail` has been applied
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
     outcome = yield
-    test = item.stash.get(_LABS, None)
-    if test is None:
+    test = item.stash.get(_TEST_LABS, None)
+    if test is not None:
+        test.has_failed |= outcome.get_result().failed
+    if call.when != "teardown":
         return
-    report = outcome.get_result()
-    test.has_failed |= report.failed
-    if report.when != "teardown":
-        return
-    del item.stash[_LABS]
-    if test.has_failed:
-        setattr(report, _REPORT_ATTRIBUTE, test.describe_artifacts())
-    else:
-        shutil.rmtree(test.directory, ignore_errors=True)
+    if test is not None:
+        del item.stash[_TEST_LABS]
+        if test.has_failed:
+            setattr(outcome.get_result(), _REPORT_ATTRIBUTE, list(test.describe_artifacts()))
+            for scope in test.scopes.values():
+                scope.is_needed_for_failure = True
+    _remove_ended_scopes(item.config.stash.get(_OPEN_SCOPES, []))
+
+
+def _remove_ended_scopes(scopes: list[_ScopeLabs]) -> None:
+    for scope in [scope for scope in scopes if scope.has_ended]:
+        scopes.remove(scope)
+        if not scope.is_needed_for_failure:
+            shutil.rmtree(scope.directory, ignore_errors=True)
 
 
 def pytest_terminal_summary(terminalreporter: TerminalReporter) -> None:

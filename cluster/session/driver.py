@@ -66,7 +66,7 @@ class LabDriver:
                 self._changed.clear()
                 await self._changed.wait()
 
-    async def wait_until_ready(self) -> bool:
+    async def wait_until_ready(self, timeout_s: float = READY_TIMEOUT_S) -> bool:
         """Wait until all nodes are up and one of them leads.
 
         On failure, return False; `describe_failure` has the reason.
@@ -74,11 +74,11 @@ class LabDriver:
         reporter = self.reporter
         try:
             await self.wait_until(
-                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), READY_TIMEOUT_S
+                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), timeout_s
             )
         except TimeoutError:
             missing = "no leader was elected" if reporter.all_ready else "not all nodes started"
-            self.failure = f"{missing} within {READY_TIMEOUT_S:.0f} s"
+            self.failure = f"{missing} within {timeout_s:g} s"
         self._first_down = self._first_node_down()
         return not (self.failure or self._first_down)
 

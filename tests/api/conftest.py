@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from faultline._histories import close_idle_engines
 from tests.api.projects import Project
 
 
@@ -18,6 +19,7 @@ def runtime(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     path = Path(tempfile.mkdtemp(prefix="fl-", dir="/tmp"))
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(path))
     yield path
+    close_idle_engines()
     shutil.rmtree(path)
 
 

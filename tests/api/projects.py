@@ -69,6 +69,34 @@ class Project:
         return self.directory.parent / "basetemp"
 
 
+# Each layout has the test's file, and the project's own modules that are named like faultline's packages.
+COLLIDING_LAYOUTS = {
+    "flat": ("test_it.py", ["cluster.py", "scenarios/__init__.py", "tui/__init__.py"]),
+    "namespaces": ("test_it.py", ["cluster/nodes.py", "scenarios/failover.py", "tui/app.py"]),
+    "tests": ("tests/cluster/test_it.py", ["tests/cluster/__init__.py", "tests/scenarios.py"]),
+}
+COLLIDING_TEST = """
+    import asyncio, importlib, pytest, faultline
+
+    @pytest.mark.faultline(nodes=1)
+    def test_it(sync_lab):
+        sync_lab.put("k", "v")
+        assert faultline.check([]).verdict == "unknown"
+        assert faultline.simulate(seeds=range(1), steps=100).seeds == 1
+        with pytest.raises(faultline.UsageError, match="retry-double-charge"):
+            asyncio.run(faultline.run_incident("retry-double-charg"))
+        assert [importlib.import_module(name).OWNER for name in {modules}] == ["project"] * len({modules})
+"""
+
+
+def write_colliding_project(project: Project, layout: str) -> None:
+    test, files = COLLIDING_LAYOUTS[layout]
+    for file in files:
+        project.write(file, "OWNER = 'project'")
+    names = [file.removeprefix("tests/").removesuffix(".py").removesuffix("/__init__") for file in files]
+    project.write(test, COLLIDING_TEST.format(modules=[name.replace("/", ".") for name in names]))
+
+
 def processes_of(runtime: Path) -> list[psutil.Process]:
     """Return the other live processes that a test with this `runtime` fixture has started, directly or not."""
     found = {}
@@ -77,6 +105,13 @@ def processes_of(runtime: Path) -> list[psutil.Process]:
             if process.pid != os.getpid() and process.environ().get("XDG_RUNTIME_DIR") == str(runtime):
                 found |= {each.pid: each for each in (process, *process.children(recursive=True))}
     return list(filter(_is_alive, found.values()))
+
+
+def find_process(runtime: Path, argument: str) -> psutil.Process:
+    """Return the oldest process of `processes_of` that has `argument`. The supervisor's forks have its arguments."""
+    found = {process.pid: process for process in processes_of(runtime) if argument in process.cmdline()}
+    (oldest,) = (process for process in found.values() if process.ppid() not in found)
+    return oldest
 
 
 def _is_alive(process: psutil.Process) -> bool:

@@ -9,7 +9,7 @@ import signal
 import pytest
 
 import faultline
-from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of, wait_for_exit
+from tests.api.projects import EXAMPLES, assert_nothing_left, find_process, processes_of, wait_for_exit
 
 pytestmark = pytest.mark.processes
 
@@ -39,9 +39,11 @@ async def test_cancellation_stops_the_lab(runtime, moment, is_repeated):
             is_running = True
             await asyncio.Event().wait()
 
-    is_moment_reached = {"launching": lambda: True, "electing": lambda: lab._client, "running": lambda: is_running}[
-        moment
-    ]
+    is_moment_reached = {
+        "launching": lambda: True,
+        "electing": lambda: lab._updates.state,
+        "running": lambda: is_running,
+    }[moment]
     task = asyncio.create_task(use())
     await asyncio.sleep(0)
     while not is_moment_reached() and not task.done():
@@ -56,7 +58,8 @@ async def test_cancellation_stops_the_lab(runtime, moment, is_repeated):
 
 
 @pytest.mark.exhaustive
-async def test_killed_supervisor_ends_every_wait(runtime):
+@pytest.mark.parametrize("argument", ["cluster.supervisor", "lab"], ids=["supervisor", "engine"])
+async def test_killed_process_ends_every_wait(runtime, argument):
     async def read_events():
         return [event async for event in lab.events()]
 
@@ -68,8 +71,7 @@ async def test_killed_supervisor_ends_every_wait(runtime):
             return_exceptions=True,
         )
         await lab.run("workload off")
-        (supervisor,) = (each for each in processes_of(runtime) if each.pid == lab._client.session.supervisor_pid)
-        supervisor.kill()
+        find_process(runtime, argument).kill()
         assert [type(error) for error in await waits] == [faultline.LabStopped] * 3
         with pytest.raises(faultline.LabStopped):
             await lab.finish()
@@ -86,9 +88,20 @@ WAITING_TEST = """
             print("READY", flush=True)
             await lab.run("expect {node} paused for 500s")
 """
+WAITING_SYNC_TEST = """
+    import pytest
+
+    @pytest.mark.timeout(200, method="signal")
+    @pytest.mark.faultline({options}, scope="session")
+    def test_waits(sync_lab):
+        with sync_lab.fault("pause {node}"):
+            print("READY", flush=True)
+            sync_lab.run("expect {node} paused for 500s")
+"""
 TIMEOUT_PLUGINS = ("pytest_asyncio.plugin", "pytest_timeout")
 LABS = {
     "built-in": ("nodes=1", "n1"),
+    "sync": ("nodes=1", "n1"),
     "program": (f"program=[__import__('sys').executable, {str(EXAMPLES / 'echo.py')!r}], workload='echo'", "n0"),
     "servers": (f"servers={str(EXAMPLES / 'redis.toml')!r}", "replica"),
 }
@@ -97,12 +110,19 @@ LABS = {
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("kind", "number"),
-    [*((kind, signal.SIGKILL) for kind in LABS), ("built-in", signal.SIGINT), ("built-in", signal.SIGALRM)],
+    [
+        *((kind, signal.SIGKILL) for kind in LABS),
+        ("built-in", signal.SIGINT),
+        ("built-in", signal.SIGALRM),
+        ("sync", signal.SIGALRM),
+    ],
 )
 def test_signal_to_pytest_stops_the_lab(project, runtime, kind, number):
     """SIGALRM is how pytest-timeout ends a test."""
     options, node = LABS[kind]
-    project.write("test_wait.py", WAITING_TEST.format(options=options, node=node))
+    project.write(
+        "test_wait.py", (WAITING_SYNC_TEST if kind == "sync" else WAITING_TEST).format(options=options, node=node)
+    )
     with project.start(*project.pytest_command("-s", plugins=TIMEOUT_PLUGINS)) as process:
         try:
             assert any("READY" in line for line in process.stdout)
@@ -142,7 +162,7 @@ MEASURE_LEAKS = """
             "descriptors": process.num_fds(),
             "children": len(process.children()),
             "tasks": len(asyncio.all_tasks()),
-            "labs": sum(type(each).__name__ in ("Lab", "LabClient") for each in gc.get_objects()),
+            "labs": sum(type(each).__name__ in ("Lab", "Connection") for each in gc.get_objects()),
             "bytes": tracemalloc.get_traced_memory()[0],
         }
 

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import gc
 import json
 
 import pytest
 
 import faultline
-from cluster.sweep import engines
+from faultline._connection import Call
 from tests.api.projects import assert_nothing_left, processes_of
 from tui.cli import run
 
@@ -28,9 +27,7 @@ def test_check_accepts_records_and_files_like_the_command(tmp_path, capsys):
     assert faultline.check(iter(write_then_read(1))).linearizable is True
     path = tmp_path / "history.jsonl"
     path.write_text("\n".join(map(json.dumps, write_then_read(2))))
-    frozen_before = gc.get_freeze_count()
     reports = [faultline.check(path), faultline.check(write_then_read(2))]
-    assert gc.get_freeze_count() <= frozen_before
     assert run(["check", "--json", str(path)]) == 1
     document = json.loads(capsys.readouterr().out)
     for report in reports:
@@ -117,13 +114,23 @@ def test_simulate_saves_a_failure_that_the_command_reproduces(tmp_path):
     assert run(["sim", "--repro", str(failure.repro), "--out", str(tmp_path)]) == 1
 
 
-def test_interrupted_simulation_has_no_verdict(monkeypatch):
-    def interrupt(setup):
+def test_interrupted_simulation_stops(runtime, monkeypatch):
+    def interrupt(call):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(engines, "run_whole_script", interrupt)
+    monkeypatch.setattr(Call, "wait", interrupt)
     with pytest.raises(KeyboardInterrupt):
-        faultline.simulate()
+        faultline.simulate(seeds=range(10**6))
+    assert processes_of(runtime) == []
+
+
+def test_check_reuses_its_process_in_another_directory(runtime, tmp_path, monkeypatch):
+    faultline.check([])
+    engines = processes_of(runtime)
+    (tmp_path / "history.jsonl").write_text("\n".join(map(json.dumps, write_then_read(1))))
+    monkeypatch.chdir(tmp_path)
+    assert faultline.check("history.jsonl").passed
+    assert processes_of(runtime) == engines != []
 
 
 @pytest.mark.parametrize(

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import ast
 import json
+import shutil
 from pathlib import Path
 
 import pytest
 
 import faultline
-from tests.api.projects import CHECKOUT
+from tests.api.projects import CHECKOUT, write_colliding_project
 
 COMPARE_STATE = """
     import asyncio, atexit, gc, json, logging, os, random, signal, sys, threading, warnings
@@ -47,8 +48,8 @@ def test_import_loads_no_ui_and_changes_no_global_state(project):
     imported, used, planted = map(json.loads, project.run("state.py").splitlines())
     assert imported[0] == []
     assert set(imported[1]) - {"__future__"} == {"faultline"}
-    assert used[0] == ["meta_path"]  # the hooks for released names, which apply only to faultline's packages
-    assert not {"tui", "textual", "rich", "click", "scenarios", "pytest", "uvloop"} & set(used[1])
+    assert used[0] == []
+    assert not {"cluster", "tui", "textual", "rich", "click", "scenarios", "pytest", "uvloop"} & set(used[1])
     assert "gc" in planted[0]
 
 
@@ -61,36 +62,41 @@ def test_names_are_the_same_for_type_checkers_at_run_time_and_in_the_manual():
     assert not hasattr(faultline, "Labs")
 
 
-@pytest.mark.parametrize("path", ["cluster.py", "cluster/__init__.py"])
-@pytest.mark.parametrize("first", ["pass", "import cluster"])
-def test_users_cluster_module_is_named_in_one_line(project, path, first):
-    project.write(path, "")
-    last_line = project.run("-c", f"{first}; import faultline; faultline.Lab", code=1).splitlines()[-1]
-    assert last_line.startswith(f"ImportError: {project.directory / path} shadows")
-
-
 @pytest.mark.exhaustive
 @pytest.mark.processes
-def test_other_name_collisions_do_not_affect_a_lab_or_its_processes(project):
-    project.write("cluster/notes.txt", "")
-    project.write("scenarios/__init__.py", "raise ValueError")
-    project.write("tui.py", "raise ValueError")
-    project.write("later/cluster.py", "raise ValueError")
+def test_project_uses_the_api_and_its_own_modules(project):
+    write_colliding_project(project, "flat")
+    project.environ["PYTHONPATH"] = f"{project.directory}:{project.environ['PYTHONPATH']}"
+    project.run(*project.pytest_command())
+
+
+@pytest.mark.parametrize("own", ["", "cluster.py", "cluster/__init__.py", "cluster/part.py", "editable/cluster.py"])
+def test_installed_package_is_the_last_resort(project, own):
+    """The folder `site` imitates an installation, and `editable` one that a later import finder provides."""
+    project.write("site/faultline_packages/cluster/__init__.py", "")
+    shutil.copy(
+        CHECKOUT / "api/faultline/_fallback.py", project.directory / "site/faultline_packages/faultline_fallback.py"
+    )
+    project.write("site/faultline.pth", "faultline_packages\nimport faultline_fallback; faultline_fallback.install()\n")
+    project.write(own or "unrelated.py", "")
     project.write(
         "main.py",
         """
-        import asyncio, os, faultline
+        import importlib, importlib.machinery, importlib.util, os, site, sys
 
-        async def main():
-            os.environ["PYTHONPATH"] = os.path.abspath("later")  # only child processes see this
-            async with faultline.Lab(nodes=1) as lab:
-                await lab.put("k", "v")
-            print("lab works", flush=True)
-            await faultline.run_incident("retry-double-charge")
+        class EditableFinder:
+            def find_spec(name, path, target=None):
+                return importlib.machinery.PathFinder.find_spec(name, [os.path.abspath("editable")])
 
-        asyncio.run(main())
+        site.addsitedir("site")
+        sys.meta_path.append(EditableFinder)
+        sys.path_importer_cache.clear()
+        print(importlib.util.find_spec("cluster"))
+        sys.path.insert(0, os.path.abspath("site/faultline_packages"))
+        print(importlib.util.find_spec("cluster"))
         """,
     )
-    lines = project.run("main.py", code=1).splitlines()
-    assert lines[0] == "lab works"
-    assert lines[-1].startswith(f"ImportError: {project.directory / 'scenarios/__init__.py'} shadows")
+    in_project, in_faultline = project.run("-E", "main.py").splitlines()
+    assert in_project != "None"
+    assert ("faultline_packages" in in_project) == (not own)
+    assert "faultline_packages" in in_faultline

@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import json
 import shutil
 import sys
+from itertools import takewhile
 
 import psutil
 import pytest
 
 import faultline
-from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of, run_directories
+from cluster.core import errors
+from faultline._engine.lab import EngineLab
+from tests.api.projects import EXAMPLES, assert_nothing_left, find_process, processes_of, run_directories
 
 pytestmark = pytest.mark.processes
 
@@ -27,7 +31,6 @@ async def test_failover_is_reported_and_recorded(runtime, tmp_path):
         assert len(run_directories(runtime)) == 1
         old = await lab.leader()
         async with lab.fault(f"isolate {old}") as fault:
-            assert lab._client._applied_plans == dict.fromkeys(lab.nodes, lab._client.view.plan.version)
             new = await lab.wait_for_leader(other_than=old)
         report = await lab.finish()
         assert await lab.finish() is report
@@ -43,9 +46,9 @@ async def test_failover_is_reported_and_recorded(runtime, tmp_path):
     started, ended = await collect(lab, (faultline.FaultStarted, faultline.FaultEnded))
     assert (started.id, started.nodes, ended.id) == (1, (old,), 1)
     assert 0 < started.time < ended.time
-    assert faultline.check(lab.recording).linearizable
     assert processes_of(runtime) == []
     assert_nothing_left(runtime)
+    assert faultline.check(lab.recording).linearizable
 
 
 @pytest.mark.exhaustive
@@ -72,8 +75,7 @@ async def test_commands_raise_typed_errors():
         with pytest.raises(faultline.CommandRejected):
             async with lab.fault("crash n7"):
                 pass
-        with pytest.raises(faultline.UsageError):
-            await asyncio.to_thread(asyncio.run, lab.leader())
+        assert await asyncio.to_thread(asyncio.run, lab.leader()) == "n1"
         async with lab.fault("crash n1"):
             with pytest.raises(faultline.CommandFailed):
                 await lab.put("k", "v")
@@ -185,16 +187,23 @@ async def test_short_run_of_a_program_has_a_verdict():
 
 
 @pytest.mark.exhaustive
-async def test_program_that_exits_at_startup_fails_the_lab(runtime):
-    with pytest.raises(faultline.EnvironmentFailed, match="planted"):
-        async with faultline.Lab(program=[sys.executable, "-c", "raise ValueError('planted')"], nodes=1):
+async def test_startup_failure_quotes_and_keeps_the_log(runtime, tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    program = ["/bin/sh", "-c", "echo first clue >&2; echo second clue >&2; exit 3"]
+    with pytest.raises(faultline.EnvironmentFailed) as caught:
+        async with faultline.Lab(program=program, nodes=1, ready_timeout=100):
             pass
+    (log,) = tmp_path.glob("*/n0.log")
+    assert "first clue" in log.read_text()
+    assert str(caught.value).endswith(f"\n  first clue\n  second clue\nlogs: {log.parent}")
+    assert "status 3" in str(caught.value)
     assert_nothing_left(runtime)
 
 
 @pytest.mark.exhaustive
 @pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
-async def test_servers_are_named_and_reachable(runtime):
+async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
     async with faultline.Lab(servers=EXAMPLES / "redis.toml", workload="none") as lab:
         assert lab.nodes == tuple(lab.endpoints) == ("redis", "replica", "sentinel1", "sentinel2", "sentinel3")
         endpoint = lab.endpoints["sentinel2"]
@@ -205,12 +214,20 @@ async def test_servers_are_named_and_reachable(runtime):
         )
         _, writer = await asyncio.open_connection(endpoint.host, endpoint.port)
         writer.close()
+        assert endpoint.port in {each.laddr.port for each in psutil.Process(endpoint.pid).net_connections()}
+        assert (endpoint.data_dir / "sentinel.conf").is_file()
+        assert endpoint.log.name == "sentinel2.log"
+        assert endpoint.log.is_file()
         async with lab.fault("crash sentinel2") as fault:
+            assert lab.endpoints["sentinel2"].pid is None
             with pytest.raises(ConnectionRefusedError):
                 await asyncio.open_connection(endpoint.host, endpoint.port)
         assert (fault.command, fault.nodes) == ("crash sentinel2", ("sentinel2",))
+        await lab.heal()
+        assert lab.endpoints["sentinel2"].pid not in (None, endpoint.pid)
         report = await lab.finish()
     assert (report.verdict, report.linearizable, report.leaders[0]) == ("pass", None, "redis")
+    assert list(tmp_path.iterdir()) == []
     assert_nothing_left(runtime)
 
 
@@ -221,6 +238,8 @@ async def test_servers_are_named_and_reachable(runtime):
         {"nodes": 3, "voters": 4},
         {"rate": float("nan")},
         {"seed": -1},
+        {"nodes": "5"},
+        {"ready_timeout": 0},
         {"profile": "moon"},
         {"bugs": "no_such_bug"},
         {"tuning": {"threshold": "high"}},
@@ -238,9 +257,58 @@ async def test_servers_are_named_and_reachable(runtime):
     ],
     ids=lambda options: "-".join(options),
 )
-def test_invalid_options_are_rejected_before_anything_starts(options):
-    with pytest.raises(faultline.UsageError):
-        faultline.Lab(**options)
+async def test_invalid_options_are_rejected(options):
+    defaults = dict.fromkeys(inspect.signature(faultline.Lab).parameters)
+    await EngineLab(print).configure(defaults)
+    with pytest.raises((errors.UsageError, faultline.UsageError)):
+        await EngineLab(print).configure(json.loads(json.dumps(defaults | options, default=str)))
+
+
+def test_constructor_rejects_an_invalid_option_and_leaves_no_process(runtime):
+    with pytest.raises(faultline.UsageError, match="no_such_bug"):
+        faultline.Lab(bugs={"no_such_bug"})
+    assert processes_of(runtime) == []
+
+
+def test_lab_that_is_never_entered_leaves_no_process(runtime):
+    lab = faultline.SyncLab()
+    assert repr(lab) == "<faultline.SyncLab, not started>"
+    del lab
+    assert processes_of(runtime) == []
+
+
+def test_sync_lab_has_the_methods_of_lab():
+    def describe(lab_type):
+        members = inspect.getmembers(lab_type, inspect.isfunction)
+        return {name: inspect.signature(member).parameters for name, member in members if not name.startswith("_")}
+
+    assert describe(faultline.SyncLab) == describe(faultline.Lab)
+
+
+def test_sync_lab_is_healed_and_uses_the_environment_at_its_start(runtime, monkeypatch):
+    lab = faultline.SyncLab(nodes=3)
+    monkeypatch.setenv("SET_LATER", "1")
+    with lab:
+        assert find_process(runtime, "cluster.supervisor").environ()["SET_LATER"] == "1"
+        with pytest.raises(KeyError), lab.fault("pause n1"):
+            raise KeyError
+        for command in ("crash n1", "pause n2", "freeze"):
+            lab.run(command)
+        lab.heal()
+        lab.heal()  # there is nothing to heal
+        lab.run("skew n3 +1ms")  # marks this moment in the events
+        assert lab.leader() in lab.nodes
+    assert processes_of(runtime) == []
+    events = list(takewhile(lambda event: "skew" not in getattr(event, "command", ""), lab.events()))
+    states = {event.node: event.state for event in events if isinstance(event, faultline.NodeChanged)}
+    assert states == dict.fromkeys(lab.nodes, "up")
+    assert sorted(event.id for event in events if isinstance(event, faultline.FaultEnded)) == [1, 2, 3]
+
+
+@pytest.mark.exhaustive
+def test_ready_timeout_limits_the_startup(tmp_path):
+    with pytest.raises(faultline.EnvironmentFailed, match=" 2 s"):
+        faultline.SyncLab(program=["sleep", "500"], nodes=1, ready_timeout=2, log_dir=tmp_path).__enter__()
 
 
 async def test_existing_recording_is_not_overwritten(tmp_path):

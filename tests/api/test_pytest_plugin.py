@@ -69,7 +69,55 @@ def test_only_failed_tests_keep_their_recordings(project, runtime, marker, argum
     assert_nothing_left(runtime)
 
 
-def test_plugin_loads_nothing_else_and_needs_no_pytest_asyncio(project):
+SHARED_TESTS = """
+    import pytest, faultline
+
+    pytestmark = pytest.mark.faultline(nodes=1, scope="module")
+    labs = []
+
+    def test_leaves_a_fault(sync_lab):
+        labs.append(sync_lab)
+        sync_lab.put("k", "v")
+        sync_lab.run("crash n1")
+
+    def test_gets_the_healed_lab(sync_lab):
+        assert sync_lab is labs[0]
+        with pytest.raises(faultline.CommandRejected):
+            sync_lab.run("restart n1")
+        sync_lab.run("expect writes within 100s")
+        assert sync_lab.get("k") == "v"
+        sync_lab.finish()
+
+    def test_gets_a_new_lab_after_finish(sync_lab):
+        assert sync_lab is not labs[0]
+        assert False
+"""
+SESSION_TEST = """
+    import pytest
+
+    @pytest.mark.asyncio
+    @pytest.mark.faultline(nodes=1, scope="session")
+    async def test_it(lab):
+        print("\\nUSED", lab, await lab.leader())
+"""
+
+
+@pytest.mark.exhaustive
+def test_shared_lab_is_healed_and_kept_only_for_a_failure(project, runtime):
+    project.write("test_a.py", SESSION_TEST)
+    project.write("test_b.py", SHARED_TESTS)
+    project.write("test_c.py", SESSION_TEST)
+    output = project.run(*project.pytest_command("-s"), code=1)
+    assert "1 failed, 4 passed" in output
+    first, second = (line for line in output.splitlines() if line.startswith("USED"))
+    assert first == second
+    (command,) = (shlex.split(line) for line in output.splitlines() if " replay " in line)
+    assert {path.parent.resolve() for path in project.basetemp.rglob("*.flt")} == {Path(command[2]).parent}
+    assert Path(command[2]).name == "lab2.flt"
+    assert_nothing_left(runtime)
+
+
+def test_plugin_loads_nothing_else(project):
     project.write(
         "test_it.py",
         """
@@ -78,18 +126,20 @@ def test_plugin_loads_nothing_else_and_needs_no_pytest_asyncio(project):
         def test_unrelated():
             assert [name for name in sys.modules if name.startswith("faultline.")] == ["faultline.pytest_plugin"]
             assert not {"cluster", "scenarios", "tui", "msgspec", "psutil", "pytest_asyncio"} & set(sys.modules)
-
-        def test_lab(lab):
-            pass
         """,
     )
-    output = project.run(*project.pytest_command(plugins=()), code=1)
-    assert "1 passed, 1 error" in output
-    assert "pip install pytest-asyncio" in output
-    assert "faultline recordings" not in output
+    assert "faultline recordings" not in project.run(*project.pytest_command(plugins=()))
 
 
-def test_users_own_lab_fixture_takes_precedence(project):
-    project.write("conftest.py", "import pytest\n@pytest.fixture\ndef lab():\n    return 'mine'")
-    project.write("test_it.py", "def test_it(lab):\n    assert lab == 'mine'")
-    project.run(*project.pytest_command())
+@pytest.mark.parametrize("source", ["conftest", "pytest_plugins", "earlier plugin"])
+def test_projects_own_fixtures_take_precedence(project, source):
+    names = ("lab", "sync_lab", "make_lab")
+    fixtures = "".join(f"@pytest.fixture\ndef {name}():\n    return 'mine'\n" for name in names)
+    project.write("conftest.py" if source == "conftest" else "fixtures.py", f"import pytest\n{fixtures}")
+    if source == "pytest_plugins":
+        project.write("conftest.py", "pytest_plugins = ['fixtures']")
+    project.write("test_it.py", f"def test_it({', '.join(names)}):\n    assert {' == '.join(names)} == 'mine'")
+    command = project.pytest_command()
+    if source == "earlier plugin":
+        command.insert(2, "-pfixtures")
+    project.run(*command)

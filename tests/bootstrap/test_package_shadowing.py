@@ -1,12 +1,10 @@
-"""Third-party packages that shadow faultline's packages or dependencies are ignored, or reported in one line."""
+"""Third-party packages that shadow faultline's packages or dependencies are ignored."""
 
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
-from itertools import product
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -37,27 +35,6 @@ def test_shadowing_packages_earlier_on_the_path_are_ignored(tmp_path: Path) -> N
     assert done.stdout.startswith("faultline, version ")
     sweep = start(tmp_path, CHECKOUT, ask=("sim", "--seeds", "0..1", "--steps", "2000", "--jobs", "2"))
     assert sweep.returncode == 0, sweep.stderr
-
-
-def test_overwritten_package_is_reported(tmp_path: Path) -> None:
-    """Simulate two wheels in one environment, where the second has overwritten files of the first."""
-    shutil.copy(CHECKOUT / "faultline_start.py", tmp_path)
-    for package in PACKAGES:
-        shutil.copytree(CHECKOUT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
-    assert start(tmp_path).returncode == 0
-    (tmp_path / "words-1.0.dist-info").mkdir()
-    (tmp_path / "words-1.0.dist-info" / "METADATA").write_text("Name: words\nVersion: 1.0\n")
-    (tmp_path / "words-1.0.dist-info" / "top_level.txt").write_text("\n".join(PACKAGES))
-    for name, content in product(PACKAGES, ("import no_such_thing", "__version__ = '1.4.1'", "raise ValueError")):
-        write_package(tmp_path, name, content)
-        done = start(tmp_path)
-        assert (done.returncode, done.stdout, done.stderr.count("\n")) == (4, "", 1)
-        message = (
-            f"the project words has overwritten faultline's package {name!r} in {tmp_path}: "
-            "install faultline in its own environment"
-        )
-        assert done.stderr.startswith(f"faultline: {message}")
-        shutil.copy(CHECKOUT / name / "__init__.py", tmp_path / name)
 
 
 def test_faultline_pythonpath_adds_modules_but_shadows_none(tmp_path: Path) -> None:

@@ -78,7 +78,7 @@ def wheel(tmp_path_factory):
     source = builder.folder / "source"
     for package in (*PACKAGES, "api"):
         shutil.copytree(CHECKOUT / package, source / package, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py"):
+    for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py", "setup.py"):
         shutil.copy(CHECKOUT / name, source)
     builder.pip("install", *pin_lower_bounds(PROJECT["build-system"]["requires"]))
     builder.pip("wheel", "--no-deps", "--no-build-isolation", source)
@@ -114,7 +114,9 @@ def command_lines(group, words=()):
 
 def test_wheel_has_type_markers_and_every_file_of_the_packages(wheel):
     with zipfile.ZipFile(wheel) as archive:
-        shipped = set(archive.namelist())
+        names = archive.namelist()
+    assert [name for name in names if not name.startswith("faultline")] == []
+    shipped = {name.removeprefix("faultline_packages/") for name in names}
     tracked = subprocess.run(
         ["git", "ls-files", *PACKAGES], cwd=CHECKOUT, capture_output=True, text=True, check=True
     ).stdout

@@ -1,33 +1,27 @@
-"""The connection between a `Lab` object and its *supervisor*, the process that runs the cluster and the checkers.
+"""The connection between the engine and a lab's *supervisor*, the process that runs the cluster and the checkers.
 
 A *lab* is a running local cluster. For example, `Lab.run("crash leader")` sends its command through a `LabClient` and
 waits for the response. The client also receives the lab's events, runs the final checks and stops the lab.
 
 Invariants:
 - Every wait ends when the lab stops.
-- Once `LabClient.stop` has returned or raised, even because of a cancellation, the supervisor has exited.
+- Once `LabClient.stop` has returned, the supervisor has exited.
 """
 
 from __future__ import annotations
 
 import asyncio
-import subprocess
 from collections.abc import Callable
 from contextlib import suppress
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros, NodeId
-from cluster.processes import launch, rundir
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
 from cluster.telemetry import traffic
 from cluster.telemetry.events import CommandDone, Event, FaultPlanApplied
-from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
-from faultline._errors import EnvironmentFailed, LabStopped, UsageError, is_deliberate
-from faultline._events import EventLog
-
-__tracebackhide__ = is_deliberate
+from faultline._errors import EnvironmentFailed, LabStopped, UsageError
 
 _EXIT_TIMEOUT_S = 6.0
 _CHECKER_TIMEOUT_S = 10.0
@@ -36,48 +30,16 @@ _CHECKER_TIMEOUT_S = 10.0
 _CHECKER_LAG_US: Micros = 150 * MS
 
 
-class _Session(LiveSession):
-    """A session that can also stop its lab without an event loop."""
-
-    def terminate(self) -> None:
-        """Stop the lab, and block until the supervisor has exited. The lab's other processes exit with it."""
-        process = self._process
-        assert process is not None, "this process started the lab"
-        self._closing = True
-        with suppress(RuntimeError):  # the event loop is closed
-            self._connection.abort()
-        try:
-            process.terminate()
-            with suppress(subprocess.TimeoutExpired):
-                process.wait(_EXIT_TIMEOUT_S)
-        finally:
-            process.kill()
-            process.wait()
-            launch.close_pipes(process)
-            rundir.remove_stale(self.run_dir.parent)
-
-
 class LabClient(LabDriver):
-    """A running lab and the task that receives its events. Create one with `open`."""
+    """A running lab and the task that receives its events. `on_batch` is called after the view has been updated."""
 
-    session: _Session
-
-    def __init__(self, session: _Session) -> None:
+    def __init__(self, session: LiveSession, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
         super().__init__(session)
-        self.loop = asyncio.get_running_loop()
-        self.event_log = EventLog(session.initial)
-        self.is_stopping = False
+        self._on_batch = on_batch
         self._responses: dict[int, CommandDone | None] = {}  # by request number; None until the response arrives
         self._applied_plans: dict[NodeId, int] = {}
-        # A TaskGroup cannot own this task: a fixture starts and stops its lab in different tasks.
-        self._receiver = asyncio.create_task(self.receive_events(), name="faultline events")
-        self._receiver.add_done_callback(self._handle_receiver_exit)
-
-    @classmethod
-    async def open(cls, spec: LabSpec) -> LabClient:
-        session = await _Session.open(spec, "python")
-        assert isinstance(session, _Session)
-        return cls(session)
+        self.receiver = asyncio.create_task(self.receive_events())
+        self.receiver.add_done_callback(lambda _: self.wake_waiters())
 
     @property
     def view(self) -> ClusterView:
@@ -86,15 +48,10 @@ class LabClient(LabDriver):
     @property
     def has_ended(self) -> bool:
         """Whether no further event will arrive."""
-        return self._receiver.done()
-
-    def _handle_receiver_exit(self, receiver: asyncio.Task[None]) -> None:
-        if receiver.cancelled() or receiver.exception() is not None:
-            self.session.terminate()
-        self.wake_waiters()
+        return self.receiver.done()
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
-        self.event_log.feed(batch)
+        self._on_batch(batch)
         for event in batch:
             if isinstance(event, FaultPlanApplied):
                 self._applied_plans[event.node] = event.version
@@ -110,31 +67,21 @@ class LabClient(LabDriver):
         if self.has_ended and not condition():
             raise self.describe_end()
 
-    def describe_end(self) -> BaseException:
-        """Return the exception that explains why the lab has stopped, normally `LabStopped`."""
-        # The receiving task itself can fail, for example if pytest-timeout's signal handler raises inside it.
-        if not self._receiver.cancelled() and (error := self._receiver.exception()) is not None:
-            return error
-        reason = self.view.traffic.failure or self.connection_error or self.view.closed or "it was terminated"
-        return LabStopped(f"the lab has stopped: {reason}")
+    def describe_end(self) -> LabStopped:
+        """Return the exception that explains why the lab has stopped."""
+        failure = self.view.traffic.failure or self.connection_error or self.receiver.exception()
+        return LabStopped(f"the lab has stopped: {failure or self.view.closed or 'it was terminated'}")
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
-    async def submit(self, text: str) -> int:
-        """Send a command and return its request number. Call `forget` with that number afterwards."""
+    async def execute(self, text: str) -> CommandDone:
+        """Send a command and return its response."""
         request = await self.session.submit(text)
         self._responses[request] = None
-        return request
-
-    async def wait_for_response(self, request: int) -> CommandDone:
         await self.wait_until(lambda: self._responses[request], None)
-        response = self._responses[request]
+        response = self._responses.pop(request)
         assert response is not None
         return response
-
-    def forget(self, request: int) -> None:
-        """Stop keeping the response to `request`."""
-        del self._responses[request]
 
     def are_faults_applied(self) -> bool:
         """Return whether the processes and the network match the active faults. Restarts need not have finished."""
@@ -155,10 +102,10 @@ class LabClient(LabDriver):
 
     # ---- start and end ----------------------------------------------------------------------------------------------
 
-    async def wait_for_start(self) -> None:
+    async def wait_for_start(self, timeout_s: float) -> None:
         """Wait until the cluster is ready. Raise `EnvironmentFailed` or `UsageError` if it cannot start."""
         if not self.view.has_user_nodes:
-            if not await self.wait_until_ready():
+            if not await self.wait_until_ready(timeout_s):
                 raise EnvironmentFailed(f"the cluster did not start: {self.describe_failure()}")
             return
         # The supervisor enforces the timeout.
@@ -208,16 +155,5 @@ class LabClient(LabDriver):
 
     async def stop(self) -> None:
         """Stop the lab and receive its last events. It is safe to call this again."""
-        self.is_stopping = True
-        try:
-            await self.session.close(end=True)
-            await asyncio.wait({self._receiver}, timeout=_EXIT_TIMEOUT_S)
-        finally:
-            self.terminate()
-
-    def terminate(self) -> None:
-        """Stop the lab without using the event loop, and block until it has stopped."""
-        self.is_stopping = True
-        self.session.terminate()
-        if not self.loop.is_closed():
-            self._receiver.cancel()
+        await self.session.close(end=True)
+        await asyncio.wait({self.receiver}, timeout=_EXIT_TIMEOUT_S)

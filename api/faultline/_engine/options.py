@@ -6,20 +6,21 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 
+from msgspec.structs import replace
+
 from cluster.commands.normalization import match_name
 from cluster.commands.settings import bug_settings
 from cluster.commands.tuning import TuningChange, parse_assignment
 from cluster.commands.words import did_you_mean
-from cluster.core.types import NODES_MAX
+from cluster.core.types import NODES_MAX, SECOND
 from cluster.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from faultline._errors import UsageError
 
-StrPath = str | os.PathLike[str]
-
 _BUILT_IN_RATE = 40.0  # the default operations per second for the built-in cluster
 _OWN_RATE = 20.0  # the default operations per second for a user's program or servers
-_SHARED_OPTIONS = ("rate", "seed", "record", "log_dir")  # valid for every kind of cluster
+_READY_TIMEOUT_MAX_S = 86_400
+_SHARED_OPTIONS = ("rate", "seed", "record", "log_dir", "ready_timeout")  # valid for every kind of cluster
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,20 +28,21 @@ class LabOptions:
     """The constructor arguments of `Lab`; see that class for their meaning. None selects the default."""
 
     nodes: int | None
-    program: StrPath | Sequence[StrPath] | None
-    servers: StrPath | None
+    program: str | Sequence[str] | None
+    servers: str | None
     workload: str | None
     rate: float | None
     seed: int | None
-    record: StrPath | None
-    log_dir: StrPath | None
+    record: str | None
+    log_dir: str | None
     voters: int | None
     profile: str | None
     bugs: str | Sequence[str] | None
-    tuning: Mapping[str, str | float] | None
+    tuning: Mapping[str, str | int | float] | None
     leader_message: str | None
     consistency: str | None
     strict: bool | None
+    ready_timeout: float | None
 
     def build_spec(self) -> LabSpec:
         """Validate the options, and convert them to a `LabSpec`.
@@ -48,12 +50,20 @@ class LabOptions:
         Raise `UsageError` if an option is invalid, or `EnvironmentFailed` if the executable of a real server, such as
         etcd, is not installed.
         """
+        if self.ready_timeout is not None and not 0 < self.ready_timeout <= _READY_TIMEOUT_MAX_S:
+            raise UsageError(
+                f"ready_timeout must be above 0 and at most {_READY_TIMEOUT_MAX_S} seconds, not {self.ready_timeout}"
+            )
         if self.servers is not None:
             spec = self._build_server_spec(self.servers)
         elif self.program is not None:
             spec = self._build_program_spec(self.program)
         else:
             spec = self._build_built_in_spec()
+        if spec.user_nodes is not None and self.ready_timeout is not None:
+            spec = replace(
+                spec, user_nodes=replace(spec.user_nodes, init_timeout_us=round(self.ready_timeout * SECOND))
+            )
         check_spec(spec)
         return spec
 
@@ -76,7 +86,7 @@ class LabOptions:
             tuning=parse_tuning(self.tuning),
         )
 
-    def _build_program_spec(self, program: StrPath | Sequence[StrPath]) -> LabSpec:
+    def _build_program_spec(self, program: str | Sequence[str]) -> LabSpec:
         from cluster.check.workloads.consistency import parse_consistency
         from cluster.external.lab import options
         from cluster.external.maelstrom.workloads import WORKLOADS
@@ -87,9 +97,9 @@ class LabOptions:
         if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
             raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
         nodes = options.parse_nodes(self.nodes, "")
-        words = [program] if isinstance(program, str | os.PathLike) else program
-        if words and os.fspath(words[0]).endswith(".toml"):
-            raise UsageError(f"{os.fspath(words[0])} is a server file, not a program: pass it as servers=")
+        words = [program] if isinstance(program, str) else program
+        if words and words[0].endswith(".toml"):
+            raise UsageError(f"{words[0]} is a server file, not a program: pass it as servers=")
         leader_type, leader_field = options.parse_leader(self.leader_message or "")
         return LabSpec(
             nodes=len(nodes),
@@ -101,7 +111,7 @@ class LabOptions:
             clients=options.parse_clients("2n", len(nodes)),
             preloads=("cluster.external.router.process",),
             user_nodes=UserNodeOptions(
-                command=options.resolve_command([os.fspath(word) for word in words]),
+                command=options.resolve_command(list(words)),
                 workload=choose("workload", self.workload or "lin-kv", list(WORKLOADS)),
                 python_path=options.user_python_path(),
                 log_dir=_absolute(self.log_dir),
@@ -112,13 +122,13 @@ class LabOptions:
             ),
         )
 
-    def _build_server_spec(self, path: StrPath) -> LabSpec:
+    def _build_server_spec(self, path: str) -> LabSpec:
         from cluster.external.lab.options import user_python_path
         from cluster.session.server_spec import build_server_spec
 
         self._reject_other_options("a server file", "servers", "workload", "strict")
         return build_server_spec(
-            os.fspath(path),
+            path,
             workload=self.workload,
             rate=_OWN_RATE if self.rate is None else self.rate,
             seed=self.seed,
@@ -147,5 +157,5 @@ def parse_tuning(tuning: Mapping[str, str | float] | None) -> tuple[TuningChange
     return tuple(parse_assignment(f"{name}={value}") for name, value in (tuning or {}).items())
 
 
-def _absolute(path: StrPath | None) -> str:
+def _absolute(path: str | None) -> str:
     return "" if path is None else os.path.abspath(path)

@@ -1,0 +1,282 @@
+"""What `Lab` and `SyncLab` share: the options, the state that the engine reports, and the requests to the engine."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import weakref
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass, field
+from pathlib import Path
+from types import NoneType
+from typing import ClassVar, Literal, TypeVar
+
+from faultline import _events
+from faultline._connection import Call, Connection, Message, StrPath, decode
+from faultline._errors import LabStopped, UsageError, is_deliberate
+from faultline._events import Event, EventLog
+from faultline._report import Report
+
+__tracebackhide__ = is_deliberate
+
+T = TypeVar("T")
+
+LEADER_TIMEOUT_S = 30.0
+
+
+@dataclass(frozen=True)
+class CommandResult:
+    """The result of a successful command.
+
+    Attributes:
+        detail: The lab's response, for people to read.
+        value: The value that a `get` read, or None.
+        fault_id: The ID of the fault that the command started, or None.
+    """
+
+    detail: str
+    value: str | None
+    fault_id: int | None
+
+
+@dataclass(frozen=True)
+class Fault:
+    """An injected fault. In `command` and `nodes`, roles such as `leader` are replaced with nodes."""
+
+    id: int
+    command: str
+    nodes: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    """Where a real server, such as etcd, accepts clients.
+
+    Attributes:
+        port: The client port.
+        group: The NAME of the `[server.NAME]` table that describes the server in the TOML file (`Lab(servers=FILE)`).
+        ports: All ports of the server, by their names in that file.
+        proxy_ports: The ports of the fault injection proxies, by the name of the port that each forwards to. The
+            servers connect to each other through these proxies.
+        pid: The server's process ID when `lab.endpoints` was read, or None if the server was down.
+        data_dir: The server's `{data}` directory. It is deleted when the lab stops.
+        log: The file with the server's output. It is deleted when the lab stops, unless the lab has a `log_dir`.
+    """
+
+    host: str
+    port: int
+    group: str
+    ports: Mapping[str, int]
+    proxy_ports: Mapping[str, int]
+    pid: int | None = field(default=None, compare=False)
+    data_dir: Path = field(default=Path(), compare=False)
+    log: Path = field(default=Path(), compare=False)
+
+    @property
+    def address(self) -> str:
+        """The client address as HOST:PORT."""
+        return f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True)
+class LabState:
+    """The state of a started lab. The engine sends it whenever it changes, before any response that depends on it."""
+
+    title: str
+    nodes: tuple[str, ...]
+    endpoints: Mapping[str, Endpoint]
+
+
+class _Updates:
+    """Receives the engine's updates. It is separate from the lab, which the reading thread must not keep alive.
+
+    Attributes:
+        failure: Why the lab stopped unexpectedly, or "".
+    """
+
+    def __init__(self) -> None:
+        self.state: LabState | None = None
+        self.events = EventLog()
+        self.failure = ""
+
+    def receive(self, update: Message) -> None:
+        if "state" in update:
+            self.state = decode(update["state"], LabState)
+        if "events" in update:
+            self.events.extend(decode(fields, getattr(_events, name)) for name, fields in update["events"])
+        if "failure" in update:
+            self.failure = update["failure"]
+            self.events.close()
+
+
+class BaseLab:
+    """A cluster of real processes with a client workload and checkers.
+
+    The cluster is the built-in Raft store by default. With `program`, each node runs your own program. With `servers`,
+    the nodes are real servers such as etcd, which a TOML *server file* describes.
+
+    Args:
+        nodes: The number of nodes, by default 5. With `servers`, the server file sets the number instead.
+        program: The command of a node that speaks the Maelstrom protocol, as for `faultline own`.
+        servers: The path of a server file.
+        workload: The client workload for `program` or `servers`, such as "broadcast". With `servers`, "none" runs no
+            clients.
+        rate: The workload's operations per second. With 0, it is off until a `workload` command.
+        seed: The seed for all random choices, by default a random one.
+        record: The path of a new recording for `faultline replay`.
+        log_dir: The directory in which to keep the output of a program or of servers.
+        voters: The number of voting nodes of the built-in cluster.
+        profile: The timing profile of the built-in cluster: "demo", "lan" or "wan".
+        bugs: Protocol bugs to inject into the built-in cluster, as for `--break`.
+        tuning: Gossip and failure detector settings of the built-in cluster, as for `--set`.
+        leader_message: The message that identifies a program's leader, as `TYPE` or `TYPE.TERM_FIELD`.
+        consistency: The consistency models for a program's transactions, separated by commas.
+        strict: Whether a warning about `program` or `servers` makes the verdict "violation".
+        ready_timeout: The seconds to wait for startup. The default is 20 for the built-in cluster, 10 for each node of
+            a program, and 30 for each server.
+
+    Raises:
+        UsageError: An option is invalid, or does not apply to this kind of cluster.
+        EnvironmentFailed: A server's program is not installed.
+    """
+
+    _PUBLIC_NAME: ClassVar[str]
+    _BLOCK: ClassVar[str]  # the statement that starts the lab
+
+    def __init__(
+        self,
+        *,
+        nodes: int | None = None,
+        program: StrPath | Sequence[StrPath] | None = None,
+        servers: StrPath | None = None,
+        workload: str | None = None,
+        rate: float | None = None,
+        seed: int | None = None,
+        record: StrPath | None = None,
+        log_dir: StrPath | None = None,
+        voters: int | None = None,
+        profile: Literal["demo", "lan", "wan"] | None = None,
+        bugs: str | Sequence[str] | None = None,
+        tuning: Mapping[str, str | float] | None = None,
+        leader_message: str | None = None,
+        consistency: str | None = None,
+        strict: bool = False,
+        ready_timeout: float | None = None,
+    ) -> None:
+        self._options = {
+            "nodes": nodes,
+            "program": program,
+            "servers": servers,
+            "workload": workload,
+            "rate": rate,
+            "seed": seed,
+            "record": record,
+            "log_dir": log_dir,
+            "voters": voters,
+            "profile": profile,
+            "bugs": bugs,
+            "tuning": tuning,
+            "leader_message": leader_message,
+            "consistency": consistency,
+            "strict": bool(strict) or None,
+            "ready_timeout": ready_timeout,
+        }
+        self._cwd = os.getcwd()
+        self._recording = Path(os.path.abspath(record)) if record else None
+        self._was_entered = False
+        self._is_stopping = False
+        self._fault_keys = itertools.count()
+        self._finishing: Call[Report] | None = None
+        self._connect()
+
+    def _connect(self) -> None:
+        """Start an engine, which validates the options."""
+        self._environ = dict(os.environ)
+        updates = self._updates = _Updates()
+        self._engine = Connection("lab", updates.receive, self._cwd)
+        self._engine.exited.add_done_callback(lambda _: updates.events.close())
+        weakref.finalize(self, self._engine.close)
+        try:
+            self._engine.call(NoneType, "configure", options=self._options).wait()
+        except BaseException:
+            self._engine.close()
+            raise
+
+    def __repr__(self) -> str:
+        state = self._updates.state
+        return f"<faultline.{self._PUBLIC_NAME}{', not started' if state is None else ' ' + state.title}>"
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The names of the nodes, such as "n1" or "etcd1"."""
+        return self._get_state().nodes
+
+    @property
+    def endpoints(self) -> Mapping[str, Endpoint]:
+        """The client endpoint of each server that has a port, by name. It is empty unless the lab runs servers."""
+        return dict(self._get_state().endpoints)
+
+    @property
+    def recording(self) -> Path | None:
+        """The path of the recording, if there is one. The file is complete once the lab has stopped."""
+        return self._recording
+
+    def _get_state(self) -> LabState:
+        if self._updates.state is None:
+            raise UsageError(
+                f"the lab has not started: use it inside `{self._BLOCK} faultline.{self._PUBLIC_NAME}(...) as lab`"
+            )
+        return self._updates.state
+
+    @property
+    def _is_running(self) -> bool:
+        return self._was_entered and self._engine.is_usable and not (self._is_stopping or self._updates.failure)
+
+    def _request(self, result_type: type[T], method: str, **arguments: object) -> Call[T]:
+        """Call a method of the engine's lab. Raise `UsageError` if the lab has not started, or has finished."""
+        self._get_state()
+        if self._is_stopping:
+            raise UsageError(
+                f"the lab has finished: it cannot be used after `finish()` or outside its `{self._BLOCK}` block"
+            )
+        return self._engine.call(result_type, method, **arguments)
+
+    def _request_start(self) -> Call[None]:
+        if self._was_entered:
+            raise UsageError("a lab can be started only once: create a new one")
+        self._was_entered = True
+        if os.environ != self._environ:  # the lab's processes inherit the engine's environment
+            self._engine.close()
+            self._connect()
+        return self._engine.call(NoneType, "start")
+
+    def _request_fault_end(self, key: int) -> Call[None] | None:
+        """Heal the fault that `start_fault` started under `key`. Return None if the lab has stopped."""
+        return self._request(NoneType, "end_fault", key=key) if self._is_running else None
+
+    def _request_finish(self) -> Call[Report]:
+        if self._finishing is None:
+            self._finishing = self._request(Report, "finish")
+        return self._finishing
+
+    def _follow_events(self) -> Iterator[Event | Future[None]]:
+        """Yield the events, and the futures to wait for between them."""
+        self._get_state()
+        yield from self._updates.events.follow()
+        if self._updates.failure or not self._is_stopping:
+            raise LabStopped(self._updates.failure or f"the lab has stopped: {self._engine.exited.result()}")
+
+    def _start(self) -> None:
+        """Start the lab, and block until it is ready."""
+        start = self._request_start()
+        try:
+            start.wait()
+        except BaseException:
+            self._stop()
+            raise
+
+    def _stop(self) -> None:
+        """Stop the lab if it is still running, and block until its processes have exited."""
+        self._is_stopping = True
+        self._engine.close()

@@ -1,0 +1,113 @@
+"""Implements `faultline.check`."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+from cluster.check.history_checker import INVALID, LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
+from cluster.check.register.initial_values import UNSTATED, parse_initial_value
+from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
+from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
+from cluster.check.reporting.workloads import WorkloadReport
+from cluster.check.workloads.consistency import parse_consistency
+from cluster.check.workloads.registry import WORKLOADS
+from cluster.session.history_files import REGISTER_WORKLOAD, CheckObserver, CheckOptions, check_file, check_text
+from cluster.text.plaintext import mask_controls
+from faultline._engine.options import choose
+from faultline._errors import UsageError
+from faultline._histories import CheckReport
+from faultline._verdicts import Verdict
+
+_VERDICTS: dict[str, Verdict] = {
+    LINEARIZABLE: "pass",
+    NOT_LINEARIZABLE: "violation",
+    "valid": "pass",
+    "invalid": "violation",
+    "vacuous": "vacuous",
+}
+
+
+class _WarningObserver(CheckObserver):
+    def __init__(self) -> None:
+        self.messages: list[str] = []
+
+    def warn(self, message: str) -> None:
+        self.messages.append(message)
+
+
+def check(
+    *,
+    path: str | None = None,
+    cwd: str = "",
+    text: str = "",
+    workload: str | None,
+    consistency: str | None,
+    initial: str | None,
+    steps: int | None,
+    strict: bool,
+) -> tuple[CheckReport, list[str]]:
+    """Check the file `path`, or else `text`. Return the report, and the warnings about the file. `initial` is JSON."""
+    steps = STEPS_MAX if steps is None else steps
+    if steps < 1:
+        raise UsageError(f"steps must be at least 1, not {steps}")
+    options = CheckOptions(
+        steps_max=steps,
+        initial=UNSTATED if initial is None else parse_initial_value(initial),
+        workload="" if workload is None else choose("workload", workload, [REGISTER_WORKLOAD, *WORKLOADS]),
+        consistency=() if consistency is None else parse_consistency(consistency),
+        strict=strict,
+    )
+    observer = _WarningObserver()
+    if path is None:
+        report = check_text(text, options, observer)
+    else:
+        os.chdir(cwd)
+        report = check_file("./-" if path == "-" else path, options, observer)
+    if isinstance(report, RegisterReport):
+        return _convert_registers(path or "history", report), observer.messages
+    return _convert_workload(path or "history", report), observer.messages
+
+
+def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
+    operations, result, elapsed_ms = report
+    witnesses = report.build_witnesses()
+    verdict = _VERDICTS.get(result.verdict, "unknown")
+    lines = [format_verdict(source, operations, result, elapsed_ms), *format_details(operations, result, witnesses)]
+    details = msgspec.json.decode(msgspec.json.encode(build_json_report(operations, result, witnesses, elapsed_ms)))
+    return CheckReport(
+        verdict=verdict,
+        reason=_join_unless_passed(verdict, lines),
+        details=details,
+        warnings=_list_warnings(details),
+        linearizable={LINEARIZABLE: True, INVALID: True, NOT_LINEARIZABLE: False}.get(result.verdict),
+        workload=REGISTER_WORKLOAD,
+        operations=operations.count,
+        anomalies=(NOT_LINEARIZABLE,) if result.findings else (),
+    )
+
+
+def _convert_workload(source: str, report: WorkloadReport) -> CheckReport:
+    verdict = _VERDICTS.get(report.result.verdict, "unknown")
+    details = msgspec.json.decode(msgspec.json.encode(report.build_document()))
+    return CheckReport(
+        verdict=verdict,
+        reason=_join_unless_passed(verdict, report.format_lines(source, DEFAULT_WIDTH)),
+        details=details,
+        warnings=_list_warnings(details),
+        linearizable=None,
+        workload=report.workload,
+        operations=report.operation_count,
+        anomalies=tuple(anomaly.name for anomaly in report.result.anomalies),
+    )
+
+
+def _list_warnings(details: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(mask_controls(warning["summary"]) for warning in details["warnings"])
+
+
+def _join_unless_passed(verdict: Verdict, lines: list[str]) -> str:
+    return "" if verdict == "pass" else "\n".join(map(mask_controls, lines))
