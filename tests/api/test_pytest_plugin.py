@@ -135,11 +135,11 @@ def test_plugin_loads_nothing_else(project):
 def test_projects_own_fixtures_take_precedence(project, source):
     names = ("lab", "sync_lab", "make_lab")
     fixtures = "".join(f"@pytest.fixture\ndef {name}():\n    return 'mine'\n" for name in names)
-    project.write("conftest.py" if source == "conftest" else "fixtures.py", f"import pytest\n{fixtures}")
+    project.write("conftest.py" if source == "conftest" else "own_fixtures.py", f"import pytest\n{fixtures}")
     if source == "pytest_plugins":
-        project.write("conftest.py", "pytest_plugins = ['fixtures']")
+        project.write("conftest.py", "pytest_plugins = ['own_fixtures']")
     project.write("test_it.py", f"def test_it({', '.join(names)}):\n    assert {' == '.join(names)} == 'mine'")
     command = project.pytest_command()
     if source == "earlier plugin":
-        command.insert(2, "-pfixtures")
+        command.insert(2, "-pown_fixtures")
     project.run(*command)
