@@ -9,6 +9,7 @@ from cluster.core.types import MS, Micros
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.workload import LEADER_TIMEOUT_US
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 
 _STAGE_TIMEOUT_US: Micros = 500 * MS
 
@@ -48,4 +49,4 @@ async def _start_workload(lab: Lab) -> None:
 async def _send_first_rumour(lab: Lab) -> None:
     """Send a rumour once all nodes are reporting, so that every lab shows and measures gossip propagation."""
     if await lab.event_hub.wait_until(lambda view: all(node.state for node in view.nodes.values()), LEADER_TIMEOUT_US):
-        lab.nodes.send_command(lab.rng.choice(lab.launcher.nodes), "rumour", "lab started")
+        lab.nodes.send_command(lab.rng.choice(lab.launcher.nodes), "rumour", STARTUP_RUMOUR)

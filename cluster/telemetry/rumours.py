@@ -17,6 +17,7 @@ from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.events import RumourLearned
 from cluster.telemetry.view import RUMOURS_MAX, ClusterView, Rumour
 
+STARTUP_RUMOUR: Final = "lab started"
 _EVICTED_MAX: Final = NODES_MAX * RUMOURS_PER_NODE_MAX
 
 

@@ -12,6 +12,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.log_lines import KIND_CHECK, KIND_RUMOUR, LogLine
 from cluster.telemetry.outages import peer_outages
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
@@ -119,7 +120,12 @@ def _ask_about_episode(view: ClusterView, episode: Sequence[LogLine], screen: st
     pause = [*_ask_about_pause(view, episode[0].fault)] if episode else []
     tolerated = [question for node, question in pause if node not in first_suspicions]
     suspicions = [*first_suspicions.values(), *tolerated]
-    rumours = [_ask_about_rumour(view, line.at_us) for line in episode if line.kind == KIND_RUMOUR]
+    # The user did not send the startup rumor, so it is of interest only on the screen that shows it.
+    rumours = [
+        _ask_about_rumour(view, line.at_us)
+        for line in episode
+        if line.kind == KIND_RUMOUR and (screen == "gossip" or line.text != STARTUP_RUMOUR)
+    ]
     is_about_detection = screen in ("gossip", "detector") or (bool(pause) and screen != "raft")
     questions = [*suspicions, *elections] if is_about_detection else [*elections, *suspicions]
     return [*filter(None, rumours), *questions]

@@ -17,10 +17,11 @@ from cluster.core.types import MS, SECOND
 from cluster.session import rolling_trace
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
-from cluster.telemetry.events import CheckStatusChanged, SupervisorTick
+from cluster.telemetry.events import CheckStatusChanged, RumourLearned, SupervisorTick
 from cluster.telemetry.fold import fold
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
 from cluster.telemetry.replica_events import to_telemetry_event
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.telemetry.turn_reports import encode_turn_reports
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.live_reports import START_US, events, loss_report, note_of
@@ -33,6 +34,7 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
+from tui.modes.lab.questions import list_notable_questions
 
 # A follower is paused twice, the second time too briefly to be suspected. Later the leader is partitioned.
 RUN = Setup(
@@ -283,3 +285,13 @@ async def test_help_search_for_why_finds_the_key():
         await lab.pilot.press("enter")
         await until(lab.pilot, lambda: lab.debug_view.reasons)
         assert isinstance(lab.debug_view.reasons[0].claim, SuspicionStarted)
+
+
+@pytest.mark.parametrize(
+    ("text", "screen", "topics"),
+    [(STARTUP_RUMOUR, "live", []), (STARTUP_RUMOUR, "gossip", ["rumor"]), ("tea", "live", ["rumor"])],
+)
+def test_startup_rumour_is_offered_only_on_the_gossip_screen(text, screen, topics):
+    started = RumourLearned("n1", START_US, origin="n1", key="r1", version=1, sender="n1", text=text)
+    view = fold(fold(EMPTY, healthy().lab), started)
+    assert [question.topic for question in list_notable_questions(view, screen)] == topics

@@ -236,7 +236,7 @@ def _draw_observer_outages(
 
 
 def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, held_us: Micros, *, ascii: bool) -> None:
-    """Draw the time axis, labelled in seconds before its end, which is `held_us` before now."""
+    """Draw the time axis, labelled in seconds before now. It ends `held_us` before now."""
     y = layout.time_axis_row
     # Without a row for captions, the labels replace the tick marks.
     label_row = y + layout.has_captions
@@ -250,7 +250,7 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, held_us: Mi
     )
     for age_us in range(step_us, axis.column_count * axis.column_us, step_us):
         column = axis.column_count - 1 - round(age_us / axis.column_us)
-        text = f" −{age_us / SECOND:g} s "
+        text = f" −{round((age_us + held_us) / SECOND, 1):g} s "
         if column >= len(text) // 2:
             canvas.put(axis.left_x + column, y, tick, "line")
             canvas.put(axis.left_x + column - len(text) // 2, label_row, text, "axis")

@@ -127,6 +127,7 @@ def test_chart_holds_the_whole_episode_until_the_next(pause_ms):
     for row in ("n2 state", "▸akka", "heartbeats"):
         assert line_with(drawn(late), row) == line_with(drawn(early), row)
     assert "88.0 s ago" in line_with(drawn(late), "lab time")
+    assert "−90 s" in line_with(drawn(late), "lab time")
     late.store.apply_events((process(pause_ms + 95_000, "n2", "down"), e.SupervisorTick(at(pause_ms + 96_000), 0)))
     assert "PAUSED" not in line_with(drawn(late), "n2 state")
     assert "now" in line_with(drawn(late), "lab time")
