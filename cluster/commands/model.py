@@ -24,7 +24,7 @@ from cluster.commands.verbs.network import (
     Throttle,
     Truncate,
 )
-from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Wipe
+from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Stop, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Expect, Repeat
 from cluster.commands.verbs.settings import SetSetting, Tune
@@ -132,6 +132,7 @@ __all__ = [
     "ShapedPartition",
     "Skew",
     "StepPace",
+    "Stop",
     "Targets",
     "Thaw",
     "Throttle",

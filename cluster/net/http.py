@@ -7,7 +7,7 @@ import re
 from contextlib import closing
 from typing import NamedTuple
 
-from cluster.external.server_file.model import LOOPBACK
+from cluster.external.server_file.addresses import LOOPBACK, format_address
 from cluster.net.loopback import Connection, InvalidResponse
 
 _HEADERS_MAX = 200
@@ -22,18 +22,18 @@ class Response(NamedTuple):
     is_reusable: bool
 
 
-async def fetch(port: int, path: str, body: bytes | None, bytes_max: int) -> Response:
+async def fetch(port: int, path: str, body: bytes | None, bytes_max: int, host: str = LOOPBACK) -> Response:
     """Send one request on a new connection, and read its response. Raise `OSError` on failure. There is no timeout."""
-    with closing(await Connection.open(port)) as connection:
-        connection.send(build_request(port, path, body))
+    with closing(await Connection.open(port, host)) as connection:
+        connection.send(build_request(port, path, body, host))
         return await read_response(connection.reader, bytes_max)
 
 
-def build_request(port: int, path: str, body: bytes | None = None) -> bytes:
+def build_request(port: int, path: str, body: bytes | None = None, host: str = LOOPBACK) -> bytes:
     """Return a GET request, or a POST request if there is a body."""
     if body is None:
-        return f"GET {path} HTTP/1.1\r\nHost: {LOOPBACK}:{port}\r\n\r\n".encode()
-    head = f"POST {path} HTTP/1.1\r\nHost: {LOOPBACK}:{port}\r\nContent-Type: application/json\r\n"
+        return f"GET {path} HTTP/1.1\r\nHost: {format_address(host, port)}\r\n\r\n".encode()
+    head = f"POST {path} HTTP/1.1\r\nHost: {format_address(host, port)}\r\nContent-Type: application/json\r\n"
     return f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
 
 

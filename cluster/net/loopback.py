@@ -1,4 +1,4 @@
-"""A TCP connection to a server on the loopback interface, for probes and workload clients."""
+"""A TCP connection to a server, by default on the loopback interface, for probes and workload clients."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ class Connection:
         self._writer = writer
 
     @classmethod
-    async def open(cls, port: int) -> Connection:
-        return cls(*await asyncio.open_connection(LOOPBACK, port))
+    async def open(cls, port: int, host: str = LOOPBACK) -> Connection:
+        return cls(*await asyncio.open_connection(host, port))
 
     @property
     def is_open(self) -> bool:

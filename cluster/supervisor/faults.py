@@ -154,13 +154,15 @@ class FaultInjector:
         self.schedule_expiry()
 
     def _crash(self, node: NodeId) -> None:
-        fault_id = next(
-            fault.id for fault in self._fault_table.active() if fault.kind == "crash" and node in fault.targets
-        )
-        if self._fleet.should_run(node):
-            self._fleet.set_running(node, False, f"crash #{fault_id}")
+        faults = self._fault_table.active()
+        fault = next(fault for fault in faults if isinstance(fault.command, model.Crash) and node in fault.targets)
+        reason = f"{fault.kind} #{fault.id}"
+        if self._fleet.should_run(node) and isinstance(fault.command, model.Stop):
+            self._members.stop_node(node, reason)
+        elif self._fleet.should_run(node):
+            self._fleet.set_running(node, False, reason)
         # Kill before unpausing, so that a stopped process never runs again. Its successor starts unpaused.
-        self._fleet.set_paused(node, self._fault_table.frozen, f"crash #{fault_id}")
+        self._fleet.set_paused(node, self._fault_table.frozen, reason)
         self._crashed.add(node)
 
     def _pause_reason(self, node: NodeId) -> str:

@@ -26,6 +26,8 @@ from cluster.processes.zygote import Continued, Exited, Refused, Report, Started
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged, UnexpectedExit
 
+STOP_GRACE_S = 30.0  # a process that has not shut down after this long is killed, as in Kubernetes
+
 
 class Launch(NamedTuple):
     """The parameters with which a process is started."""
@@ -58,6 +60,7 @@ class ManagedProcess:
     pid: int = 0
     is_stopped: bool = False  # SIGSTOP was sent, and no SIGCONT since
     is_killed: bool = False  # SIGKILL was sent
+    is_stopping: bool = False  # a shutdown signal was sent
     state: str = "down"  # as last reported in `ProcessChanged`
     is_ready: bool = False  # the node has reported that it is serving
     log_path: Path = Path()  # shared by all epochs
@@ -108,6 +111,9 @@ class Fleet:
 
     def should_run(self, name: str) -> bool:
         return self._members[name].should_run
+
+    def is_stopping(self, name: str) -> bool:
+        return self._members[name].is_stopping
 
     def never_started(self, name: str) -> bool:
         """Return whether the member still awaits its first start. A lab starts its processes in stages."""
@@ -163,10 +169,18 @@ class Fleet:
         member = self._members[name]
         member.should_run = member.should_pause = False
         member.reason = reason
-        if member.process_name:
+        if member.process_name and not member.is_stopping:
+            member.is_stopping = True
             if member.is_stopped:
                 self._send_sigcont(member)
             self._children.signal(member.process_name, signum, includes_descendants=False)
+            asyncio.get_running_loop().call_later(STOP_GRACE_S, self._kill_if_running, member.process_name)
+
+    def _kill_if_running(self, process_name: str) -> None:
+        if member := self._by_process.get(process_name):
+            member.is_killed = True
+            member.reason = f"did not stop within {STOP_GRACE_S:g} s"
+            self._children.signal(process_name, signal.SIGKILL)
 
     def _reconcile(self, member: ManagedProcess) -> None:
         """Move the member one step toward its desired state, by signalling or starting its process if necessary."""
@@ -252,13 +266,15 @@ class Fleet:
 
     def _handle_exit(self, member: ManagedProcess, exit: Exit) -> None:
         del self._by_process[member.process_name]
-        expected = member.is_killed or not member.should_run
+        expected = member.is_killed or member.is_stopping or not member.should_run
         if member.is_killed:
             reason = f"{exit.signal or exit.description} ({member.reason})"
+        elif member.is_stopping:
+            reason = f"shut down ({exit.description})"
         else:
             reason = exit.description if member.should_run else member.reason
         member.process_name = ""
-        member.is_stopped = False
+        member.is_stopped = member.is_stopping = False
         self._report_state(member, "down", reason)
         pid = member.pid
         member.pid = 0

@@ -7,6 +7,7 @@ parameters for starting that process.
 from __future__ import annotations
 
 import shutil
+import signal
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -110,6 +111,9 @@ class ProcessLauncher:
         with suppress(OSError):  # on a full disk, for example, the node hits the same error and reports it on exit
             self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
         self._fleet.set_running(node, True, reason)
+
+    def stop_node(self, node: NodeId, reason: str) -> None:
+        self._fleet.stop(node, signal.SIGTERM, reason)
 
     def start_clients(self, reason: str) -> None:
         for client in self._fleet.clients:

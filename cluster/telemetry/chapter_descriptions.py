@@ -40,11 +40,13 @@ def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.Fault
     if previous := before.faults.get(event.id):
         # A partial restart is reported as another `FaultBegan` for the same fault, with fewer targets.
         restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
-        return _describe_restart(restarted, view) if restarted and event.kind == "crash" else ""
+        return _describe_restart(restarted, view) if restarted and event.kind in ("crash", "stop") else ""
     subject, are = _subject_and_verb(event.targets, view)
     match event.kind:
         case "crash":
             return f"{subject} {are} killed"
+        case "stop":
+            return f"{subject} {are} stopped"
         case "pause":
             return f"{subject} {are} paused"
         case "isolate":
@@ -65,7 +67,7 @@ def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.Fault
         return ""
     subject, are = _subject_and_verb(previous.fault.targets, view)
     match previous.fault.kind:
-        case "crash":
+        case "crash" | "stop":
             return _describe_restart(previous.fault.targets, view)
         case "pause":
             return f"{subject} {'resume' if are == 'are' else 'resumes'}"

@@ -154,7 +154,7 @@ def _are_possible_servers(lab: e.LabOpened) -> bool:
                 server.group,
                 server.client,
                 server.client_address,
-                *(port.name for port in server.ports),
+                *(text for port in server.ports for text in (port.name, port.host)),
             )
         )
         for server in lab.servers

@@ -13,7 +13,8 @@ import msgspec
 
 from cluster.commands.dialect import Dialect, server_dialect
 from cluster.core.types import NodeId
-from cluster.external.server_file.model import LOOPBACK, Server, ServerFile
+from cluster.external.server_file.addresses import LOOPBACK, format_address
+from cluster.external.server_file.model import Server, ServerFile
 
 # The values of `NodeTraffic.role`. It is "" for a server that is down, is not ready yet, or has no *role probe* (a
 # periodic query for its role, defined in the server file).
@@ -28,10 +29,11 @@ class ServerPort(msgspec.Struct, frozen=True, array_like=True):
     name: str
     port: int
     proxy_port: int = 0
+    host: str = LOOPBACK
 
     @property
     def address(self) -> str:
-        return f"{LOOPBACK}:{self.port}"
+        return format_address(self.host, self.port)
 
     @property
     def proxy_address(self) -> str:
@@ -47,9 +49,10 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         group: The name of its `[server.NAME]` table, such as "etcd".
         client: The URL that the workload uses, such as "etcd://127.0.0.1:15002"; "adapter" if a user's program sends
             the requests instead; or "" if the workload does not use this server.
-        command: The command line, for display.
+        command: The command line, for display. It is "" for a server that was already running.
         has_role: Whether it has a role probe.
-        client_address: The HOST:PORT at which applications connect, or "" if the server has no ports.
+        client_address: The HOST:PORT at which applications connect, or "" if the server has no ports. For a server
+            that was already running, this is its proxy.
     """
 
     node: NodeId
@@ -60,6 +63,10 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     command: str = ""
     has_role: bool = False
     client_address: str = ""
+
+    @property
+    def is_attached(self) -> bool:
+        return not self.command
 
     @property
     def proxied(self) -> tuple[str, ...]:

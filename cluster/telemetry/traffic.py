@@ -116,6 +116,7 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
         is_throttled: Whether the router has stopped reading the node's stdout because a receiver's queue is full.
         role: The role that a server reported when it was last polled. Several servers can claim to be the leader.
         term: The term that the server reported with its role, or 0.
+        shard: The shard that the server reported when it was last a leader, or "".
     """
 
     node: NodeId
@@ -131,6 +132,7 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     is_throttled: bool = False
     role: str = ""
     term: int = 0
+    shard: str = ""
 
 
 class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -1,4 +1,4 @@
-"""Process commands: `pause`, `resume`, `crash`, `restart` and `wipe`.
+"""Process commands: `pause`, `resume`, `crash`, `stop`, `restart` and `wipe`.
 
 `for_us` is the duration of a pause or crash. 0 selects the default duration, which `cluster.commands.model` defines.
 """
@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from cluster.commands.command import NodeCommand, duration_suffix
+from cluster.commands.dialect import LabKind
 from cluster.commands.line_reader import Line, take_targets
 from cluster.commands.verb import (
     ANY_TARGET,
@@ -43,6 +44,13 @@ class Crash(NodeCommand, frozen=True, kw_only=True):
         return self.targets
 
 
+class Stop(Crash, frozen=True, kw_only=True):
+    """Shuts servers down gracefully. Otherwise it is a crash: they restart when the fault ends."""
+
+    def canonical(self) -> str:
+        return f"stop {self.targets_text}{duration_suffix(self.for_us)}"
+
+
 class Resume(NodeCommand, frozen=True):
     """Ends the pauses of the target nodes. Their other faults stay active.
 
@@ -77,6 +85,10 @@ def _parse_pause(line: Line) -> Pause:
 
 def _parse_crash(line: Line) -> Crash:
     return line.end_with(Crash(targets=take_targets(line), for_us=line.for_us))
+
+
+def _parse_stop(line: Line) -> Stop:
+    return line.end_with(Stop(targets=take_targets(line), for_us=line.for_us))
 
 
 def _parse_restart(line: Line) -> Restart:
@@ -116,6 +128,20 @@ VERBS = (
         example="crash leader",
         labs=EVERY_LAB,
         fault=FaultDisplay("✖", "x", "crash", style="dead", label="✖ crash"),
+    ),
+    Verb(
+        verb="stop",
+        read=_parse_stop,
+        usage="stop T",
+        group="process",
+        lasts=True,
+        words=(ANY_TARGET,),
+        danger=DANGER_MEMORY_LOSS,
+        help="Shut the servers down gracefully, with their stop signal (SIGTERM by default).",
+        undo="restart from disk",
+        example="stop leader for 5s",
+        labs=(LabKind.SERVERS,),
+        fault=FaultDisplay("✖", "x", "crash", style="dead", label="✖ stop"),
     ),
     Verb(
         verb="restart",

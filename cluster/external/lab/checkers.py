@@ -50,6 +50,7 @@ _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.TWO_LEADERS: ELECTION_SAFETY,
     ProblemKind.CRASH: NO_CRASHES,
 }
+_SHARD_ADVICE = "; if each leads its own shard, set role.shard in the server file"
 _READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
 _LATENCIES_MAX = 2_000_000
 _WARNINGS_MAX = 200  # of different kinds
@@ -133,7 +134,8 @@ class UserNodeCheckers(Checkers):
                 self.idle_faults.record_traffic(event)
                 for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
                     kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
-                    self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap)))
+                    advice = "" if self._active_fault_ids or self._recovered_us else _SHARD_ADVICE
+                    self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
             case MessagesManipulated():
                 self._were_requests_blocked = True
             case RoleReported(role="leader") if event.term:
@@ -189,7 +191,9 @@ class UserNodeCheckers(Checkers):
 
     def _count_checked(self) -> dict[str, int]:
         """Return how many items (messages, servers, requests or terms) each check has examined."""
-        checked = {NO_CRASHES: len(self._servers)} if self._servers else {PROTOCOL: self._traffic.messages}
+        checked = {} if self._servers else {PROTOCOL: self._traffic.messages}
+        if started := sum(not server.is_attached for server in self._servers):  # no other exit can be observed
+            checked[NO_CRASHES] = started
         if any(server.client and server.client.command for server in self._servers):
             checked[PROTOCOL] = self.stats.counts["invoke"]
         if self._terms_seen:

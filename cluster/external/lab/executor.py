@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Container
 from functools import partial
 
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
+from cluster.commands.roster import Roster
 from cluster.commands.targets import is_client_or_port
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
+from cluster.core.types import NodeId
 from cluster.external.lab.lab import UserNodeLab
 from cluster.external.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
@@ -57,7 +60,27 @@ class UserNodeExecutor(CommandExecutor):
             raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
             self._lab.workload.rate = _DEFAULT_RATE
+        if isinstance(parsed, model.Freeze | model.RunTo):
+            self._check_not_attached("freeze", self._lab.launcher.nodes)
+        if isinstance(parsed, model.Wipe | model.Restart) and self._lab.target.attached:
+            command = parsed.resolved(build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30)))
+            self._check_not_attached(command.verb, command.targets)
         return super()._dispatch(command, issuer, text)
+
+    def _pause_or_crash(
+        self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
+    ) -> CommandResult:
+        self._check_not_attached(fault.verb, fault.targets)
+        return super()._pause_or_crash(fault, roster, issuer, text)
+
+    def _check_not_attached(self, verb: str, nodes: Container[NodeId]) -> None:
+        for node in self._lab.target.attached:
+            if node in nodes:
+                name = self._lab.target.programs[node].name
+                raise UsageError(
+                    f"cannot {verb} {name}, which faultline did not start; "
+                    f"use a network fault, such as 'reject client | {name}'"
+                )
 
     def _check_phase(self, command: BaseCommand) -> None:
         """Raise `UsageError` if the lab's phase (such as starting, running or finished) does not allow `command`."""

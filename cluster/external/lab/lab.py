@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import os
 import random
-import signal
+import re
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
@@ -23,6 +23,7 @@ from cluster.external.lab.crash_logs import find_error
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.lab.router_link import RouterLink
+from cluster.external.lab.target import Program
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.nemesis import Nemesis
 from cluster.processes.owner import ProcessOwner
@@ -47,7 +48,17 @@ FOREVER_US: Micros = 365 * 86_400 * SECOND
 ADAPTER_RESTART_S = 1.0
 STOP_TIMEOUT_S = 8.0  # for all graceful shutdowns at the end of the run
 
-_FOREGROUND_ADVICE = "; a server must stay in the foreground, and a command that runs once belongs in [setup.{}]"
+_ROOT_ERROR = re.compile(r'as root\b|"root" execution', re.IGNORECASE)
+
+
+def _advise_after_exit(program: Program, exit: e.UnexpectedExit) -> str:
+    if program.setup is None:
+        return ""
+    if exit.exit_code == 0:
+        return f"; a server must stay in the foreground, and a command that runs once belongs in [setup.{program.name}]"
+    if os.geteuid() == 0 and not program.setup.user and any(_ROOT_ERROR.search(line) for line in exit.log_tail):
+        return '; set user = "nobody" in its table'
+    return ""
 
 
 class RouterWorkload(Workload):
@@ -162,7 +173,7 @@ class UserNodeLab(Lab):
     async def _start_nodes(self) -> None:
         """Start each node and setup step after its dependencies, and wait for all. The router reports a slow node."""
         programs = {name: program for name, program in self.target.programs.items() if not program.is_adapter}
-        waiting = list(programs)
+        waiting = [name for name in programs if name not in self.target.attached]
 
         def list_startable(view: ClusterView) -> list[NodeId]:
             return [node for node in waiting if self._are_up(view, programs[node].depends_on)]
@@ -234,7 +245,7 @@ class UserNodeLab(Lab):
         await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
-            await self.checkers.finish(self._describe_omissions())
+            await self.checkers.finish([*filter(None, [response.text]), *self._describe_omissions()])
             if self.phase == traffic.PHASE_FINISHING:
                 self._enter_phase(traffic.PHASE_FINISHED)
 
@@ -250,20 +261,22 @@ class UserNodeLab(Lab):
 
     def _have_nodes_recovered(self, view: ClusterView) -> bool:
         return all(
-            (node.process == "up" and node.epoch == self.fleet.epoch(name)) or not self.fleet.should_run(name)
+            (node.process == "up" and node.epoch == self.fleet.epoch(name) and not self.fleet.is_stopping(name))
+            or not self.fleet.should_run(name)
             for name, node in view.nodes.items()
         )
 
     async def stop_gracefully(self) -> None:
         """Shut down the servers that have a stop signal, each before those that it depends on."""
-        running = {name: each for name, each in self.target.programs.items() if each.stop_signal}
+        programs = self.target.programs
+        running = {name for name, program in programs.items() if program.stop_signal}
         with suppress(TimeoutError):
             async with asyncio.timeout(STOP_TIMEOUT_S):
                 while running:
-                    needed = {name for program in running.values() for name in program.depends_on}
-                    last = running.keys() - needed
+                    last = running.difference(*(programs[name].depends_on for name in running))
+                    running -= last
                     for name in last:
-                        self.fleet.stop(name, signal.Signals(running.pop(name).stop_signal), "the lab ended")
+                        self.launcher.stop_node(name, "the lab ended")
                     await self.fleet.wait_for_exit(last)
 
     # ---- events -----------------------------------------------------------------------------------------------------
@@ -291,7 +304,8 @@ class UserNodeLab(Lab):
                 self.finish()
 
     def _start_adapter(self, node: NodeId) -> None:
-        if self.fleet.should_run(node) and not self.is_shutting_down and self.phase != traffic.PHASE_FAILED:
+        is_running = self.fleet.should_run(node) or node in self.target.attached
+        if is_running and not self.is_shutting_down and self.phase != traffic.PHASE_FAILED:
             self.fleet.set_running(control.adapter_process_name(node), True, "started")
 
     async def _restart_adapter(self, node: NodeId) -> None:
@@ -341,7 +355,7 @@ class UserNodeLab(Lab):
         """
         program = self.target.programs[exit.process]
         log = f"(see {self.launcher.log_path(exit.process)})"
-        advice = _FOREGROUND_ADVICE.format(program.name) if program.setup and exit.exit_code == 0 else ""
+        advice = _advise_after_exit(program, exit)
         if program.is_setup_step:
             self._fail(f"the setup step {program.name} {status}{cause} {log}")
         elif self.phase == traffic.PHASE_STARTING:
@@ -362,6 +376,12 @@ class UserNodeLab(Lab):
         # Reported lines are rate-limited, so the end of the log may be missing from them.
         return lines if any(line.startswith(exit.log_tail[-1]) for line in lines[-3:]) else list(exit.log_tail)
 
+    def _mark_ready(self, event: e.NodeReady) -> None:
+        if event.node in self.target.attached:
+            self.event_hub.emit(e.ProcessChanged(now_us(), event.node, "up", 0, 0, "already running"))
+        else:
+            self.fleet.mark_ready(event)
+
     def _handle_router_report(self, report: control.FromRouter) -> None:
         match report:
             case control.Operations(lines=lines, latencies_us=latencies_us):
@@ -371,7 +391,9 @@ class UserNodeLab(Lab):
             case control.Telemetry(event=event):
                 self.event_hub.emit(event)
                 if isinstance(event, e.NodeReady):
-                    self.fleet.mark_ready(event)
+                    self._mark_ready(event)
+            case control.Problem(kind=control.ProblemKind.FATAL) if report.node in self.target.attached:
+                self._fail(report.text)
             case control.Problem(kind=control.ProblemKind.FATAL):
                 self._fail(f"{report.text} (see {self.launcher.log_path(report.node)})")
             case control.Problem(kind=control.ProblemKind.ADAPTER_FATAL) if self.phase == traffic.PHASE_STARTING:

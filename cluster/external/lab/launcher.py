@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import signal
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
+from cluster.core.types import NodeId
 from cluster.external.lab.target import describe_target
 from cluster.external.maelstrom.control import LaunchSpec, RouterSpec
 from cluster.supervisor.fleet import Launch
@@ -44,6 +46,10 @@ class UserNodeLauncher(ProcessLauncher):
         program = self.target.programs.get(process)
         return self.log_dir / f"{program.name if program else process}.log"
 
+    def stop_node(self, node: NodeId, reason: str) -> None:
+        """Shut a server down gracefully, with its stop signal."""
+        self._fleet.stop(node, signal.Signals(self.target.programs[node].stop_signal or signal.SIGTERM), reason)
+
     def _build_program_launch(self, process: str, epoch: int) -> Launch:
         program = self.target.programs[process]
         spec = LaunchSpec(
@@ -72,7 +78,7 @@ class UserNodeLauncher(ProcessLauncher):
             names={process: program.name for process, program in self.target.programs.items()},
             servers=self.target.servers,
             proxies=tuple(
-                (server.node, port.name, port.proxy_port, port.port)
+                (server.node, port.name, port.proxy_port, port.port, port.host, server.is_attached)
                 for server in self.target.server_infos
                 for port in server.ports
                 if port.proxy_port

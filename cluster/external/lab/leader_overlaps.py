@@ -1,4 +1,4 @@
-"""Finds *overlaps*: periods in which several servers claimed to be the leader of the same term.
+"""Finds *overlaps*: periods in which several servers claimed to be the leader of the same term and shard.
 
 If the servers report no terms, any two simultaneous leaders overlap. The router process polls each server for its role,
 and sends the results in periodic *traffic reports*.
@@ -55,11 +55,11 @@ class LeaderOverlaps:
 
         `lab_us` is the time of the report, on a clock that stops while the user has frozen the cluster.
         """
-        leaders_by_term: defaultdict[int, list[NodeId]] = defaultdict(list)
+        leaders_by_term: defaultdict[tuple[int, str], list[NodeId]] = defaultdict(list)
         for server in counts.nodes:
             if server.role == LEADER:
-                leaders_by_term[server.term].append(server.node)
-        keys = [(term, tuple(nodes)) for term, nodes in leaders_by_term.items() if len(nodes) > 1]
+                leaders_by_term[server.term, server.shard].append(server.node)
+        keys = [(term, tuple(nodes)) for (term, _), nodes in leaders_by_term.items() if len(nodes) > 1]
         self._open = {key: self._open.get(key) or Overlap(key[1], key[0], lab_us, lab_us) for key in keys}
         newly_confirmed = []
         for overlap in self._open.values():

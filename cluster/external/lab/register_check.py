@@ -175,7 +175,9 @@ def _cite(row: int, operation: Operation, lines: list[HistoryLine]) -> CitedOper
     """Find the messages of an operation that was built from `lines`."""
     invocation = lines[operation.line - 1]
     response_id = next((line.message_id for line in lines[operation.line :] if line.process == invocation.process), 0)
-    return CitedOperation(row, f"c{invocation.process}", invocation.node, invocation.message_id, response_id)
+    return CitedOperation(
+        row, f"c{invocation.process}", operation.node or invocation.node, invocation.message_id, response_id
+    )
 
 
 def _describe_witness(witness: Witness, cited: tuple[CitedOperation, ...]) -> tuple[str, ...]:

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from cluster.external.maelstrom.control import ProblemKind, ServerSetup, adapter_process_name
 from cluster.external.server_file.model import Allocation, Server, ServerFile
+from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.server_file.placeholders import expand_servers
 from cluster.supervisor.launcher import LabResources
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
@@ -65,6 +66,11 @@ class Target(NamedTuple):
     servers: tuple[Server, ...] = ()
     server_infos: tuple[ServerInfo, ...] = ()
 
+    @property
+    def attached(self) -> list[NodeId]:
+        """The servers that were already running. The fleet never starts them, so it never signals them either."""
+        return [server.node for server in self.servers if server.is_attached]
+
 
 def describe_target(options: UserNodeOptions, nodes: Sequence[NodeId], resources: LabResources) -> Target:
     if options.servers is not None:
@@ -82,14 +88,7 @@ def describe_target(options: UserNodeOptions, nodes: Sequence[NodeId], resources
 
 def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
     free_ports = iter(resources.server_ports)
-    allocations = {
-        server.node: Allocation(
-            data_dir=str(Path(resources.nodes_dir, server.node)),
-            ports={name: next(free_ports) for name in server.ports},
-            proxy_ports={name: next(free_ports) for name in server.proxied},
-        )
-        for server in file.programs
-    }
+    allocations = {server.node: _allocate(server, resources.nodes_dir, free_ports) for server in file.programs}
     expanded = expand_servers(file, allocations, resources.run)
     servers = tuple(server for server in expanded if not server.is_setup)
     programs = {}
@@ -121,6 +120,14 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
     )
 
 
+def _allocate(server: Server, nodes_dir: str, free_ports: Iterator[int]) -> Allocation:
+    ports = {name: server.attached_port or next(free_ports) for name in server.ports}
+    proxy_ports = {name: next(free_ports) for name in server.proxied}
+    if server.proxy_port:
+        proxy_ports[server.client_port] = server.proxy_port
+    return Allocation(data_dir=str(Path(nodes_dir, server.node)), ports=ports, proxy_ports=proxy_ports)
+
+
 def _encode(command: Sequence[str]) -> tuple[bytes, ...]:
     return tuple(map(os.fsencode, command))
 
@@ -129,14 +136,17 @@ def _describe_server(server: Server, allocation: Allocation) -> ServerInfo:
     client = ""
     if server.client is not None:
         client = f"{server.client.kind}://{server.client.address}" if server.client.address else server.client.kind
-    ports = (ServerPort(name, port, allocation.proxy_ports.get(name, 0)) for name, port in allocation.ports.items())
+    ports = tuple(
+        ServerPort(name, port, allocation.proxy_ports.get(name, 0), server.host)
+        for name, port in allocation.ports.items()
+    )
     return ServerInfo(
         node=server.node,
         name=server.name,
         group=server.group,
-        ports=tuple(ports),
+        ports=ports,
         client=client,
-        command=shlex.join(server.command)[:LINE_CHARS_MAX],
+        command=shlex.join(mask_passwords(word, server.masked) for word in server.command)[:LINE_CHARS_MAX],
         has_role=server.role is not None,
-        client_address=server.address,
+        client_address=ports[0].proxy_address if server.is_attached else server.address,
     )

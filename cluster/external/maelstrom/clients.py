@@ -134,6 +134,11 @@ class Clients:
         """Return whether the client still waits for a response, which may be a late one."""
         return client_name in self._pending
 
+    def redirect(self, client_name: str, node: NodeId) -> None:
+        """Attribute a pending request to the node to which its transport has sent it instead."""
+        if client_name in self._pending:
+            self._pending[client_name].node = node
+
     def invoke(
         self,
         client: Client,

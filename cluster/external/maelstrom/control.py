@@ -32,7 +32,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
         names: The name of each process in messages and log files, by process name.
         servers: The servers, with placeholders such as `{data}` in their configuration replaced by values.
-        proxies: One (server, port name, proxy's port, server's port) tuple for each proxied port.
+        proxies: The fields of a proxy `Route` for each proxied port.
     """
 
     options: UserNodeOptions
@@ -46,7 +46,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     records_stdin: bool = False
     names: dict[str, str] = {}
     servers: tuple[Server, ...] = ()
-    proxies: tuple[tuple[NodeId, str, int, int], ...] = ()
+    proxies: tuple[tuple[NodeId, str, int, int, str, bool], ...] = ()
 
 
 class ServerSetup(msgspec.Struct, frozen=True):

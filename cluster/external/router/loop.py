@@ -130,7 +130,7 @@ class Router:
         self._supervisor = supervisor
         self._frames = FrameSplitter()
         self._log = StderrLog(Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes)
-        self._output = OutputReader(self._log)
+        self._output = OutputReader(self._log, spec.servers[0].masked if spec.servers else ())
         self._usage = UsageMeter()
         self._handovers: list[socket.socket] = []  # a process executes its program when its connection closes
         self._is_advance_scheduled = False

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections import Counter
-from collections.abc import Container, Mapping
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -15,6 +15,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.pipes import count_reads, read_available
+from cluster.external.server_file.passwords import MaskedStream
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
 
 LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1
@@ -102,10 +103,12 @@ class StderrLog:
 
 
 class OutputReader:
-    """Passes the output from the processes' pipes to `log`."""
+    """Passes the output from the processes' pipes to `log`, with the `passwords` masked."""
 
-    def __init__(self, log: StderrLog) -> None:
+    def __init__(self, log: StderrLog, passwords: Sequence[str] = ()) -> None:
         self._log = log
+        self._passwords = passwords
+        self._streams: dict[int, MaskedStream] = {}  # by pipe
         self._open: dict[int, str] = {}  # pipe -> process
         self._all_closed = asyncio.Event()
         self._all_closed.set()
@@ -113,6 +116,7 @@ class OutputReader:
     def watch(self, process: str, pipe: int) -> None:
         """Read from `pipe` until its end, and then close it."""
         self._open[pipe] = process
+        self._streams[pipe] = MaskedStream(self._passwords)
         self._all_closed.clear()
         asyncio.get_running_loop().add_reader(pipe, self._read, pipe)
 
@@ -128,11 +132,12 @@ class OutputReader:
 
     def _read(self, pipe: int) -> None:
         data = read_available(pipe) if pipe in self._open else None
-        if data is not None:
-            self._log.append(self._open[pipe], data, now_us())
+        if data is not None and (masked := self._streams[pipe].feed(data)):
+            self._log.append(self._open[pipe], masked, now_us())
         if data == b"":
+            self._log.append(self._open[pipe], b"", now_us())
             asyncio.get_running_loop().remove_reader(pipe)
             os.close(pipe)
-            del self._open[pipe]
+            del self._open[pipe], self._streams[pipe]
             if not self._open:
                 self._all_closed.set()

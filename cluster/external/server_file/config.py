@@ -7,7 +7,7 @@ and etcd3. A table can inherit keys from another one with `extends`.
 
 Invariants of a parsed file:
 - Every placeholder can be expanded.
-- Probes and built-in workload clients connect only to the loopback interface.
+- Probes and built-in workload clients connect only to the loopback interface, or to their attached server's host.
 - The files that are created for a server (its `file` table) are inside its data directory.
 """
 
@@ -17,17 +17,22 @@ import re
 import signal
 import warnings
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
 from typing import Any, Final, NamedTuple
+from urllib.parse import unquote
 
 import msgspec
 from msgspec.structs import replace
 
+from cluster.commands.quantities import parse_duration
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, Micros
+from cluster.external.server_file.addresses import LOOPBACK, PORT_MAX, format_address, is_loopback, parse_address
 from cluster.external.server_file.errors import ServerFileError, quote
-from cluster.external.server_file.model import LOOPBACK, Allocation, Client, EachTemplate, Probe, Server, ServerFile
-from cluster.external.server_file.placeholders import build_constants, expand_servers
+from cluster.external.server_file.model import Allocation, Client, EachTemplate, Probe, Server, ServerFile
+from cluster.external.server_file.placeholders import build_constants, expand_constants, expand_servers
 from cluster.external.server_file.tables import FileTable, ReadyTable, RoleTable, ServerTable, Word
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
@@ -40,14 +45,15 @@ _RESERVED_SERVER_NAME: Final = re.compile(
     r"n[0-9]+(-n?[0-9]+)?|leader|followers|any|minority|majority|rest|all|for|each"
 )
 _RESERVED_PORT_NAMES: Final = ("name", "index", "data", "run_id", "each", "proxy")
-_LOOPBACK_ADDRESS: Final = re.compile(r"(?:127\.0\.0\.1|localhost):([0-9]{1,5})")
+# The keys that also apply to an attached server.
+_ATTACHED_KEYS: Final = ("address", "proxy_port", "password", "ready", "role", "client", "target", "extends")
+_PROBE_COMMAND_KEYS: Final = ("env", "path", "install")
 _PARAM_FORMATS: Final[dict[type, tuple[str, str]]] = {
     bool: ("true|false", "true or false"),
     int: (r"-?[0-9]+", "an integer"),
     float: (r"-?[0-9]*\.?[0-9]+", "a number"),
 }
 _STOP_SIGNALS: Final = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2")
-_PORT_MAX: Final = 65_535
 _PATH_BYTES_MAX: Final = 200
 
 
@@ -88,13 +94,16 @@ def parse_server_file(
     groups = _resolve_inheritance(path, root.server, document["server"])
     workload = _parse_choice(root.workload, workloads, path, "workload")
     _add_setup_steps(path, groups, root)
-    programs = _create_instances(groups)
+    constants = build_constants(path, text, _resolve_params(path, root.param, params or {}))
+    programs = _create_instances(groups, constants)
     file = ServerFile(
         path=path,
         workload=workload,
         servers=tuple(program for program in programs if not program.is_setup),
         setups=tuple(program for program in programs if program.is_setup),
-        constants=build_constants(path, text, _resolve_params(path, root.param, params or {})),
+        constants=constants,
+        names_workload="workload" in document,
+        ready_timeout_us=_parse_ready_timeout(path, root.ready_timeout),
     )
     check_workload(file, file.workload)
     for server in expand_servers(file, {server.node: _sample_allocation(server) for server in programs}, "run"):
@@ -108,6 +117,32 @@ def check_workload(file: ServerFile, workload: str) -> None:
         if server.client and server.client.kind != "adapter" and workload != "lin-kv":
             reason = f"the {server.client.kind}:// client supports only lin-kv; {workload} needs an adapter program"
             raise ServerFileError(file.path, f"server.{server.group}.client", reason)
+
+
+def check_addresses(file: ServerFile, *, allows_external: bool) -> None:
+    """Raise `ServerFileError` for an attached server that may not be contacted, or for an unusable `proxy_port`."""
+    taken = {server.attached_port for server in file.servers if server.is_attached and server.host == LOOPBACK}
+    for server in file.servers:
+        if not (allows_external or is_loopback(server.host)):
+            reason = f"{server.host} is not a loopback address; pass --allow-external to connect to it"
+            raise ServerFileError(file.path, f"{server.table}.address", reason)
+        if not server.proxy_port:
+            continue
+        if server.client_port not in server.proxied:
+            raise ServerFileError(file.path, f"{server.table}.proxy_port", "the client port is not listed in `proxied`")
+        if server.proxy_port in taken:
+            reason = f"port {server.proxy_port} belongs to a server or to another proxy; each proxy needs its own port"
+            raise ServerFileError(file.path, f"{server.table}.proxy_port", reason)
+        taken.add(server.proxy_port)
+
+
+def _parse_ready_timeout(path: str, text: str) -> Micros:
+    timeout_us = parse_duration(text[:40]) if text else 0
+    if timeout_us is None or (text and not 0 < timeout_us <= 3_600 * SECOND):
+        raise ServerFileError(
+            path, "ready_timeout", f'expected a duration of up to 1h, such as "90s", got {quote(text)}'
+        )
+    return timeout_us
 
 
 def _resolve_params(path: str, defaults: Mapping[str, object], overrides: Mapping[str, object]) -> dict[str, str]:
@@ -195,7 +230,7 @@ def _inherit(base: ServerTable, table: ServerTable, written: Collection[str]) ->
     return replace(base, **values)
 
 
-def _create_instances(groups: Mapping[str, _Group]) -> tuple[Server, ...]:
+def _create_instances(groups: Mapping[str, _Group], constants: Mapping[str, str]) -> tuple[Server, ...]:
     dependencies = {name: group.to_strings("depends_on", group.table.depends_on) for name, group in groups.items()}
     _sort_by_references(groups, "depends_on", dependencies)
     servers: list[Server] = []
@@ -205,7 +240,7 @@ def _create_instances(groups: Mapping[str, _Group]) -> tuple[Server, ...]:
             raise group.error("count", f"expected at least 1, got {count}")
         if group.kind == "server" and len(servers) + count > SERVERS_MAX:
             raise group.error("count", f"the file exceeds the limit of {SERVERS_MAX} servers")
-        template = _parse_server(group)
+        template = _parse_server(group, constants)
         for index in range(1, count + 1):
             name = group.name if count == 1 else f"{group.name}{index}"
             if reserved := _RESERVED_SERVER_NAME.fullmatch(group.name) or _RESERVED_SERVER_NAME.fullmatch(name):
@@ -220,13 +255,20 @@ def _create_instances(groups: Mapping[str, _Group]) -> tuple[Server, ...]:
     )
 
 
-def _parse_server(group: _Group) -> Server:
+def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
     """Parse a group's table into the `Server` that its instances are copied from."""
     table = group.table
-    command = _parse_command(group, "command", table.command)
-    ports, proxied = _parse_ports(group)
-    client = _parse_client(group)
-    address = _choose_address(client, ports)
+    if table.address:
+        host, attached_port = _parse_attached_address(group, constants)
+        command: tuple[str, ...] = ()
+        ports: tuple[str, ...] = ("client",)
+        proxied = ports
+    else:
+        host, attached_port = LOOPBACK, 0
+        command = _parse_command(group, "command", table.command)
+        ports, proxied = _parse_ports(group)
+    client, password = _parse_client(group)
+    address = _choose_address(client, host, ports)
     ready = None if table.ready is None else _parse_probe(group, "ready", table.ready)
     role = None if table.role is None else _parse_probe(group, "role", table.role)
     if role and not role.leader:
@@ -257,7 +299,31 @@ def _parse_server(group: _Group) -> Server:
         user=group.to_strings("user", [table.user])[0],
         stop_signal=_parse_stop_signal(group),
         is_setup=group.kind == "setup",
+        host=host,
+        attached_port=attached_port,
+        proxy_port=_parse_proxy_port(group, constants),
+        password=group.to_strings("password", [password])[0],
     )
+
+
+def _parse_attached_address(group: _Group, constants: Mapping[str, str]) -> tuple[str, int]:
+    defaults = ServerTable()
+    for key in ServerTable.__struct_fields__:
+        if key not in _ATTACHED_KEYS + _PROBE_COMMAND_KEYS and getattr(group.table, key) != getattr(defaults, key):
+            raise group.error(key, "does not apply to a server that is already running; remove it, or remove `address`")
+    address = expand_constants(group.table.address, constants).strip()
+    try:
+        return parse_address(address)
+    except ValueError:
+        shown = quote(address.rpartition("@")[2])
+        raise group.error("address", f"expected HOST:PORT, such as {LOOPBACK}:5432, got {shown}") from None
+
+
+def _parse_proxy_port(group: _Group, constants: Mapping[str, str]) -> int:
+    text = expand_constants(str(group.table.proxy_port), constants)
+    if not re.fullmatch(r"[0-9]{1,5}", text) or int(text) > PORT_MAX:
+        raise group.error("proxy_port", f"expected a port number, or 0 for a free port, got {quote(text)}")
+    return int(text)
 
 
 def _parse_command(group: _Group, key: str, words: Iterable[Word]) -> tuple[str, ...]:
@@ -316,7 +382,7 @@ def _parse_ports(group: _Group) -> tuple[tuple[str, ...], tuple[str, ...]]:
     return ports, proxied
 
 
-def _choose_address(client: Client | None, ports: tuple[str, ...]) -> str:
+def _choose_address(client: Client | None, host: str, ports: tuple[str, ...]) -> str:
     """Return the address at which applications connect to the server, or "" if it has none.
 
     In order of preference, this is the address of `client`, the port named "client", or the first port.
@@ -325,26 +391,40 @@ def _choose_address(client: Client | None, ports: tuple[str, ...]) -> str:
         return client.address
     if not ports:
         return ""
-    return f"{LOOPBACK}:{{{'client' if 'client' in ports else ports[0]}}}"
+    return format_address(host, f"{{{'client' if 'client' in ports else ports[0]}}}")
 
 
-def _parse_client(group: _Group) -> Client | None:
+def _parse_client(group: _Group) -> tuple[Client | None, str]:
+    """Return the workload client, and the server's password from the client's URL or from the `password` key."""
     client = group.table.client
+    password = group.table.password
     if not isinstance(client, str):
         command = group.to_strings("client", client)
         if not command or not command[0]:
             raise group.error("client", 'an adapter needs a program, as in client = ["./adapter.py", "{client}"]')
-        return Client(kind="adapter", command=command)
+        return Client(kind="adapter", command=command), password
     url = client.strip()
     if not url:
-        return None
-    scheme, _, address = url.partition("://")
+        return None, password
+    scheme, _, rest = url.partition("://")
+    credentials, _, address = rest.removesuffix("/").rpartition("@")
     if scheme.lower() not in ("etcd", "redis"):
+        shown = quote(re.sub(r"[^/]*(?://.*)?@", f"{scheme}://" if rest else "", url, count=1))
         raise group.error(
-            "client",
-            f"expected etcd://HOST:PORT, redis://HOST:PORT or an adapter's command as a list, got {quote(url)}",
+            "client", f"expected etcd://HOST:PORT, redis://HOST:PORT or an adapter's command as a list, got {shown}"
         )
-    return Client(kind="etcd" if scheme.lower() == "etcd" else "redis", address=address.removesuffix("/"))
+    user, _, in_url = credentials.partition(":")
+    if in_url not in ("", "{password}"):
+        if password:
+            raise group.error("client", "the table has a `password` key; write {password} in the URL")
+        password = unquote(in_url)
+    elif credentials and not password:
+        raise group.error("client", "the URL has no password; write USER:PASSWORD@HOST, or set the `password` key")
+    if scheme.lower() == "redis":
+        return Client(kind="redis", address=address, user=unquote(user)), password
+    if password:
+        raise group.error("client", "the etcd:// client does not support authentication; use an adapter")
+    return Client(kind="etcd", address=address), password
 
 
 def _parse_probe(group: _Group, key: str, table: ReadyTable | RoleTable) -> Probe:
@@ -367,7 +447,7 @@ def _parse_probe(group: _Group, key: str, table: ReadyTable | RoleTable) -> Prob
         probe = Probe(url=url, payload=table.post)
     if isinstance(table, ReadyTable):
         return replace(probe, expect=table.expect)
-    return replace(probe, leader=table.leader, term=table.term)
+    return replace(probe, leader=table.leader, term=table.term, shard=table.shard)
 
 
 def _parse_environment(group: _Group) -> dict[str, str]:
@@ -411,34 +491,38 @@ def _sample_allocation(server: Server) -> Allocation:
     """
     return Allocation(
         data_dir="/data",
-        ports=dict.fromkeys(server.ports, _PORT_MAX),
-        proxy_ports=dict.fromkeys(server.proxied, _PORT_MAX),
+        ports=dict.fromkeys(server.ports, PORT_MAX),
+        proxy_ports=dict.fromkeys(server.proxied, PORT_MAX),
     )
 
 
 def _check_expanded(group: _Group, server: Server) -> None:
     """Validate a server's addresses and regular expressions, after its placeholders have been expanded."""
     if server.client and server.client.kind != "adapter":
-        _check_loopback(group, "client", server.client.address)
+        _check_host(group, "client", server, server.client.address)
     for key, probe in (("ready", server.ready), ("role", server.role)):
         if probe is None:
             continue
         if probe.is_http:
-            _check_loopback(group, f"{key}.http", probe.url.split("/")[2])
+            _check_host(group, f"{key}.http", server, probe.url.split("/")[2])
             if not re.fullmatch(r"[!-~]+", probe.path):
                 raise group.error(f"{key}.http", "percent-encode the spaces and special characters in the URL")
         elif not probe.command:
-            _check_loopback(group, f"{key}.tcp", probe.url.removeprefix("tcp://"))
+            _check_host(group, f"{key}.tcp", server, probe.url.removeprefix("tcp://"))
         _compile_pattern(group, f"{key}.expect", probe.expect)
         _compile_pattern(group, f"{key}.leader", probe.leader)
         if probe.term and not _compile_pattern(group, f"{key}.term", probe.term).groups:
             raise group.error(f"{key}.term", r"capture the term number in a group, as in 'term:(\d+)'")
+        if probe.shard and not _compile_pattern(group, f"{key}.shard", probe.shard).groups:
+            raise group.error(f"{key}.shard", r"capture the name of the shard in a group, as in 'shard:(\w+)'")
 
 
-def _check_loopback(group: _Group, key: str, address: str) -> None:
-    found = _LOOPBACK_ADDRESS.fullmatch(address)
-    if found is None or not 0 < int(found[1]) <= _PORT_MAX:
-        raise group.error(key, f"the address must use {LOOPBACK} and include a port, as in {LOOPBACK}:{{client}}")
+def _check_host(group: _Group, key: str, server: Server, address: str) -> None:
+    with suppress(ValueError):
+        if parse_address(address)[0] in (LOOPBACK, server.host):
+            return
+    example = format_address(server.host, "{client}")
+    raise group.error(key, f"the address must use {server.host} and include a port, as in {example}")
 
 
 def _compile_pattern(group: _Group, key: str, pattern: str) -> re.Pattern[str]:

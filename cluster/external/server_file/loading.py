@@ -1,9 +1,10 @@
-"""Reads a server file from disk, and checks that its programs are installed."""
+"""Reads a server file from disk or builds one from an address, and checks that its programs are installed."""
 
 from __future__ import annotations
 
 import os
 import pwd
+import re
 import shlex
 import shutil
 from collections.abc import Collection, Mapping
@@ -16,10 +17,17 @@ from cluster.text.escaping import escape_line
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
 
+_NAMED_ADDRESS = re.compile(r"(?:(?P<name>[\w-]+)=)?(?P<address>(?:[\w.-]*|\[[\w:.]+\]):[0-9]+)", re.ASCII)
+
+
+def is_address(argument: str) -> bool:
+    """Return whether a command-line argument is `[NAME=]HOST:PORT`, which describes one attached server."""
+    return _NAMED_ADDRESS.fullmatch(argument) is not None and not os.path.exists(argument)
+
 
 def is_server_file(path: str) -> bool:
     """Return whether a command-line argument names a server file rather than a program."""
-    return path.lower().endswith(".toml")
+    return path.lower().endswith(".toml") or is_address(path)
 
 
 def load_server_file(path: str, workloads: Collection[str], params: Mapping[str, object] | None = None) -> ServerFile:
@@ -28,7 +36,12 @@ def load_server_file(path: str, workloads: Collection[str], params: Mapping[str,
     `workloads` are the workload names that the file may use, such as "lin-kv". `params` overrides values of the file's
     `[param]` table.
     """
-    return parse_server_file(read_text(path, SERVER_FILE_BYTES_MAX), path, workloads, params)
+    if is_address(path) and (found := _NAMED_ADDRESS.fullmatch(path)):
+        # The server should be running, so a wrong port is reported early.
+        text = f'ready_timeout = "3s"\nserver.{found["name"] or "db"}.address = "{found["address"]}"'
+    else:
+        text = read_text(path, SERVER_FILE_BYTES_MAX)
+    return parse_server_file(text, path, workloads, params)
 
 
 def require_programs(file: ServerFile) -> None:

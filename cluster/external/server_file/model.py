@@ -9,27 +9,28 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 from __future__ import annotations
 
 import os
-from typing import Final, Literal
+from typing import Literal
 
 import msgspec
 
-from cluster.core.types import NodeId
-
-LOOPBACK: Final = "127.0.0.1"
+from cluster.core.types import Micros, NodeId
+from cluster.external.server_file.addresses import LOOPBACK as LOOPBACK
+from cluster.external.server_file.addresses import parse_address
 
 
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
     """A health request to a server, and the regular expressions to search for in the response.
 
-    A readiness probe uses `expect`. A role probe uses `leader` and `term`.
+    A readiness probe uses `expect`. A role probe uses `leader`, `term` and `shard`.
 
     Attributes:
-        url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface. "" with `command`.
+        url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, or "" with `command`.
         command: A program to run instead. Its output is the response, and it must exit with status 0.
         payload: The text to send over TCP or in an HTTP POST. With None, TCP sends nothing and HTTP uses GET.
         expect: Matches when the server is ready. With "", a TCP connection or an HTTP status 2xx is enough.
         leader: Matches when the server is a leader.
         term: Captures the server's election term in the first pair of parentheses. With "", the term is unknown.
+        shard: Captures the name of the shard that the server leads. With "", there is one leader for all servers.
     """
 
     url: str = ""
@@ -38,15 +39,20 @@ class Probe(msgspec.Struct, frozen=True, kw_only=True):
     expect: str = ""
     leader: str = ""
     term: str = ""
+    shard: str = ""
 
     @property
     def is_http(self) -> bool:
         return self.url.startswith("http://")
 
     @property
+    def host(self) -> str:
+        """Valid only after expansion, as `port` is."""
+        return parse_address(self.url.split("/")[2])[0]
+
+    @property
     def port(self) -> int:
-        """The port on `LOOPBACK`. Valid only after expansion."""
-        return int(self.url.split("/")[2].rpartition(":")[2])
+        return parse_address(self.url.split("/")[2])[1]
 
     @property
     def path(self) -> str:
@@ -59,16 +65,26 @@ class Client(msgspec.Struct, frozen=True, kw_only=True):
 
     The kinds "etcd" and "redis" connect to `address` (HOST:PORT). The kind "adapter" runs `command`, a user's program
     that translates the requests for the server.
+
+    Attributes:
+        user: The Redis ACL user, or "" for the default user.
+        key_prefix: Keeps the workload's keys apart from the data of an attached server, and from those of earlier runs.
     """
 
     kind: Literal["etcd", "redis", "adapter"]
     address: str = ""
     command: tuple[str, ...] = ()
+    user: str = ""
+    key_prefix: str = ""
+
+    @property
+    def host(self) -> str:
+        """Valid only after expansion and not for an adapter, as `port` is."""
+        return parse_address(self.address)[0]
 
     @property
     def port(self) -> int:
-        """The port on `LOOPBACK`. Valid only after expansion, and not for an adapter."""
-        return int(self.address.rpartition(":")[2])
+        return parse_address(self.address)[1]
 
 
 class EachTemplate(msgspec.Struct, frozen=True):
@@ -90,6 +106,11 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         group: The NAME of its `[server.NAME]` table.
         index: Its position in the group, from 1.
         files: The contents of the files to write before the first start, by path relative to the data directory.
+        host, attached_port: Where an attached server listens. Its one port is named "client". For any other server,
+            `attached_port` is 0.
+        proxy_port: The fixed number of the proxy port of `client_port`, or 0 for a free one.
+        password: The password of its workload client, and the value of `{password}`.
+        masked: The texts to mask in its command line and output: all of the file's passwords. Set by expansion.
         init: The command that prepares an empty data directory, before `command` runs.
         path: Glob patterns for the directories to append to PATH.
         user: The account that runs `init` and `command` if faultline runs as root.
@@ -128,6 +149,20 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     user: str = ""
     stop_signal: int = 0
     is_setup: bool = False
+    host: str = LOOPBACK
+    attached_port: int = 0
+    proxy_port: int = 0
+    password: str = ""
+    masked: tuple[str, ...] = ()
+
+    @property
+    def is_attached(self) -> bool:
+        return bool(self.attached_port)
+
+    @property
+    def client_port(self) -> str:
+        """The name of the port for applications: "client", or else the first port, or "" if there is none."""
+        return "client" if "client" in self.ports else next(iter(self.ports), "")
 
     @property
     def switches_user(self) -> bool:
@@ -145,6 +180,8 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         path: The name that messages use.
         constants: The values of the placeholders that are known before the run, such as `dir` and `param.NAME`.
+        names_workload: Whether `workload` is in the file, and not just the default.
+        ready_timeout_us: How long a server or setup step may take to start, or 0 for the default.
     """
 
     path: str
@@ -152,6 +189,8 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     servers: tuple[Server, ...]
     setups: tuple[Server, ...] = ()
     constants: dict[str, str] = {}
+    names_workload: bool = False
+    ready_timeout_us: Micros = 0
 
     @property
     def programs(self) -> tuple[Server, ...]:

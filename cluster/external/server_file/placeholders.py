@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from cluster.core.types import NodeId
 from cluster.external.server_file.errors import ServerFileError
 from cluster.external.server_file.model import Allocation, Client, Probe, Server, ServerFile
+from cluster.external.server_file.passwords import list_spellings
 from cluster.text.input_limits import SERVER_EXPANDED_CHARS_MAX
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
@@ -62,7 +63,11 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     `allocations` holds each server's data directory and port numbers, and `run_id` is the value of `{run_id}`.
     """
     expander = _Expander(file, allocations, run_id)
-    return tuple(map(expander.expand_server, file.programs))
+    servers = tuple(map(expander.expand_server, file.programs))
+    named = [*file.constants.items(), *(item for server in servers for item in server.env.items())]
+    passwords = [value for name, value in named if name.lower().endswith("password")]
+    masked = list_spellings([*passwords, *(server.password for server in servers)])
+    return tuple(replace(server, masked=masked) for server in servers)
 
 
 class _Expander:
@@ -76,12 +81,20 @@ class _Expander:
         for server in file.programs:
             shared[f"{server.name}.data"] = allocations[server.node].data_dir
             shared |= _port_values(allocations[server.node], f"{server.name}.")
+        self._key_prefix = f"faultline/{run_id}/" if any(server.is_attached for server in file.servers) else ""
         self._values = {
             server.node: shared
+            | {"host": server.host}
             | _port_values(allocations[server.node], "")
             | {"name": server.name, "index": str(server.index), "data": allocations[server.node].data_dir}
             for server in file.programs
         }
+        self._passwords = {server.name: self._expand(server, "password", server.password) for server in file.programs}
+        for server in file.programs:
+            known = {f"{other.name}.password": self._passwords[other.name] for other in file.servers if other.password}
+            if server.password:
+                known["password"] = self._passwords[server.name]
+            self._values[server.node] = known | self._values[server.node]
         for server in file.servers:
             if server.index == 1:
                 self._expand_lists(server)
@@ -115,6 +128,7 @@ class _Expander:
             env={name: self._expand(server, f"env.{name}", value) for name, value in server.env.items()},
             files={path: self._expand(server, f'file."{path}"', text) for path, text in server.files.items()},
             each={},
+            password=self._passwords[server.name],
             ready=server.ready and self._expand_probe(server, "ready", server.ready),
             role=server.role and self._expand_probe(server, "role", server.role),
             client=server.client and self._expand_client(server, server.client),
@@ -136,11 +150,17 @@ class _Expander:
             expect=self._expand(server, f"{key}.expect", probe.expect, is_pattern=True),
             leader=self._expand(server, f"{key}.leader", probe.leader, is_pattern=True),
             term=self._expand(server, f"{key}.term", probe.term, is_pattern=True),
+            shard=self._expand(server, f"{key}.shard", probe.shard, is_pattern=True),
         )
 
     def _expand_client(self, server: Server, client: Client) -> Client:
-        command = self._expand_words(server, "client", client.command)
-        return replace(client, address=self._expand(server, "client", client.address), command=command)
+        return replace(
+            client,
+            address=self._expand(server, "client", client.address),
+            command=self._expand_words(server, "client", client.command),
+            user=self._expand(server, "client", client.user),
+            key_prefix=self._key_prefix,
+        )
 
     def _expand(self, server: Server, key: str, template: str, *, is_pattern: bool = False) -> str:
         """Replace the placeholders in `template`. If it is a regular expression (`is_pattern`), escape the values."""
@@ -171,6 +191,8 @@ class _Expander:
         group, _, rest = name.partition(".")
         if key.startswith("each.") and "each" in name.split("."):
             return f"an `each` template cannot contain {{{name}}}"
+        if name == "password":
+            return f"{unknown}; set the `password` key"
         if group == "env":
             return f"the environment variable {rest} is not set"
         if port in values and ("." in port or port in server.ports):

@@ -22,6 +22,7 @@ class ReadyTable(_ProbeTable, frozen=True):
 class RoleTable(_ProbeTable, frozen=True):
     leader: str = ""
     term: str = ""
+    shard: str = ""
 
 
 class EachTable(msgspec.Struct, frozen=True):
@@ -40,6 +41,9 @@ class SetupTable(msgspec.Struct, frozen=True):
 
 
 class ServerTable(SetupTable, frozen=True):
+    address: str = ""
+    proxy_port: Word = 0
+    password: str = ""
     init: tuple[Word, ...] = ()
     stop: str = ""
     extends: str | None = None
@@ -58,4 +62,5 @@ class FileTable(msgspec.Struct, frozen=True):
     server: dict[str, ServerTable]
     setup: dict[str, SetupTable] = {}
     param: dict[str, str | int | float | bool] = {}
+    ready_timeout: str = ""
     workload: str = "lin-kv"

@@ -46,7 +46,7 @@ class EtcdClient(KvClient):
 
     async def _call(self, connection: Connection, method: str, request: dict[str, Any]) -> _Result:
         body = msgspec.json.encode(request)  # encodes bytes as base64, as the gateway requires
-        connection.send(http.build_request(self._port, f"/v3/kv/{method}", body))
+        connection.send(http.build_request(self._client.port, f"/v3/kv/{method}", body, self._client.host))
         response = await http.read_response(connection.reader, RESPONSE_BYTES_MAX)
         if not response.is_reusable:
             connection.close()

@@ -12,14 +12,18 @@ A network fault applies to these requests only if it names `client`, and they ar
 from __future__ import annotations
 
 import asyncio
+import re
+from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.clients import Clients
 from cluster.external.maelstrom.control import ProblemKind
+from cluster.external.maelstrom.errors import ErrorCode, describe_code, error_body
 from cluster.external.maelstrom.message import (
     TYPE_CHARS_MAX,
+    Body,
     InvalidMessage,
     Message,
     build_line,
@@ -31,12 +35,18 @@ from cluster.external.maelstrom.workloads.base import Workload
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.pipes import NodePipes
 from cluster.external.server_file.model import Server
+from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.servers.adapter import Adapter
 from cluster.external.servers.etcd_client import EtcdClient
-from cluster.external.servers.kv_client import KvClient
+from cluster.external.servers.kv_client import KvClient, Redirected
 from cluster.external.servers.redis_client import RedisClient
 
 _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}
+_REDIRECTS_MAX = 3
+_ERROR_KINDS_MAX = 100
+_ERROR_CHARS_MAX = 200
+# These errors are ordinary results of a workload.
+_RESULT_CODES = (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED)
 
 
 class Gateway:
@@ -44,6 +54,9 @@ class Gateway:
 
     The gateway creates the workload's `Clients` (the attribute `clients`), and implements their `Transport` protocol:
     `has_duplicated`, `next_id` and `send`. Problems are reported to `outbox`.
+
+    Attributes:
+        nodes_by_port: The server behind each port. A built-in client follows a redirection only to one of these.
     """
 
     has_duplicated = False  # the gateway never delivers a message twice
@@ -64,10 +77,16 @@ class Gateway:
         self._tasks = tasks
         self._on_response = on_response
         self._built_in = {
-            server.node: _BUILT_IN[server.client.kind](server.client.port, partial(self._warn, server.node))
+            server.node: _BUILT_IN[server.client.kind](server.client, server.password, partial(self._warn, server.node))
             for server in servers
             if server.client and server.client.kind in _BUILT_IN
         }
+        self.nodes_by_port = {
+            server.client.port: server.node for server in servers if server.client and server.node in self._built_in
+        }
+        self._masked = servers[0].masked
+        self._error_counts = Counter[str]()  # by the error's text without its numbers
+        self._first_errors: dict[str, str] = {}
         self._adapters: dict[NodeId, Adapter] = {}
         self._adapter_started_us: dict[NodeId, Micros] = {}  # of those that have not acknowledged `init`
         self._ready_servers: set[NodeId] = set()
@@ -116,6 +135,24 @@ class Gateway:
         for node in list(self._adapters):
             self.disconnect_adapter(node)
 
+    def describe_errors(self) -> str:
+        """Name the error that the servers returned most often, or return "" if there was none."""
+        if not self._error_counts:
+            return ""
+        ((kind, count),) = self._error_counts.most_common(1)
+        return f"most common error ({count} of {self._error_counts.total()}): {self._first_errors[kind]}"
+
+    def _count_error(self, body: Body) -> None:
+        code = body.get("code")
+        if code in _RESULT_CODES:
+            return
+        text = body.get("text") or describe_code(code if isinstance(code, int) else ErrorCode.TIMEOUT)
+        text = " ".join(mask_passwords(str(text), self._masked).split())[:_ERROR_CHARS_MAX]
+        kind = re.sub(r"[0-9]+", "", text)
+        if kind in self._first_errors or len(self._first_errors) < _ERROR_KINDS_MAX:
+            self._first_errors.setdefault(kind, text)
+            self._error_counts[kind] += 1
+
     def _update_ready(self, node: NodeId) -> None:
         # `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
         has_client = node in self._built_in or (node in self._adapters and self._adapters[node].is_ready)
@@ -130,17 +167,33 @@ class Gateway:
         self._clock.update()
         self._on_response()
         self.clients.receive(message)
+        if message.type == "error":
+            self._count_error(decode_body(message))
 
     # ---- built-in clients -------------------------------------------------------------------------------------------
 
     async def _execute(self, request: Message) -> None:
         """Send a request through the server's built-in client, and pass the response to the workload."""
-        body = await self._built_in[request.dest].execute(decode_body(request))
+        body = await self._follow_redirects(request)
         del self._requests[request.src]
         line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
         self._receive(parse_line(0, request.dest, line))
 
+    async def _follow_redirects(self, request: Message) -> Body:
+        node = request.dest
+        for _ in range(_REDIRECTS_MAX + 1):
+            try:
+                return await self._built_in[node].execute(decode_body(request))
+            except Redirected as redirection:
+                node = self.nodes_by_port.get(redirection.port, "")
+                if node not in self._built_in:
+                    reason = f"{redirection}, which does not belong to a server with a `client` setting"
+                    return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, reason)
+                self.clients.redirect(request.src, node)
+        return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, "too many redirections")
+
     def _warn(self, node: NodeId, text: str) -> None:
+        text = mask_passwords(text, self._masked)
         self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", ProblemKind.WARNING)
 
     # ---- adapters ---------------------------------------------------------------------------------------------------
@@ -169,4 +222,5 @@ class Gateway:
         self._update_ready(node)
 
     def _report_adapter(self, node: NodeId, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
+        text = mask_passwords(text, self._masked)
         self._outbox.report_problem(node, f"adapter {severity}", f"adapter of {self._names[node]}: {text}", severity)

@@ -15,6 +15,7 @@ from typing import Final
 from cluster.external.maelstrom.errors import ErrorCode, error_body
 from cluster.external.maelstrom.message import Body
 from cluster.external.maelstrom.workloads.lin_kv import parse_key_or_value
+from cluster.external.server_file.model import Client
 from cluster.net.loopback import Connection, InvalidResponse
 
 RESPONSE_BYTES_MAX: Final = 2 * 1024 * 1024
@@ -29,27 +30,45 @@ class RequestFailed(Exception):
         self.is_expected = is_expected
 
 
+class Redirected(Exception):
+    """The server did not execute the request, because the key belongs to the server at `port`."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(f"redirected to port {port}")
+        self.port = port
+
+
 class KvClient:
     """Runs requests against one server. A connection carries one request at a time, and is reused afterwards.
 
     `warn` receives the errors that suggest a misconfiguration, such as a missing password.
     """
 
-    def __init__(self, port: int, warn: Callable[[str], None]) -> None:
-        self._port = port
+    def __init__(self, client: Client, password: str, warn: Callable[[str], None]) -> None:
+        self._client = client
+        self._password = password
         self._warn = warn
         self._idle: list[Connection] = []
 
     async def execute(self, request: Body) -> Body:
-        """Return the Maelstrom response to a `read`, `write` or `cas`. There is no timeout: cancel the call instead."""
+        """Return the Maelstrom response to a `read`, `write` or `cas`, or raise `Redirected`.
+
+        There is no timeout: cancel the call instead.
+        """
         try:
-            connection = self._take_idle() or await Connection.open(self._port)
+            connection = self._take_idle() or await self._connect()
+        except RequestFailed as error:
+            self._warn(f"authentication failed: {error}")
+            return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, str(error))
         except OSError as error:
             return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, str(error))
         is_reusable = False
         try:
             response = await self._dispatch(connection, request)
             is_reusable = True
+        except Redirected:
+            is_reusable = True
+            raise
         except RequestFailed as error:
             if not error.is_expected:
                 self._warn(f"{request['type']} failed: {error}")
@@ -71,6 +90,16 @@ class KvClient:
             connection.close()
         self._idle.clear()
 
+    async def _connect(self) -> Connection:
+        connection = await Connection.open(self._client.port, self._client.host)
+        try:
+            if self._password:
+                await self._authenticate(connection)
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
     def _take_idle(self) -> Connection | None:
         while self._idle:
             connection = self._idle.pop()
@@ -80,7 +109,7 @@ class KvClient:
         return None
 
     async def _dispatch(self, connection: Connection, request: Body) -> Body:
-        key = _encode(request["key"])
+        key = self._client.key_prefix.encode() + _encode(request["key"])
         if request["type"] == "read":
             value = await self._read(connection, key)
             if value is None:
@@ -92,6 +121,9 @@ class KvClient:
         if await self._compare_and_set(connection, key, _encode(request["from"]), _encode(request["to"])):
             return {"type": "cas_ok"}
         return error_body(ErrorCode.PRECONDITION_FAILED, "the key does not have the expected value")
+
+    async def _authenticate(self, connection: Connection) -> None:
+        raise NotImplementedError
 
     async def _read(self, connection: Connection, key: bytes) -> bytes | None:
         raise NotImplementedError

@@ -7,7 +7,6 @@ probes the server's *role*, that is, whether the server is the leader.
 from __future__ import annotations
 
 import asyncio
-import ipaddress
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
@@ -19,9 +18,11 @@ from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.process_groups import find_members
-from cluster.external.server_file.model import LOOPBACK, Probe, Server
+from cluster.external.server_file.addresses import LOOPBACK, format_address, is_loopback
+from cluster.external.server_file.model import Probe, Server
+from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.servers import probes
-from cluster.external.servers.roles import RoleTracker
+from cluster.external.servers.roles import ShardRoles
 from cluster.telemetry.events import NodeReady
 from cluster.telemetry.specs import UserNodeOptions
 
@@ -37,7 +38,7 @@ class ServerMonitor:
     """
 
     def __init__(
-        self, server: Server, options: UserNodeOptions, clock: LiveClock, outbox: Outbox, roles: RoleTracker
+        self, server: Server, options: UserNodeOptions, clock: LiveClock, outbox: Outbox, roles: ShardRoles
     ) -> None:
         self._server = server
         self._options = options
@@ -51,10 +52,10 @@ class ServerMonitor:
         """Monitor the newly started server process `pid`. The caller must cancel this coroutine when `pid` exits.
 
         `epoch` increases with each start of the server. `on_ready` is called once the server is ready and has passed
-        `check_listeners`.
+        `check_listeners`. For an attached server, `epoch` and `pid` are 0.
         """
         await self._wait_until_ready()
-        if not await self.check_listeners(pid):
+        if not self._server.is_attached and not await self.check_listeners(pid):
             return
         self._has_been_ready = True
         on_ready()
@@ -81,7 +82,7 @@ class ServerMonitor:
         if isinstance(result, str):
             return result
         assert self._server.role is not None
-        text = " ".join(result.text.split())
+        text = " ".join(mask_passwords(result.text, self._server.masked).split())
         ellipsis = "..." if len(text) > _RESPONSE_CHARS_MAX else ""
         response = f"the HTTP {result.status} response" if result.status else "the response"
         return f"{response} does not match '{self._server.role.leader}': {text[:_RESPONSE_CHARS_MAX]}{ellipsis}"
@@ -89,15 +90,17 @@ class ServerMonitor:
     async def _wait_until_ready(self) -> None:
         timeout_us = self._options.init_timeout_us
         deadline_us: float = self._clock.lab_us + timeout_us
+        interval_s = _READY_INTERVAL_S
         while reason := await self._explain_unready():
             self._clock.update()
             if self._clock.lab_us >= deadline_us:
                 deadline_us = float("inf")
-                text = f"{self._server.name} not ready after {timeout_us / SECOND:g} s: {reason}"
+                address = f" at {self._server.address}" if self._server.is_attached else ""
+                text = f"{self._server.name}{address} not ready after {timeout_us / SECOND:g} s: {reason}"
                 severity = ProblemKind.WARNING if self._has_been_ready else ProblemKind.FATAL
                 self._outbox.report_problem(self._server.node, "ready", text, severity)
-            is_command = self._server.ready and self._server.ready.command
-            await asyncio.sleep(ROLE_INTERVAL_S if is_command else _READY_INTERVAL_S)
+            await asyncio.sleep(interval_s)
+            interval_s = min(1.2 * interval_s, ROLE_INTERVAL_S)  # frequent probes would delay a slow start
 
     async def _explain_unready(self) -> str:
         """Probe the server once. Return why it is not ready, or ""."""
@@ -110,7 +113,7 @@ class ServerMonitor:
             elif server.ready is not None:
                 await probes.check_ready(server.ready, server.env)
         except probes.ProbeFailed as error:
-            return str(error)
+            return error.describe(server.masked)
         return ""
 
     async def _probe_role(self, probe: Probe) -> None:
@@ -119,13 +122,13 @@ class ServerMonitor:
         try:
             result = await probes.read_role(probe, self._server.env)
         except probes.ProbeFailed as error:
-            self._last_role = str(error)
+            self._last_role = error.describe(self._server.masked)
             if freezes == self._clock.freezes:
                 self._roles.mark_unresponsive(self._server.node)
             return
         self._clock.update()
         self._last_role = result
-        self._roles.observe(self._server.node, is_leader=result.is_leader, term=result.term)
+        self._roles.observe(self._server.node, is_leader=result.is_leader, term=result.term, shard=result.shard)
 
 
 def list_listeners(group: int) -> list[tuple[str, int]]:
@@ -141,13 +144,6 @@ def list_listeners(group: int) -> list[tuple[str, int]]:
 def find_external_listener(group: int) -> str:
     """Return the first listener that is not on a loopback address, as HOST:PORT, or "" if there is none."""
     for host, port in list_listeners(group):
-        if not _is_loopback(host):
-            return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        if not is_loopback(host):
+            return format_address(host, port)
     return ""
-
-
-def _is_loopback(host: str) -> bool:
-    address = ipaddress.ip_address(host)
-    # A JVM binds 127.0.0.1 as ::ffff:127.0.0.1.
-    mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
-    return (mapped or address).is_loopback

@@ -24,7 +24,7 @@ from cluster.external.router.pipes import NodePipes
 from cluster.external.servers.bypasses import BypassDetector
 from cluster.external.servers.link_sampler import LinkSampler
 from cluster.external.servers.monitor import ServerMonitor
-from cluster.external.servers.roles import RoleTracker
+from cluster.external.servers.roles import ShardRoles
 from cluster.external.servers.workload import ServerWorkload
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
@@ -61,7 +61,7 @@ class ServerRouter:
         self._tasks = tasks = router.tasks
         self._clock = clock = router.clock
         self._outbox = outbox = router.outbox
-        self._roles = RoleTracker(clock, outbox)
+        self._roles = ShardRoles(clock, outbox)
         self._proxy = ServerProxy(tasks, router.create_rng("network"))
         self._links = LinkSampler()
         self._workload = ServerWorkload(spec, self._roles, clock, outbox, tasks, router.create_rng, router.wake)
@@ -76,6 +76,9 @@ class ServerRouter:
         for route in routes:
             self._proxy.listen(route)
         tasks.create_task(self._bypasses.run())
+        for server in spec.servers:
+            if server.is_attached:
+                self._monitor(server.node, epoch=0, pid=0)
 
     def advance(self) -> Micros:
         self._workload.start_due_operations()
@@ -93,7 +96,7 @@ class ServerRouter:
         if self._finish_request_id is not None and self._workload.is_finished and not self._bypasses.is_busy:
             self._router.report_traffic()
             self._outbox.flush_problems(force=True)
-            self._outbox.send(control.Response(self._finish_request_id))
+            self._outbox.send(control.Response(self._finish_request_id, text=self._workload.gateway.describe_errors()))
             self._finish_request_id = None
 
     def close(self) -> None:
@@ -168,10 +171,11 @@ class ServerRouter:
         if process not in self._monitors:  # a setup step
             return
         self._proxy.set_process_group(process, pipes.pid)
-        on_ready = partial(self._handle_ready, process)
-        self._monitoring[process] = self._tasks.create_task(
-            self._monitors[process].run(pipes.epoch, pipes.pid, on_ready)
-        )
+        self._monitor(process, pipes.epoch, pipes.pid)
+
+    def _monitor(self, node: NodeId, epoch: int, pid: int) -> None:
+        on_ready = partial(self._handle_ready, node)
+        self._monitoring[node] = self._tasks.create_task(self._monitors[node].run(epoch, pid, on_ready))
 
     def _handle_ready(self, node: NodeId) -> None:
         self._proxy.open_ready_ports()
@@ -189,7 +193,7 @@ class ServerRouter:
     # ---- measurements -----------------------------------------------------------------------------------------------
 
     def count_traffic(self) -> TrafficCounted:
-        self._roles.has_changed = False
+        self._roles.mark_reported()
         clients = self._workload.gateway.clients
         self._proxy.poll()
         counts = self._links.sample(self._proxy.counters(), self._clock.machine_us)
@@ -204,7 +208,7 @@ class ServerRouter:
         )
 
     def _describe_server(self, node: NodeId, links: tuple[LinkTraffic, ...]) -> NodeTraffic:
-        role, term = self._roles.roles.get(node, ("", 0))
+        role, term = self._roles.role_of(node)
         return NodeTraffic(
             node,
             sent=sum(link.sent for link in links if link.source == node),
@@ -212,4 +216,5 @@ class ServerRouter:
             pending=self._workload.gateway.clients.count_pending(node),
             role=role,
             term=term,
+            shard=self._roles.shards.get(node, ""),
         )

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import re
 
 from cluster.external.maelstrom.message import quote
-from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
+from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, Redirected, RequestFailed
 from cluster.net.loopback import Connection, InvalidResponse
 
 _COMPARE_AND_SET = (
@@ -13,11 +14,16 @@ _COMPARE_AND_SET = (
 )
 # The error codes of a server that cannot serve the request at the moment. The request has not been executed.
 _UNAVAILABLE = frozenset(
-    (b"READONLY", b"LOADING", b"MASTERDOWN", b"NOREPLICAS", b"BUSY", b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK")
+    (b"READONLY", b"LOADING", b"MASTERDOWN", b"NOREPLICAS", b"BUSY", b"CLUSTERDOWN", b"TRYAGAIN", b"ASK")
 )
+_MOVED = re.compile(rb"MOVED [0-9]+ \S*:([0-9]{1,5})")
 
 
 class RedisClient(KvClient):
+    async def _authenticate(self, connection: Connection) -> None:
+        credentials = filter(None, (self._client.user, self._password))
+        await _call(connection, b"AUTH", *(word.encode() for word in credentials))
+
     async def _read(self, connection: Connection, key: bytes) -> bytes | None:
         return await _call(connection, b"GET", key)
 
@@ -46,6 +52,8 @@ async def _read_reply(reader: asyncio.StreamReader) -> bytes | None:
     if kind in (b"+", b":"):
         return text
     if kind == b"-":
+        if moved := _MOVED.fullmatch(text):
+            raise Redirected(int(moved[1]))
         # Redis 6 reports an error inside a script as "ERR Error running script …: -READONLY …".
         is_unavailable = text.partition(b" ")[0] in _UNAVAILABLE or b" -READONLY " in text
         raise RequestFailed(quote(text), is_definite=is_unavailable, is_expected=is_unavailable)

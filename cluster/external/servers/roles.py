@@ -4,10 +4,14 @@ Several servers can claim to be the leader at once. The *current* leader is the 
 servers report no terms, it is the server that began to claim leadership most recently. The other claimants are *stale*.
 In a command such as `pause leader`, the target is the current leader.
 
+In a sharded system, all of this applies to each shard separately.
+
 Invariant: the term of the current leader never decreases while any server is running.
 """
 
 from __future__ import annotations
+
+from collections import defaultdict
 
 from cluster.core.types import NodeId, Role
 from cluster.external.maelstrom.outbox import Clock, Outbox
@@ -94,3 +98,64 @@ class RoleTracker:
         self._current = self._latest = (node, term)
         reason = "reports that it is the leader"
         self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))
+
+
+class ShardRoles:
+    """Keeps one `RoleTracker` per shard. A server belongs to the shard that it last led, or else to the shard "".
+
+    Attributes:
+        shards: The shard of each server that has reported one.
+    """
+
+    def __init__(self, clock: Clock, outbox: Outbox) -> None:
+        self._trackers: defaultdict[str, RoleTracker] = defaultdict(lambda: RoleTracker(clock, outbox))
+        self.shards: dict[NodeId, str] = {}
+
+    @property
+    def leaders(self) -> list[NodeId]:
+        return [node for tracker in self._trackers.values() for node in tracker.leaders]
+
+    @property
+    def leader(self) -> NodeId | None:
+        """The current leader of any shard."""
+        return next(filter(None, (tracker.leader for tracker in self._trackers.values())), None)
+
+    @property
+    def stale_leaders(self) -> dict[NodeId, int]:
+        return {node: term for tracker in self._trackers.values() for node, term in tracker.stale_leaders.items()}
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether every shard has exactly one leader."""
+        shards = set(self.shards.values()) or {""}
+        return all(len(self._trackers[shard].leaders) == 1 for shard in shards)
+
+    @property
+    def has_changed(self) -> bool:
+        return any(tracker.has_changed for tracker in self._trackers.values())
+
+    def mark_reported(self) -> None:
+        for tracker in self._trackers.values():
+            tracker.has_changed = False
+
+    def role_of(self, node: NodeId) -> tuple[str, int]:
+        """Return a server's latest role and term, or ("", 0) if it has not been probed since it started."""
+        return self._tracker_of(node).roles.get(node, ("", 0))
+
+    def observe(self, node: NodeId, *, is_leader: bool, term: int, shard: str = "") -> None:
+        if is_leader and shard and shard != self.shards.get(node):
+            was_running = bool(self.role_of(node)[0])
+            self.forget(node)
+            self.shards[node] = shard
+            if was_running:  # it was promoted, unlike a server that starts as a leader
+                self._tracker_of(node).observe(node, is_leader=False, term=term)
+        self._tracker_of(node).observe(node, is_leader=is_leader, term=term)
+
+    def mark_unresponsive(self, node: NodeId) -> None:
+        self._tracker_of(node).mark_unresponsive(node)
+
+    def forget(self, node: NodeId) -> None:
+        self._tracker_of(node).forget(node)
+
+    def _tracker_of(self, node: NodeId) -> RoleTracker:
+        return self._trackers[self.shards.get(node, "")]

@@ -17,7 +17,7 @@ from cluster.external.maelstrom.workloads.base import Workload
 from cluster.external.maelstrom.workloads.durable_kv import DurableKv
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.servers.gateway import Gateway
-from cluster.external.servers.roles import RoleTracker
+from cluster.external.servers.roles import ShardRoles
 
 # The final reads wait this long for a single leader. Redis Sentinel takes up to 12 s to demote a primary that has
 # rejoined.
@@ -43,7 +43,7 @@ class ServerWorkload:
     def __init__(
         self,
         spec: RouterSpec,
-        roles: RoleTracker,
+        roles: ShardRoles,
         clock: LiveClock,
         outbox: Outbox,
         tasks: asyncio.TaskGroup,
@@ -61,6 +61,8 @@ class ServerWorkload:
         else:
             self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
         self.gateway = Gateway(spec.servers, self._workload, clock, outbox, tasks, on_response)
+        for node, _, proxy_port, port, *_ in spec.proxies:
+            self.gateway.nodes_by_port.update({proxy_port: node, port: node})
         self._clients = self.gateway.clients
         self._clients.route = self._route
         count = spec.clients if self._servers else 0
@@ -96,7 +98,7 @@ class ServerWorkload:
         if self._finish_deadline_us is None or not self._generator.is_idle:
             return
         needs_leader = any(server.is_leader_only for server in self._servers.values())
-        is_unsettled = needs_leader and bool(self._clients.ready) and len(self._roles.leaders) != 1
+        is_unsettled = needs_leader and bool(self._clients.ready) and not self._roles.is_settled
         if is_unsettled and self._clock.lab_us < self._finish_deadline_us:
             return
         self._finish_deadline_us = None
@@ -108,7 +110,7 @@ class ServerWorkload:
     def request_final_reads(self) -> None:
         """Stop the random operations, and schedule the final reads for when the outstanding operations have ended.
 
-        With leader-only servers, the final reads also wait until exactly one server claims to be the leader.
+        With leader-only servers, the final reads also wait until each shard has exactly one leader.
         """
         self._generator.set_rate(0)
         self._finish_deadline_us = self._clock.lab_us + SINGLE_LEADER_TIMEOUT_US

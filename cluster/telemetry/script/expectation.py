@@ -159,7 +159,7 @@ def _process_state(view: ClusterView, node: NodeId) -> str:
         return "unknown"
     kinds = [known.fault.kind for known in view.faults.values() if node in known.fault.targets]
     process = view.nodes[node].process
-    if "crash" in kinds or process == "down":
+    if "crash" in kinds or "stop" in kinds or process == "down":
         return "down"
     return "paused" if "pause" in kinds else process
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import sys
 
 import pytest
@@ -10,6 +11,7 @@ from cluster.commands.grammar import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.session.server_spec import build_server_spec, dialect_of
+from cluster.telemetry.specs import UserNodeOptions
 
 SERVER = f'[server.db]\ncommand = ["{sys.executable}"]\nports = ["client"]\n'
 CLIENT = 'client = "redis://127.0.0.1:{client}"\n'
@@ -63,3 +65,51 @@ def test_embedded_valkey_replaces_only_a_missing_redis(build, monkeypatch, tmp_p
     assert build(text).user_nodes.servers.servers[0].command[0] == "redis-server"
     with pytest.raises(EnvironmentFailed):
         build(text.replace("redis-server", "etcd"))
+
+
+# Building a specification neither resolves nor contacts an address.
+@pytest.mark.parametrize("address", ["192.0.2.1:5432", "[2001:db8::1]:5432", "db.invalid:5432", "0.0.0.0:5432"])
+def test_external_address_needs_permission(address):
+    with pytest.raises(UsageError, match="--allow-external"):
+        build_server_spec(address)
+    (server,) = build_server_spec(address, allow_external=True).user_nodes.servers.servers
+    assert (server.host, server.attached_port) == (address.removesuffix(":5432").strip("[]"), 5432)
+
+
+@pytest.mark.parametrize(
+    ("argument", "name", "host"),
+    [
+        ("localhost:5432", "db", "127.0.0.1"),
+        ("cache=127.0.0.2:5432", "cache", "127.0.0.2"),
+        ("[::1]:5432", "db", "::1"),
+    ],
+)
+def test_loopback_address_needs_no_file_and_runs_no_workload(argument, name, host):
+    options = build_server_spec(argument).user_nodes
+    assert (options.servers.names, options.servers.servers[0].host, options.workload) == ((name,), host, "")
+
+
+def test_workload_writes_to_a_running_server_only_on_request(tmp_path):
+    path = tmp_path / "running.toml"
+    table = '[server.db]\naddress = "127.0.0.1:6379"\nclient = "redis://127.0.0.1:{client}"'
+    path.write_text(table)
+    with pytest.raises(UsageError, match="would write to db"):
+        build_server_spec(str(path))
+    assert build_server_spec(str(path), workload="none").user_nodes.workload == ""
+    assert build_server_spec(str(path), workload="lin-kv").user_nodes.workload == "lin-kv"
+    path.write_text(f'workload = "lin-kv"\n{table}')
+    assert build_server_spec(str(path)).user_nodes.workload == "lin-kv"
+
+
+def test_nemesis_does_not_signal_a_running_server():
+    with pytest.raises(UsageError, match="cannot pause or kill db"):
+        build_server_spec("127.0.0.1:5432", options=UserNodeOptions(command=(), nemesis=("kill",)))
+
+
+def test_fixed_proxy_port_must_be_free_and_differ_from_the_servers():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        with pytest.raises(EnvironmentFailed, match=f"port {port} is in use"):
+            build_server_spec("127.0.0.1:1", proxy_port=port)
+        with pytest.raises(UsageError, match="its own port"):
+            build_server_spec(f"localhost:{port}", proxy_port=port)

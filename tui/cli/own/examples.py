@@ -48,6 +48,8 @@ EXAMPLES = (
     Example("node.mjs", "Library for the JavaScript nodes"),
     Example("etcd.toml", "Server file for a three-member etcd cluster (needs etcd)", ""),
     Example("redis.toml", "Server file for Redis with Sentinel (needs redis-server)", ""),
+    Example("redis-cluster.toml", "Server file for Redis Cluster (needs redis-server 7 and redis-cli)", ""),
+    Example("patroni.toml", "Server file for PostgreSQL under Patroni (needs Patroni and etcd)", ""),
     Example("postgres.toml", "Server file for a single PostgreSQL server (needs PostgreSQL)", ""),
     Example("postgres_adapter.py", "Workload client for the PostgreSQL files (needs psycopg)"),
 )

@@ -11,6 +11,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
@@ -36,9 +37,14 @@ def format_own_report(report: dict[str, Any], recording: str = "", sim_command: 
 def format_client_addresses(view: ClusterView) -> list[str]:
     """Return one line for each server that accepts clients."""
     width = max((len(server.name) for server in view.servers), default=0)
-    return [
-        f"{each.name:<{width}}  client address {each.client_address}" for each in view.servers if each.client_address
-    ]
+    return [f"{each.name:<{width}}  {_describe_address(each)}" for each in view.servers if each.client_address]
+
+
+def _describe_address(server: ServerInfo) -> str:
+    if server.is_attached:
+        return f"proxy {server.client_address}, forwarding to {server.ports[0].address}"
+    proxy = next((port.proxy_address for port in server.ports if port.address == server.client_address), "")
+    return f"client address {server.client_address}" + (f", proxy {proxy}" if proxy else "")
 
 
 def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> list[Row]:

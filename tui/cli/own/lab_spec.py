@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
-from cluster.external.server_file.loading import is_server_file
+from cluster.external.server_file.loading import is_address, is_server_file
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
@@ -46,9 +46,11 @@ def build_lab_spec(options: dict[str, Any]) -> LabSpec:
 
 
 def _build_server_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.session.server_spec import READY_TIMEOUT_US, build_server_spec
+    from cluster.session.server_spec import build_server_spec
 
     path, *arguments = options["program"]
+    if arguments and is_address(path):
+        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; several servers need a server file")
     if arguments:
         raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set `extra_args` in the server file")
     context = click.get_current_context()
@@ -65,7 +67,8 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
         keep=options["keep"],
         allow_external=options["allow_external"],
         params=dict(map(_parse_param, options["param"])),
-        ready_timeout_us=options["init_timeout"] or READY_TIMEOUT_US,
+        proxy_port=options["proxy_port"] or 0,
+        ready_timeout_us=options["init_timeout"] or 0,
         options=parse_shared_options(options, command=()),
     )
     assert spec.user_nodes is not None
@@ -84,7 +87,7 @@ def _parse_param(text: str) -> tuple[str, str]:
 
 
 def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
-    for name in ("allow_external", "param"):
+    for name in ("allow_external", "param", "proxy_port"):
         if options[name]:
             raise UsageError(f"--{name.replace('_', '-')} applies only to a server file (FILE.toml)")
     if options["workload"] == "none":

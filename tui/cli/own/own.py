@@ -57,14 +57,16 @@ Examples:
   faultline own go run . -n 3 -w broadcast -- --verbose
   faultline own ./raft.py --nemesis partition --headless --for 60s
   faultline own ./raft.py --headless --script faults.txt --json
+  faultline own db=127.0.0.1:5432 --proxy-port 6432
   faultline own etcd.toml
   faultline own redis.toml --headless --nemesis partition
 
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
 
-A FILE.toml describes real servers, which faultline starts behind a TCP proxy (see docs/servers.md). For example nodes
-and server files, run `faultline examples DIR`.
+A FILE.toml describes real servers, which faultline starts behind a TCP proxy (see docs/servers.md). [NAME=]HOST:PORT
+puts the proxy in front of a server that is already running. For example nodes and server files, run
+`faultline examples DIR`.
 
 \b
 Exit codes:
@@ -93,7 +95,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 @click.command("own", cls=_OwnCommand, epilog=EPILOG)
-@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml")
+@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml | HOST:PORT")
 @click.option(
     "--bin",
     "binary",
@@ -173,11 +175,17 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     "init_timeout",
     type=Duration(),
     help="How long to wait for a node to acknowledge init, or for a server to become ready.  "
-    "[default: 10s; servers: 30s]",
+    "[default: 10s; servers: as in FILE.toml, or 30s; HOST:PORT: 3s]",
 )
 @click.option("--strict", is_flag=True, help="Fail the run if there is any warning.")
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
-@click.option("--allow-external", is_flag=True, help="Allow servers to listen on addresses other than loopback.")
+@click.option(
+    "--proxy-port",
+    type=click.IntRange(1, 65_535),
+    metavar="PORT",
+    help="Port on which the proxy of a single server listens.  [default: a free port]",
+)
+@click.option("--allow-external", is_flag=True, help="Allow server addresses other than loopback.")
 @click.option(
     "--for",
     "--time-limit",

@@ -8,7 +8,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.servers import UNRESPONSIVE, ServerInfo
+from cluster.telemetry.servers import LEADER, UNRESPONSIVE, ServerInfo
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
 
@@ -50,6 +50,9 @@ def display_state(view: ClusterView, node: NodeId) -> str:
     if traffic_of(view, node).role == UNRESPONSIVE:
         return UNRESPONSIVE
     if node == find_leader(view):
+        return "leader"
+    traffic = traffic_of(view, node)
+    if traffic.shard and traffic.role == LEADER and node not in view.traffic.counts.stale_leaders:
         return "leader"
     # A running node that is not known to lead is shown as a follower.
     return "stale" if node in view.traffic.counts.stale_leaders else "follower"

@@ -228,3 +228,84 @@ def test_missing_program_is_reported_with_its_install_hint():
 def test_manual_describes_every_key():
     manual = (EXAMPLES.parent.parent / "docs" / "servers.md").read_text()
     assert [key for key in ServerTable.__struct_fields__ if not re.search(rf"^\| `{key}\b", manual, re.MULTILINE)] == []
+
+
+def test_parameters_and_constants_are_expanded_once(monkeypatch, tmp_path):
+    monkeypatch.setenv("REGION", "{data}")
+    text = (
+        '[param]\nsync = false\nsize = 1\n[server.db]\ncommand = ["{dir}/db", "{param.sync}{param.size}{env.REGION}"]'
+    )
+    file = parse_server_file(text, str(tmp_path / "lab.toml"), WORKLOADS, {"sync": True})
+    assert expand_servers(file, {"n1": Allocation(data_dir="/d")}, "run")[0].command == (
+        f"{tmp_path}/db",
+        "true1{data}",
+    )
+
+
+def test_port_names_take_precedence_over_constants():
+    (server,) = expand(parse('[server.db]\nports = ["dir", "host"]\ncommand = ["db", "{dir}", "{host}"]'))
+    assert server.command == ("db", "1000", "1001")
+
+
+@pytest.mark.parametrize(
+    ("params", "reason"),
+    [({"synk": "true"}, "did you mean"), ({"sync": "yes"}, "true or false"), ({"size": "1k"}, "an integer")],
+)
+def test_invalid_parameter_is_rejected(params, reason):
+    with pytest.raises(ServerFileError, match=reason):
+        parse_server_file(f"[param]\nsync = false\nsize = 1\n{DB}", "lab.toml", WORKLOADS, params)
+
+
+def test_path_finds_the_highest_version_after_the_users_own_path(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", "/own")
+    for version in ("9.6", "17"):
+        (tmp_path / f"[x]/db@{version}").mkdir(parents=True)
+        (tmp_path / f"[x]/db@{version}/db").touch(mode=0o755)
+    file = parse_server_file(DB + 'path = ["{dir}/db*", "/absent/*"]', str(tmp_path / "[x]/lab.toml"), WORKLOADS)
+    require_programs(file)
+    assert expand(file)[0].env["PATH"] == f"/own:{tmp_path}/[x]/db@17:{tmp_path}/[x]/db@9.6"
+
+
+@pytest.mark.parametrize(
+    ("lines", "password", "user"),
+    [
+        ('client = "redis://:a%40b@127.0.0.1:{client}"', "a@b", ""),
+        ('client = "redis://app:{password}@127.0.0.1:{client}"\npassword = "a%40b"', "a%40b", "app"),
+        ('client = "redis://127.0.0.1:{client}"\npassword = "{run_id}"', "run.7", ""),
+    ],
+)
+def test_password_comes_from_the_url_or_its_key(lines, password, user):
+    (server,) = expand(parse(f'{DB}{lines}\nenv.PGPASSWORD = "other"'))
+    assert (server.password, server.client.user, server.address) == (password, user, "127.0.0.1:1000")
+    assert {password, "other"} <= set(server.masked)
+
+
+@pytest.mark.parametrize(
+    ("text", "key"),
+    [
+        (DB + 'client = "postgres://app:hunter2@127.0.0.1:{client}"', "server.db.client"),
+        (DB + 'client = "app:hunter2@127.0.0.1:{client}"', "server.db.client"),
+        (DB + 'client = "etcd://root:hunter2@127.0.0.1:{client}"', "server.db.client"),
+        (DB + 'client = "redis://hunter2@127.0.0.1:{client}"', "server.db.client"),
+        (DB + 'client = "redis://:hunter2@127.0.0.1:{client}"\npassword = "x"', "server.db.client"),
+        (DB + 'env.A = "{password}"', "server.db.env.A"),
+        (DB + 'env.A = "{env.NOT_SET_ANYWHERE}"', "server.db.env.A"),
+        (DB + 'stop = "SIGKILL"', "server.db.stop"),
+        (DB + 'path = ["{data}"]', "server.db.path"),
+        (DB + 'proxy_port = "many"', "server.db.proxy_port"),
+        (DB + 'ready = { command = ["a"], tcp = "127.0.0.1:1" }', "server.db.ready"),
+        (DB + 'role = { command = ["a"], leader = "x", shard = "y" }', "server.db.role.shard"),
+        (DB + 'address = "127.0.0.1:5432"', "server.db.command"),
+        ('[server.db]\naddress = "redis://:hunter2@127.0.0.1:1"', "server.db.address"),
+        ('[server.db]\naddress = "127.0.0.1:1"\nready.tcp = "db.invalid:1"', "server.db.ready.tcp"),
+        ('ready_timeout = "soon"\n' + DB, "ready_timeout"),
+        (DB + '[setup.db]\ncommand = ["a"]', "setup.db"),
+        (DB + '[setup.seed]\ncommand = ["{db.port}"]', "setup.seed.command"),
+        (DB + '[setup.seed]\ncommand = ["a"]\nports = ["b"]', "setup.seed.ports"),
+    ],
+)
+def test_invalid_key_is_named_without_a_password(text, key):
+    with pytest.raises(ServerFileError) as caught:
+        parse(text)
+    assert caught.value.key == key
+    assert "hunter2" not in str(caught.value)

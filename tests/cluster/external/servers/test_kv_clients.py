@@ -2,11 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
+import random
+from types import SimpleNamespace
+
 import pytest
 
 from cluster.external.maelstrom.errors import is_definite
+from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.maelstrom.workloads.lin_kv import LinKv, build_write
+from cluster.external.server_file.model import Client, Server
 from cluster.external.servers.etcd_client import EtcdClient
+from cluster.external.servers.gateway import Gateway
 from cluster.external.servers.redis_client import RedisClient
+from cluster.telemetry.specs import UserNodeOptions
 from tests.cluster.external.servers.mock_server import http_response, responding
 
 READ = {"type": "read", "key": 0}
@@ -14,10 +23,14 @@ WRITE = {"type": "write", "key": 0, "value": 5}
 CAS = {"type": "cas", "key": 0, "from": 5, "to": 6}
 
 
+def create_client(client_type, port, warn, password="", **fields):
+    return client_type(Client(kind="redis", address=f"127.0.0.1:{port}", **fields), password, warn)
+
+
 async def execute(client_type, response, request):
     warnings = []
     async with responding(response) as (port, _):
-        client = client_type(port, warnings.append)
+        client = create_client(client_type, port, warnings.append)
         result = await client.execute(request)
         client.close()
     return result, warnings
@@ -63,14 +76,52 @@ async def test_write_error_is_definite_only_if_the_server_rejected_it(client_typ
 
 
 async def test_request_that_was_never_sent_fails_definitely(refused_port):
-    result = await RedisClient(refused_port, pytest.fail).execute(WRITE)
+    result = await create_client(RedisClient, refused_port, pytest.fail).execute(WRITE)
     assert is_definite(result["code"])
 
 
 async def test_connection_is_reused():
     async with responding(b"+OK\r\n", closes=False) as (port, requests):
-        client = RedisClient(port, pytest.fail)
+        client = create_client(RedisClient, port, pytest.fail)
         await client.execute(WRITE)
         await client.execute(WRITE)
         client.close()
     assert requests == [(1, b"*3\r\n$3\r\nSET\r\n$1\r\n0\r\n$1\r\n5\r\n")] * 2
+
+
+async def test_redis_client_authenticates_once_and_prefixes_its_keys():
+    async with responding(b"+OK\r\n", closes=False) as (port, requests):
+        client = create_client(RedisClient, port, pytest.fail, "pw", user="app", key_prefix="run/")
+        await client.execute(READ)
+        await client.execute(READ)
+        client.close()
+    commands = [request.split()[2::2] for _, request in requests]
+    assert commands == [[b"AUTH", b"app", b"pw"], [b"GET", b"run/0"], [b"GET", b"run/0"]]
+
+
+async def test_gateway_follows_moved_only_to_its_own_servers():
+    async with (
+        responding(b"+OK\r\n") as (owner, requests),
+        responding(b"-MOVED 7 127.0.0.1:%d\r\n" % owner) as (port, _),
+    ):
+        servers = [
+            Server(node=node, name=node, group="db", command=("db",), client=Client(kind="redis", address=address))
+            for node, address in (("n1", f"127.0.0.1:{port}"), ("n2", f"127.0.0.1:{owner}"))
+        ]
+        assert await write_through_gateway(servers[:1]) == ("fail", "n1")
+        assert not requests
+        assert await write_through_gateway(servers) == ("ok", "n2")
+
+
+async def write_through_gateway(servers):
+    """Send one write to n1, and return its outcome and node in the history."""
+    clock = SimpleNamespace(lab_us=0, machine_us=0, update=lambda: None)
+    outbox = Outbox(clock)
+    workload = LinKv(UserNodeOptions(command=()), ["n1"], random.Random(1))
+    async with asyncio.TaskGroup() as tasks:
+        gateway = Gateway(servers, workload, clock, outbox, tasks, lambda: None)
+        gateway.set_server_ready("n1", True)
+        gateway.clients.invoke(gateway.clients.create("n1"), build_write(0, 5), lambda *_: None)
+    gateway.close()
+    line = outbox.take()[-1].lines[-1]
+    return line.kind, line.node

@@ -88,3 +88,14 @@ def test_listeners_of_a_process_group_are_listed():
 def test_only_loopback_listeners_are_permitted(monkeypatch, host, expected):
     monkeypatch.setattr(monitor, "list_listeners", lambda _group: [("127.0.0.1", 1), (host, 2379)])
     assert monitor.find_external_listener(1) == expected
+
+
+async def test_command_probe_needs_status_0_and_reads_both_streams(monkeypatch):
+    monkeypatch.setattr(probes, "COMMAND_TIMEOUT_S", 60)
+    command = ("sh", "-c", 'echo "$ROLE"; echo term 7 shard a >&2')
+    role = Probe(command=command, leader="primary", term=r"term (\d+)", shard=r"shard (\w+)")
+    result = await probes.read_role(role, {"ROLE": "primary"})
+    assert (result.is_leader, result.term, result.shard) == (True, 7, "a")
+    with pytest.raises(probes.ProbeFailed) as caught:
+        await probes.check_ready(Probe(command=("sh", "-c", "echo bad hunter2; exit 3")))
+    assert caught.value.describe(["hunter2"]) == 'sh exited with status 3: "bad ***"'

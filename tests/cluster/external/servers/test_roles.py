@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.external.maelstrom.outbox import Clock, Outbox
-from cluster.external.servers.roles import RoleTracker
+from cluster.external.servers.roles import RoleTracker, ShardRoles
 from cluster.telemetry.servers import UNRESPONSIVE
 
 
@@ -71,3 +71,18 @@ def test_stale_leader_takes_over_only_while_it_responds():
     assert roles.leader is None
     roles.observe("n1", is_leader=True, term=0)
     assert roles.leader == "n1"
+
+
+def test_each_shard_has_its_own_leader():
+    clock = Clock()
+    roles = ShardRoles(clock, Outbox(clock))
+    roles.observe("n3", is_leader=False, term=0)
+    roles.observe("n1", is_leader=True, term=0, shard="a")
+    roles.observe("n2", is_leader=True, term=0, shard="b")
+    assert (roles.leaders, roles.stale_leaders, roles.is_settled) == (["n1", "n2"], {}, True)
+    roles.observe("n3", is_leader=True, term=0, shard="a")
+    assert (roles.stale_leaders, roles.is_settled) == ({"n1": 0}, False)
+    roles.observe("n1", is_leader=False, term=0)
+    assert (roles.leaders, roles.is_settled) == (["n3", "n2"], True)
+    roles.forget("n2")
+    assert not roles.is_settled

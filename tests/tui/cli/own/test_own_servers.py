@@ -103,7 +103,7 @@ def test_report_counts_elections_and_attributes_lost_writes():
     report = build_report(lab)
     assert (report["elections"], report["lost_writes"], report["two_leaders_ms"]) == (1, {"n1": 7}, 2500)
     assert report["servers"][1]["address"] == "127.0.0.1:15002"
-    assert report["servers"][1]["ports"][0] == {"name": "peer", "port": 16002, "proxy_port": 17002}
+    assert report["servers"][1]["ports"][0] == {"name": "peer", "port": 16002, "proxy_port": 17002, "host": "127.0.0.1"}
     assert "etcd1 acknowledged 7" in report["reason"]
     text = format_own_report(report)
     assert "etcd2 (term 3)" in text

@@ -141,6 +141,8 @@ def _describe_roles(view: ClusterView) -> str:
             text = " No server reports itself as the leader."
         case [leader]:
             text = f" {leader} is the leader."
+        case leaders if not names_in_state(view, "stale"):
+            text = f" Shard leaders: {join_names(leaders)}."
         case leaders:
             text = f" Several leaders at once: {join_names(leaders)}."
     unresponsive = names_in_state(view, UNRESPONSIVE)

@@ -1,0 +1,141 @@
+"""The example server files for PostgreSQL, Patroni and Redis Cluster, against the installed programs."""
+
+from __future__ import annotations
+
+import os
+import pwd
+import shutil
+import subprocess
+import sys
+import sysconfig
+import tempfile
+
+import pytest
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.session.server_spec import build_server_spec
+from cluster.telemetry.events import RoleReported
+from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.traffic import PHASE_RUNNING, PHASE_STARTING
+from tests.e2e import cli_process
+from tests.e2e.test_real_server_files import needs_redis, wait_for_successes
+from tests.e2e.test_servers import finish, list_failed_checks, start, start_text
+
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
+
+EXAMPLES = cli_process.ROOT / "cluster/examples"
+FAILOVER_DEADLINE_S = 300
+
+
+def build_spec_or_skip(name, **options):
+    try:
+        return build_server_spec(str(EXAMPLES / name), **options)
+    except EnvironmentFailed as error:
+        pytest.skip(str(error))
+
+
+async def test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash(labs):
+    build_spec_or_skip("postgres.toml")
+    lab = await start(labs, EXAMPLES / "postgres.toml", ready_timeout_us=60_000_000)
+    for epoch, verb in enumerate(("stop", "crash"), 2):
+        await wait_for_successes(lab, 20)
+        await lab.order(f"{verb} db for 1ms")
+        await lab.until(lambda view, epoch=epoch: (view.nodes["n1"].process, view.nodes["n1"].epoch) == ("up", epoch))
+    view = await finish(lab)
+    assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == ([], "")
+    assert (labs.base / "logs/db.log").read_text().count("automatic recovery in progress") == 1
+
+
+@needs_redis
+async def test_redis_client_authenticates_and_the_report_names_the_commonest_error(labs):
+    lab = await start_text(
+        labs,
+        """
+        [server.db]
+        ports = ["client"]
+        command = [
+          "redis-server", "--port", "{client}", "--bind", "127.0.0.1", "--dir", "{data}",
+          "--requirepass", "hunter2", "--min-replicas-to-write", "1",
+        ]
+        client = "redis://:hunter2@127.0.0.1:{client}"
+        """,
+    )
+    await lab.until(lambda view: view.ops and view.ops.failed)
+    view = await finish(lab)  # after reads have succeeded
+    assert any(note.startswith("most common error") and "NOREPLICAS" in note for note in view.traffic.result.notes)
+    assert "hunter2" not in repr((view, lab.heard))
+
+
+async def start_redis_cluster(labs, **params):
+    if not shutil.which("redis-cli"):
+        pytest.skip("Redis is not installed")
+    lab = await start(labs, EXAMPLES / "redis-cluster.toml", params=params, ready_timeout_us=60_000_000)
+    assert lab.view.traffic.phase == PHASE_RUNNING, lab.view.traffic.failure
+    return lab
+
+
+@pytest.mark.slow
+async def test_healthy_redis_cluster_has_one_leader_per_shard_and_no_errors(labs):
+    lab = await start_redis_cluster(labs, node_timeout_ms=60_000)
+    await wait_for_successes(lab, 400)
+    view = await finish(lab)
+    leaders = {node.shard for node in view.traffic.counts.nodes if node.role == "leader"}
+    assert (leaders, list_failed_checks(view)) == ({"0", "5461", "10923"}, [])
+    assert (view.traffic.result.warnings, view.traffic.result.notes) == ((), ())
+
+
+@pytest.mark.slow
+async def test_redis_cluster_loses_the_writes_of_an_isolated_primary(labs):
+    lab = await start_redis_cluster(labs, node_timeout_ms=5_000)
+    await lab.order("isolate redis1")
+    await lab.until(lambda view: "n1" in view.traffic.counts.stale_leaders)
+    view = await finish(lab)
+    assert [name for name in view.traffic.result.metrics if name.startswith("lost_writes")] == ["lost_writes.n1"]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("mode", ["asynchronous", "synchronous"])
+async def test_patroni_loses_writes_only_with_asynchronous_replication(labs, mode):
+    spec = build_spec_or_skip("patroni.toml", rate=100, params={"synchronous": mode == "synchronous"})
+    lab = await labs.open(spec, stand=False)
+    await lab.until(lambda view: view.traffic.phase != PHASE_STARTING, FAILOVER_DEADLINE_S)
+    assert lab.view.traffic.phase == PHASE_RUNNING, lab.view.traffic.failure
+    await wait_for_successes(lab, 100)
+    old = find_running_leader(lab.view)
+    await lab.order("isolate leader")
+    await lab.until(lambda view: find_running_leader(view) not in (None, old), FAILOVER_DEADLINE_S)
+    await wait_for_successes(lab, 100)
+    view = await finish(lab)
+    assert [event.term for event in lab.all_of(RoleReported) if event.role == "leader"][-1] == 2
+    assert (view.traffic.result.vacuous_reason, bool(view.checks["acked"].checked)) == ("", True)
+    if mode == "synchronous":
+        assert list_failed_checks(view) == []
+    else:
+        assert view.traffic.result.metrics[f"lost_writes.{old}"] > 0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1_800)
+@pytest.mark.skipif(os.geteuid() != 0, reason="the test above already runs as an ordinary user")
+def test_patroni_behaves_the_same_for_an_ordinary_user():
+    build_spec_or_skip("patroni.toml")
+    # This interpreter may be in root's home directory.
+    python = shutil.which(f"python3.{sys.version_info.minor}", path="/usr/bin:/usr/local/bin") or sys.executable
+    with tempfile.TemporaryDirectory(dir="/tmp") as home:
+        shutil.chown(home, "nobody")
+        path = os.pathsep.join((str(cli_process.ROOT), sysconfig.get_path("purelib")))
+        options = {
+            "user": "nobody",
+            "group": pwd.getpwnam("nobody").pw_gid,
+            "extra_groups": [],
+            "env": {"PATH": os.environ["PATH"], "HOME": home, "PYTHONPATH": path},
+            "capture_output": True,
+            "text": True,
+        }
+        if subprocess.run([python, "-c", "import cluster, psycopg"], check=False, **options).returncode:
+            pytest.skip("the user nobody cannot read this checkout")
+        test = f"{__file__}::test_patroni_loses_writes_only_with_asynchronous_replication"
+        command = [python, "-m", "pytest", "-q", "-n0", "--all", "-p", "no:cacheprovider", test]
+        result = subprocess.run(command, cwd=cli_process.ROOT, check=False, **options)
+    assert "2 passed" in result.stdout, result.stdout + result.stderr
