@@ -16,6 +16,7 @@ from cluster.causes.pattern_parser import NUMBER_PATTERN, WordReader, read_patte
 from cluster.causes.patterns import Pattern, Targets
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands import Command, parse
+from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
 from cluster.commands.grammar import UnknownVerb
 from cluster.commands.quantities import is_unit, parse_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word, split
@@ -189,7 +190,7 @@ def parse_command(text: str, protocols: ProtocolSet) -> DebuggerCommand:
     if parser is None and (NUMBER_PATTERN.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
         return GoTo(read_position(WordReader(text, words), protocols))
     if parser is None:
-        return _parse_lab_command(text, words[0])
+        return _parse_lab_command(text, words[0], USER_NODE_LAB if protocols.has_user_nodes else LAB)
     line = WordReader(text, words[1:])
     command = parser(line, protocols)
     line.expect_end()
@@ -215,10 +216,10 @@ def parse_pattern_line(text: str, protocols: ProtocolSet) -> Pattern:
     return pattern
 
 
-def _parse_lab_command(text: str, first_word: Word) -> LabCommand:
+def _parse_lab_command(text: str, first_word: Word, dialect: Dialect) -> LabCommand:
     """Parse a line as a lab command. If the verb is unknown, suggest a debugger or lab command."""
     try:
-        return LabCommand(parse(text))
+        return LabCommand(parse(text, dialect))
     except UnknownVerb as error:
         hint = (
             f" (did you mean {_SUGGESTIONS[first_word.key]!r}?)"

@@ -101,7 +101,7 @@ def _supported_commands(is_live: bool) -> tuple[str, ...]:
     return tuple(word for word in USAGES if word not in unsupported)
 
 
-def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
+def usage_hints(text: str, protocols: ProtocolSet = PROTOCOLS, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = debug_commands.command_name(text)
     if not verb:
@@ -110,13 +110,15 @@ def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
         matching_verbs = [word for word in _supported_commands(is_live) if word.startswith(verb)]
         fault = find_leading_verb(text)
         usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
-        return hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_describe_syntax_error(text))
-    return (*hints(USAGES[verb]), *(_describe_syntax_error(text) if " " in text.strip() else ()))
+        return (
+            hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_describe_syntax_error(text, protocols))
+        )
+    return (*hints(USAGES[verb]), *(_describe_syntax_error(text, protocols) if " " in text.strip() else ()))
 
 
-def _describe_syntax_error(text: str) -> tuple[PreviewLine, ...]:
+def _describe_syntax_error(text: str, protocols: ProtocolSet) -> tuple[PreviewLine, ...]:
     try:
-        debug_commands.parse_command(text, PROTOCOLS)
+        debug_commands.parse_command(text, protocols)
     except UsageError as error:
         return (PreviewLine(str(error), "warning"),)
     return ()

@@ -332,7 +332,7 @@ class DebuggerController(Controller):
 
     def _usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the usage hints for a partly typed command."""
-        return commands.usage_hints(text, is_live=self._view.is_live)
+        return commands.usage_hints(text, self._view.branch.trace.protocols, is_live=self._view.is_live)
 
     def run_command(self, line: str, *, focus_output: bool = False) -> None:
         """Run the debugger command `line` at the selected event, in the background."""
