@@ -1,0 +1,141 @@
+"""`faultline sim PROGRAM`: sweeps, repros and their replay, errors, and the command that `own` suggests."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import psutil
+import pytest
+
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from tests.cluster.external.sim import planted_node
+from tests.cluster.external.sim.programs import PYTHON
+from tests.e2e.cli_process import environment
+from tests.marks import exhaustive_except
+from tui.cli import run
+from tui.cli.own.sim_command import format_sim_command
+
+pytestmark = pytest.mark.processes
+NODE = (PYTHON, planted_node.__file__)
+SMALL = ("-w", "g-counter", "-n", "2", "--rate", "10", "--for", "2s", "--calm", "--faults", "partition")
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def sim(capsys):
+    def run_sim(*arguments):
+        code = run(["sim", *arguments])
+        return code, *capsys.readouterr()
+
+    return run_sim
+
+
+def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim):
+    code, out, _ = sim(*NODE, "no retry", *SMALL, "--seeds", "0..2", "--json")
+    (failure,) = json.loads(out)["violations"]
+    assert (code, failure["monitor"], failure["seeds"]) == (1, "g-counter", [0, 1, 2])
+    assert (failure["operations"], len(failure["faults"])) == (1, 1)
+    repro = failure["repro"]
+
+    code, out, _ = sim("--repro", repro, *NODE, "no retry")
+    assert code == 1
+    assert f"replay     the same run as {repro}\n" in out
+
+    code, out, _ = sim("--repro", repro, *NODE)
+    assert code == 0
+    assert out.endswith("the failure is gone from the stored run and from 3 seeds\n")
+
+    # With a setup that misses the bug, only the new sweep can find it.
+    document = json.loads(Path(repro).read_text(encoding="utf-8"))
+    document["setup"]["faults"] = []
+    Path(repro).write_text(json.dumps(document), encoding="utf-8")
+    code, out, _ = sim("--repro", repro, *NODE, "no retry", "--stop", "1", "--json")
+    report = json.loads(out)
+    assert (code, report["replay"]["reproduced"], report["replay"]["swept"]) == (1, False, True)
+    assert report["violations"][0]["repro"].endswith("-found.json")
+
+    code, _, err = sim("--repro", repro)
+    assert (code, "is the repro of a program" in err) == (2, True)
+    document["setup"]["operations"] = [[0, 99, 0]]
+    Path(repro).write_text(json.dumps(document), encoding="utf-8")
+    code, _, err = sim("--repro", repro, *NODE)
+    assert (code, "a client that does not exist" in err) == (2, True)
+
+
+@pytest.mark.exhaustive
+def test_report_does_not_depend_on_the_number_of_jobs(sim):
+    alone, together = (json.loads(sim(*NODE, *SMALL, "--seeds", "0..3", "--json", "--jobs", jobs)[1]) for jobs in "12")
+    assert alone["verdict"] == "good"
+    assert alone | {"wall_s": 0} == together | {"wall_s": 0}
+
+
+def test_nondeterministic_program_exits_with_3_and_shows_both_messages(sim):
+    code, out, err = sim(*NODE, "random leak", *SMALL)
+    assert (code, err) == (3, "faultline: the program is not deterministic: two runs of seed 0 differ\n")
+    assert out.count('"nonce"') == 2
+    assert "/dev/urandom" in out
+
+
+def test_sweep_in_which_no_write_succeeds_is_vacuous(sim):
+    code, out, _ = sim(*NODE, "unavailable", *SMALL, "--seeds", "0..1")
+    assert code == 3
+    assert "verdict    VACUOUS: 2 of 2 seeds proved nothing; seed 0: no add operation succeeded" in out
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code", "text"),
+    [
+        ((*NODE, "socket", *SMALL), 2, "faultline own"),
+        ((PYTHON, "-w", "echo", "--", "-c", "raise SystemExit(7)"), 4, "a node failed during init: n0 exited with 7"),
+        (("-w", "echo"), 2, "--workload applies only to a program"),
+        ((*NODE, "--steps", "5"), 2, "--steps applies only to the built-in cluster"),
+        ((*NODE, "--faults", "disk"), 2, "'disk' is not a fault for a program"),
+        ((*NODE, "--verbose"), 2, "Put the program's own options after --"),
+        ((*NODE, "--rate", "100000"), 2, "at most 100,000 operations"),
+        (("etcd.toml",), 2, "real servers cannot be simulated"),
+    ],
+)
+def test_error_is_one_line(sim, arguments, code, text):
+    actual_code, out, err = sim(*arguments)
+    assert (actual_code, out, err.count("\n")) == (code, "", 1)
+    assert text in err
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("ending", exhaustive_except([signal.SIGKILL, signal.SIGINT], [signal.SIGKILL]))
+def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
+    temporary = tmp_path / "tmp"
+    temporary.mkdir()
+    main = "from tui.cli import main; from tui.cli.debug import sweep_progress as p; p._PROGRESS_INTERVAL_S = 0; main()"
+    command = [sys.executable, "-P", "-c", main, "sim", *NODE, *SMALL, "--seeds", "0..999999", "--jobs", "2"]
+    variables = environment(tmp_path) | {"TMPDIR": str(temporary)}
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, env=variables, stdout=pipe, stderr=pipe, text=True, start_new_session=True) as sweep:
+        assert sweep.stderr.readline().startswith("1/1000000 seeds")
+        descendants = psutil.Process(sweep.pid).children(recursive=True)
+        assert list(temporary.glob("faultline-sim-*"))
+        (os.kill if ending == signal.SIGKILL else os.killpg)(sweep.pid, ending)
+        sweep.communicate()
+    assert sweep.returncode == (-ending if ending == signal.SIGKILL else 130)
+    _, alive = psutil.wait_procs(descendants, timeout=120)
+    assert not alive
+    assert not list(temporary.glob("faultline-sim-*"))
+
+
+def test_own_suggests_simulating_with_the_same_checks():
+    options = UserNodeOptions(
+        command=(b"python3", b"txn.py", b"--fast"), workload="txn-rw-register", consistency=("read-committed",)
+    )
+    assert format_sim_command(LabSpec(nodes=2, user_nodes=options)).endswith(
+        "faultline sim python3 txn.py -w txn-rw-register -n 2 --consistency read-committed -- --fast"
+    )
+    assert not format_sim_command(LabSpec(user_nodes=UserNodeOptions(command=(b"ruby", b"txn.rb"))))
