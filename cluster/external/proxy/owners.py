@@ -14,7 +14,13 @@ from enum import Enum, auto
 import psutil
 
 from cluster.core.types import NodeId
-from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, has_socket_inode, supports_socket_lookup
+from cluster.runtime.platform.socket_owners import (
+    TcpAddress,
+    access_descriptors,
+    find_tcp_socket,
+    has_socket_inode,
+    supports_socket_lookup,
+)
 from cluster.runtime.process_tree import find_trees
 
 
@@ -44,7 +50,8 @@ def find_owner(
 def has_connection(pid: int, source_port: int, destination_port: int | None = None) -> bool:
     """Return whether a process has a TCP socket with these ports. Return False if it cannot be inspected."""
     try:
-        connections = psutil.Process(pid).net_connections("tcp")
+        with access_descriptors(pid):
+            connections = psutil.Process(pid).net_connections("tcp")
     except (OSError, ValueError, psutil.Error):
         return False
     return any(

@@ -24,6 +24,7 @@ from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.proxy.listener import Route
 from cluster.external.router.process_groups import find_members
 from cluster.faults.plan import FaultPlan
+from cluster.runtime.platform.socket_owners import access_descriptors
 from cluster.runtime.platform.sockets import ephemeral_ports
 
 _INTERVAL_MIN_S: Final = 1.0
@@ -59,7 +60,7 @@ def sample_sockets(groups: Mapping[int, NodeId]) -> Sockets:
     udp: set[UdpSocket] = set()
     for group, processes in find_members(groups).items():
         for process in processes:
-            with suppress(psutil.Error):
+            with suppress(psutil.Error), access_descriptors(process.pid):
                 for each in process.net_connections("inet"):
                     if each.type == socket.SOCK_DGRAM:
                         if each.laddr:
@@ -161,13 +162,22 @@ class BypassDetector:
             if pair.endpoints in ({caller, target}, {caller, self._endpoint_by_port.get(port)}):
                 text = (
                     f"{self._names[caller]} bypasses the {pair.noun}: it is connected directly to port {port} of "
-                    f"{self._names[target]}; list that port in proxied, and make {self._names[target]} advertise "
-                    "its {PORT.proxy}"
+                    f"{self._names[target]}; {self._advise(caller, target, port)}"
                 )
                 kind = ProblemKind.BYPASS if pair.is_partitioned else ProblemKind.WARNING
                 self._outbox.report_problem(caller, f"bypass {target} {kind}", text, kind)
                 return True
         return False
+
+    def _advise(self, caller: NodeId, target: NodeId, port: int) -> str:
+        name = self._names[target]
+        if port not in self._endpoint_by_port:
+            return f"list that port in proxied, and make {name} advertise its {{PORT.proxy}}"
+        proxy = f"{self._endpoint_by_port[port].partition('.')[2]}.proxy"
+        return (
+            f"that port has a proxy, so give {self._names[caller]} {{{name}.{proxy}}}; if {name} announces its own "
+            f"port, make it announce {{{proxy}}} or turn off address discovery"
+        )
 
     def _report_udp(self, pair: _FaultyPair, sockets: list[UdpSocket]) -> bool:
         """Report a UDP socket that the fault does not cover. Return whether further samples are pointless."""

@@ -23,6 +23,7 @@ from cluster.external.server_file.model import Probe, Server
 from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.servers import probes
 from cluster.external.servers.roles import ShardRoles
+from cluster.runtime.platform.socket_owners import access_descriptors
 from cluster.telemetry.events import NodeReady
 from cluster.telemetry.specs import UserNodeOptions
 
@@ -135,7 +136,7 @@ def list_listeners(group: int) -> list[tuple[str, int]]:
     """Return the address and port of each listening TCP socket of a process group. This is slow."""
     listeners: set[tuple[str, int]] = set()
     for process in find_members([group])[group]:
-        with suppress(psutil.Error):
+        with suppress(psutil.Error), access_descriptors(process.pid):
             sockets = process.net_connections("tcp")
             listeners.update((each.laddr.ip, each.laddr.port) for each in sockets if each.status == psutil.CONN_LISTEN)
     return sorted(listeners)

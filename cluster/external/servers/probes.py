@@ -40,8 +40,8 @@ class ProbeFailed(Exception):
 
     def describe(self, passwords: Sequence[str]) -> str:
         """Return the reason and the start of the response, with the `passwords` masked."""
-        response = f": {quote(mask_passwords(self.response, passwords).encode())}" if self.response else ""
-        return f"{self}{response}"
+        line = " ".join(mask_passwords(self.response, passwords).split())
+        return f"{self}: {quote(line.encode())}" if line else str(self)
 
 
 class RoleResult(NamedTuple):

@@ -8,7 +8,8 @@ from __future__ import annotations
 import os
 import socket
 import struct
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import cache
 from typing import Final, NamedTuple
 
@@ -57,8 +58,43 @@ def find_tcp_socket(local: TcpAddress, remote: TcpAddress) -> SocketIdentity | N
     return SocketIdentity(uid, inode) if message_type == _SOCK_DIAG_BY_FAMILY and inode else None
 
 
+@contextmanager
+def access_descriptors(pid: int) -> Iterator[None]:
+    """Let this thread read the descriptors of another user's process, if it runs as root in a container.
+
+    There root lacks CAP_SYS_PTRACE, so it must take the owner's file system IDs. They apply to one thread only.
+    """
+    owner = None
+    if IS_LINUX and os.geteuid() == 0:
+        try:
+            os.readlink(f"/proc/{pid}/cwd")
+        except PermissionError:
+            with suppress(OSError):
+                owner = os.stat(f"/proc/{pid}")
+        except OSError:  # it has exited
+            pass
+    if owner is None:
+        yield
+        return
+    import ctypes
+
+    libc = ctypes.CDLL(None)
+    libc.setfsgid(owner.st_gid)
+    libc.setfsuid(owner.st_uid)
+    try:
+        yield
+    finally:
+        libc.setfsuid(0)
+        libc.setfsgid(os.getegid())
+
+
 def has_socket_inode(pid: int, inode: int) -> bool:
     """Return whether a process has the socket open. Return False if it has exited or may not be inspected."""
+    with access_descriptors(pid):
+        return _has_socket_inode(pid, inode)
+
+
+def _has_socket_inode(pid: int, inode: int) -> bool:
     try:
         descriptors = os.listdir(f"/proc/{pid}/fd")
     except (FileNotFoundError, ProcessLookupError, PermissionError):
