@@ -3,6 +3,8 @@
 Small Python nodes run three workloads: they pass messages around a ring, answer a client's echo requests, or flood a
 slow reader. During the flood, client latency is measured at an uninvolved node.
 
+The benchmark then measures the speed of `faultline sim PROGRAM`.
+
 If etcd is installed, the benchmark also compares it with and without faultline's proxies between its members.
 """
 
@@ -12,6 +14,7 @@ import asyncio
 import os
 import shutil
 import sys
+import time
 from pathlib import Path
 from typing import Literal
 
@@ -20,6 +23,11 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.plan import build_plan, choose_setup
+from cluster.external.sim.process import stop_fork_servers
+from cluster.external.sim.runtimes import resolve_runtime
 from cluster.session.live import LiveSession
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
@@ -30,6 +38,8 @@ from tui.tools.bench.proxy_overhead import IN_FLIGHT, measure_overhead
 from tui.tools.bench.report import Progress, Report, Target, table
 
 _NODE = Path(__file__).parents[1] / "own_node.py"
+_BROADCAST_NODE = Path(__file__).parents[4] / "cluster" / "examples" / "gossip.py"
+_SEEDS_MIN = 4
 _CLIENT_RATE = 200.0  # requests per second
 _RUN_MIN_US: Micros = 2 * SECOND  # the router reports its counters twice per second
 
@@ -89,11 +99,39 @@ def _measure_load(run: _LabRun) -> tuple[float, float]:
 
 
 def measure(report_progress: Progress, for_us: Micros) -> Report:
-    """Run the router and proxy benchmarks, with `for_us` as the length of each run."""
+    """Run the router, simulation and proxy benchmarks, with `for_us` as the length of each run."""
     for_us = max(for_us, _RUN_MIN_US)
     router = _measure_router(report_progress, for_us)
+    simulation = measure_simulation(report_progress, for_us)
     proxy = measure_proxy(report_progress, for_us)
-    return Report(router.document | proxy.document, router.lines + proxy.lines, router.targets + proxy.targets)
+    return Report(
+        router.document | simulation.document | proxy.document,
+        router.lines + simulation.lines + proxy.lines,
+        router.targets + simulation.targets + proxy.targets,
+    )
+
+
+def measure_simulation(report_progress: Progress, for_us: Micros) -> Report:
+    """Simulate seeds of the example broadcast node for `for_us`. CPU time includes the nodes and their startup."""
+    report_progress("simulation")
+    nodes = tuple(f"n{number}" for number in range(5))
+    plan = build_plan(UserNodeOptions(command=(), workload="broadcast"), nodes, len(nodes), rate=10)
+    launcher = Launcher(resolve_runtime([sys.executable, str(_BROADCAST_NODE)]))
+    began_cpu_s = sum(os.times()[:4])
+    deadline_s = time.monotonic() + for_us / SECOND
+    simulated_us: list[Micros] = []
+    try:
+        while len(simulated_us) < _SEEDS_MIN or time.monotonic() < deadline_s:
+            simulated_us.append(run_program(launcher, choose_setup(plan, len(simulated_us))).virtual_us)
+    finally:
+        stop_fork_servers()  # the nodes' CPU time is counted only once they are reaped
+    speed = sum(simulated_us) / SECOND / (sum(os.times()[:4]) - began_cpu_s)
+    rows = [("Seeds", f"{len(simulated_us):,}"), ("Simulated seconds per CPU second", f"{speed:.1f}")]
+    return Report(
+        {"simulation": {"seeds": len(simulated_us), "simulated_s_per_cpu_s": round(speed, 3)}},
+        (*table(("Simulation, 5 Python nodes, 10 operations/s", "Value"), rows), ""),
+        (Target("simulated seconds per CPU second", 20, speed, "", at_least=True),),
+    )
 
 
 def measure_proxy(report_progress: Progress, for_us: Micros) -> Report:
