@@ -8,9 +8,10 @@ from enum import StrEnum
 import msgspec
 from msgspec import UNSET, UnsetType
 
+from scenarios.drill.engine.questions import Question, parse_answer
 from scenarios.drill.trainee.actions import DrillAction, Verb, to_display_name
 
-_VERBS_SHOWN_WITH_COLON = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
+_VERBS_SHOWN_WITH_COLON = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE, Verb.ANSWER)
 
 
 class ActionOutcome(StrEnum):
@@ -21,6 +22,7 @@ class ActionOutcome(StrEnum):
 
     NONE = ""
     RESTARTED_DOWN_PROCESS = "was_down"
+    DEFERRED = "deferred"  # the change takes effect when the next batch starts
     REPAIRED = "repaired"  # in the lab drill, the `repair` operation healed the fault
     WRONG_REPAIR = "wrong_repair"  # in the lab drill, `repair` failed because the diagnosis was wrong
 
@@ -35,6 +37,8 @@ class ActionRecord(msgspec.Struct, frozen=True):
         delayed_until_s: When it took effect, if that was later; otherwise 0.
         outcome: What the action achieved, for scoring. `NONE` for most actions.
         actor: In a team drill, the name of the responder who performed it. Otherwise unset, and not saved.
+        previous: For a setting change, the value that it replaced; "" if the value stayed the same.
+        release: If the change rolled back a release, that release's id.
     """
 
     at_s: float
@@ -43,6 +47,8 @@ class ActionRecord(msgspec.Struct, frozen=True):
     delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
     outcome: ActionOutcome = ActionOutcome.NONE
     actor: str | UnsetType = UNSET
+    previous: str = ""
+    release: str = ""
 
     @property
     def is_unfinished(self) -> bool:
@@ -51,7 +57,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     @property
     def effective_s(self) -> float:
-        """When the action took effect."""
+        """When the action was complete. `DrillLog.effective_s` also waits for the batch that applies a change."""
         return max(self.at_s, self.delayed_until_s)
 
     @property
@@ -59,6 +65,8 @@ class ActionRecord(msgspec.Struct, frozen=True):
         """The action as text, such as `[ann] mitigate fencing=on (applied immediately)` if ann is the actor."""
         has_free_text = self.action.verb in _VERBS_SHOWN_WITH_COLON
         command = to_display_name(self.action.verb) + (":" if has_free_text else "")
+        if self.release:
+            command = f"{Verb.ROLLBACK} {self.release}:"
         actor = f"[{self.actor}]" if self.actor else ""
         return " ".join(filter(None, (actor, command, self.action.argument, self.result and f"({self.result})")))
 
@@ -86,6 +94,15 @@ def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
         elif record.action.verb == Verb.UNPIN:
             pins.pop(record.action.argument, None)
     return pins
+
+
+def answers_to(actions: Sequence[ActionRecord], question: Question) -> list[int]:
+    """Return the position of each answer to a stakeholder's question."""
+    return [
+        index
+        for index, record in enumerate(actions)
+        if record.action.verb == Verb.ANSWER and parse_answer(record.action.argument).topic == question.topic
+    ]
 
 
 def action_times_s(actions: Sequence[ActionRecord], verb: Verb) -> list[float]:

@@ -6,14 +6,18 @@ consecutive batches.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import random
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from math import inf
 
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.setting_change import SettingChange, setting_name
 from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.observations import Change
+
+RELEASE_SPACING_MIN_S = 1.0  # the console shows times to the second
 
 # The start time of the running batch, and its settings.
 RunningBatch = tuple[float, Mapping[str, str]]
@@ -32,20 +36,29 @@ def list_changes(
         for record in actions
         if record.action.verb == Verb.RESTART
     ]
-    changes += [
-        Change(
-            record.at_s,
-            "trainee",
-            f"{record.action.argument} ({record.result})",
-            record.delayed_until_s,
-            record.actor or "",
+    for record in setting_changes:
+        result = f"rollback of {record.release}; {record.result}" if record.release else record.result
+        text = f"{record.action.argument} ({result})"
+        changes.append(
+            Change(record.at_s, "trainee", text, record.delayed_until_s, record.actor or "", record.previous)
         )
-        for record in setting_changes
-    ]
     settings = [(batch.began_s, batch.ended_s, batch.settings) for batch in batches]
     settings += [(running_batch[0], inf, dict(running_batch[1]))] if running_batch is not None else []
-    for (_, _, before), (began_s, ended_s, after) in pairwise(settings):
+    for (last_began_s, last_ended_s, before), (began_s, ended_s, after) in pairwise(settings):
         changed = (f"{name}={value}" for name, value in after.items() if before.get(name) != value)
         set_by_trainee = {record.action.argument for record in setting_changes if record.at_s <= ended_s}
-        changes += [Change(began_s, "release", text) for text in changed if text not in set_by_trainee]
+        released = [text for text in changed if text not in set_by_trainee]
+        # Deploy between the two batches if there is room. A release applies only from the next batch in any case.
+        from_s = last_ended_s if began_s - last_ended_s >= RELEASE_SPACING_MIN_S * len(released) else last_began_s
+        changes += [
+            Change(at_s, "release", text, began_s, previous=before.get(setting_name(text), ""))
+            for text, at_s in _spread(released, from_s, began_s)
+        ]
     return tuple(sorted(changes, key=lambda change: change.at_s))
+
+
+def _spread(releases: Sequence[SettingChange], from_s: float, to_s: float) -> Iterator[tuple[SettingChange, float]]:
+    """Give each release its own time in a period, in an order that does not reveal which of them matters."""
+    shuffled = random.Random(f"{from_s}").sample(releases, len(releases))
+    for position, release in enumerate(shuffled):
+        yield release, round(from_s + (to_s - from_s) * (position + 0.5) / len(releases), 3)

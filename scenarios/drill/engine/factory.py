@@ -93,7 +93,8 @@ def create_session(
         monitor = AlertMonitor(spec, scale, journal.page)
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, monitor, blind=blind)
         rubric = build_rubric(spec, plan.level, measured)
-    session = DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
+    console = Console(journal, driver, spec.drill.hints, plan)
+    session = DrillSession(plan, script, scale, journal, driver, console, rubric)
     if measured is not None:
         session.are_settings_a_fix = partial(is_measured_fix, spec, measured)
     elif plan.cause:

@@ -352,12 +352,10 @@ class IncidentDriver:
                 raise UsageError(f"{change} is not available in this drill; choose another value or setting")
 
     def restart(self, name: str) -> EffectText:
-        """Restart a process in the running batch and describe the effect. Raise `UsageError` between batches."""
+        """Restart a process and describe the effect. Between batches there is nothing to kill."""
         is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
-            raise UsageError(
-                f"cannot restart {name}: it is not in a running request batch; try again in the next batch"
-            )
+            return f"{APPLIES_NEXT_BATCH}: {name} is not running now, and starts as a new process"
         if is_up[name]:
             self._session.submit(f"crash {name}")
             self._awaiting_restart.add(name)

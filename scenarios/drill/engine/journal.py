@@ -17,6 +17,7 @@ from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult, describe_batch
 from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat_alert
 from scenarios.drill.engine.plan import Batch, Plan
+from scenarios.drill.engine.questions import Question
 from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
@@ -48,6 +49,7 @@ class Journal:
         self.actions: list[ActionRecord] = []
         self.alerts: list[AlertFired] = []
         self.remarks: list[Remark] = []
+        self.questions: list[Question] = []
         self.paged = asyncio.Event()
         self.is_host_overloaded: Callable[[], bool] = lambda: False
         self._began_s = time.monotonic()
@@ -118,6 +120,10 @@ class Journal:
         if kind == "hint":
             self.announce(f"HINT  [{actor}] {text}" if actor else f"HINT  {text}")
 
+    def add_question(self, question: Question) -> None:
+        self.questions.append(question)
+        self.announce(f"QUESTION  {question.prompt} Type `answer` and your reply.")
+
     def page(self, alert: AlertFired) -> None:
         """Record an alert at the current time and announce it.
 
@@ -135,6 +141,7 @@ class Journal:
         self.actions = [*log.actions]
         self.alerts = [*log.alerts]
         self.remarks = [*log.remarks]
+        self.questions = [*log.questions]
         self._pauses = [*log.pauses]
         if self.batches:
             self.observations = [*(replace(older, lines=()) for older in observations[:-1]), observations[-1]]

@@ -15,9 +15,10 @@ import msgspec
 from msgspec import UNSET, UnsetType
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.questions import Question
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.engine.team import Member
 from scenarios.records.outcome import AlertFired
@@ -69,6 +70,9 @@ class Rubric(msgspec.Struct, frozen=True):
         helpful: The changes that are known to reduce the impact, belong to a fix or complete a post-mortem action item.
         harmful: The changes that were measured to increase the impact when made alone.
         neutral: The changes that were measured to have no effect when made alone.
+        stopgaps: The changes that were measured to reduce the impact when made alone, without fixing the incident.
+        severity: The severity that the policy gives the incident.
+        impact_unit: The plural name of the incident's impact unit; "" for none.
     """
 
     ack_target_s: float = 0.0
@@ -78,6 +82,9 @@ class Rubric(msgspec.Struct, frozen=True):
     helpful: tuple[SettingChange, ...] = ()
     harmful: tuple[SettingChange, ...] = ()
     neutral: tuple[SettingChange, ...] = ()
+    stopgaps: tuple[SettingChange, ...] = ()
+    severity: int = 2
+    impact_unit: str = ""
 
 
 class DrillLog(msgspec.Struct, frozen=True):
@@ -87,12 +94,15 @@ class DrillLog(msgspec.Struct, frozen=True):
         unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
         target_multiplier: The factor applied to the rubric's target times. It accounts for the difficulty level and
             for the largest time scale at which the drill ran.
-        rubric: Used only by version 2 of the scoring rules.
+        rubric: Not used by version 1 of the scoring rules.
         pauses: The periods that do not count towards any response time.
         is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill
             loses no points for omitting the commands that version 2 added.
         team: The participants, if several people shared the drill.
         skipped_script_lines: Each line of the script that was rejected or never ran, with the reason.
+        questions: The stakeholder's questions.
+        is_v2_script: Whether version 3 of the rules scores a script that could have been written for version 2. Such
+            a script is asked no questions, and need not tell SEV1 from SEV2.
     """
 
     plan: Plan
@@ -108,6 +118,8 @@ class DrillLog(msgspec.Struct, frozen=True):
     is_v1_script: bool = msgspec.field(default=False, name="basic_script")
     team: tuple[Member, ...] | UnsetType = UNSET
     skipped_script_lines: tuple[str, ...] = ()
+    questions: tuple[Question, ...] = ()
+    is_v2_script: bool = False
 
     @property
     def members(self) -> tuple[Member, ...]:
@@ -133,6 +145,12 @@ class DrillLog(msgspec.Struct, frozen=True):
         """Return the seconds between two moments, excluding pauses. The result is never negative."""
         paused_s = sum(max(0.0, min(to_s, pause.ended_s) - max(from_s, pause.began_s)) for pause in self.pauses)
         return max(0.0, to_s - from_s - paused_s)
+
+    def effective_s(self, record: ActionRecord) -> float:
+        """Return when an action took effect. From version 3 of the rules on, a change can wait for the next batch."""
+        if record.outcome != ActionOutcome.DEFERRED or self.rules_version < 3:
+            return record.effective_s
+        return next((batch.began_s for batch in self.batches if batch.began_s >= record.at_s), self.duration_s)
 
     def is_correct(self, diagnosis: ActionRecord | None) -> bool:
         """Return whether a diagnosis names the true root cause."""

@@ -21,14 +21,14 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.engine.action_records import ActionRecord, current_pins, last_action
+from scenarios.drill.engine.action_records import ActionRecord, answers_to, current_pins, last_action
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.changes import list_changes
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
 from scenarios.drill.engine.host_load import CANNOT_SLOW_DOWN, LoadProbes, LoadSamples, describe_scale_change
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.log import DrillLog, Remark, Rubric
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
+from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, Question, next_question
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.team import Member, Team
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
@@ -38,6 +38,7 @@ from scenarios.drill.trainee.actions import (
     Verb,
     format_script_line,
     is_v1_script,
+    is_v2_script,
     to_display_name,
 )
 from scenarios.drill.trainee.console import RERUN_NOTICE, Console
@@ -64,6 +65,7 @@ class DrillSession:
         scale: The present time scale. It is never below the one that the drill started with.
         is_rerunning_unmitigated: Whether the unmitigated rerun has started.
         was_ended_early: Whether `end_early` cut the drill short.
+        rules_version: The version of the scoring rules. Set it before the drill runs.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -87,7 +89,7 @@ class DrillSession:
         self._driver = driver
         self._console = console
         self._rubric = rubric
-        self._rules_version = CURRENT_RULES_VERSION
+        self.rules_version = CURRENT_RULES_VERSION
         self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
         self._may_start_batch.set()
         self.interactive = False
@@ -134,7 +136,7 @@ class DrillSession:
         """Restore an interrupted drill from its saved state. The batch that was interrupted will run again."""
         observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
         self._journal.restore(checkpoint.log, self._plan, observations)
-        self._rules_version = checkpoint.log.rules_version
+        self.rules_version = checkpoint.log.rules_version
         self._rubric = checkpoint.log.rubric
         if checkpoint.log.members:
             self.team = Team(checkpoint.log.members)
@@ -158,13 +160,20 @@ class DrillSession:
             unmitigated_violations,
             LEVELS[self._plan.level].target_multiplier * max([self.scale, *(run.scale for run in journal.batches)]),
             tuple(journal.remarks),
-            self._rules_version,
+            self.rules_version,
             self._rubric,
             journal.pauses,
-            not self.interactive and is_v1_script(self._script),
+            self._is_earlier_script and is_v1_script(self._script),
             self.team.members or UNSET,
             self._list_skipped_script_lines(),
+            questions=tuple(journal.questions),
+            is_v2_script=self.rules_version >= 3 and self._is_earlier_script,
         )
+
+    @property
+    def _is_earlier_script(self) -> bool:
+        """Whether a script plays the trainee, and an earlier release of faultline could have run it."""
+        return not self.interactive and not self._plan.cause and is_v2_script(self._script)
 
     def _list_skipped_script_lines(self) -> tuple[str, ...]:
         never_ran = (
@@ -204,7 +213,18 @@ class DrillSession:
             await self._run_batch(batch)
             if self._is_finished(script_task) or batch is self._plan.batches[-1]:
                 return
+            self._ask_question()
             await self._wait_for_next_batch(began_s + self.batch_interval_s)
+
+    def _ask_question(self) -> None:
+        """Let the stakeholder ask a question, if the batch that has just ended prompts one."""
+        journal = self._journal
+        if self.rules_version < 3 or self._plan.level < QUESTION_LEVEL_MIN or self._is_earlier_script:
+            return
+        if journal.alerts and not journal.batches[-1].invalid:
+            batches = [batch for batch in journal.valid_affected_batches if batch.ended_s >= journal.alerts[0].at_s]
+            if question := next_question(journal.questions, batches, self._rubric.impact_unit, self._plan.seed):
+                journal.add_question(question)
 
     def _is_finished(self, script_task: asyncio.Task[None]) -> bool:
         return self._console.resolved or (self._journal.recovered and script_task.done() and not self.interactive)
@@ -444,11 +464,17 @@ class DrillSession:
     @property
     def changes(self) -> tuple[Change, ...]:
         """The changes to the service so far, by the trainee and by releases."""
-        journal = self._journal
-        running = None
-        if journal.is_batch_running and journal.batch_began_monotonic_s:
-            running = round(journal.batch_offset_s, 3), self._driver.settings
-        return list_changes(journal.batches, journal.actions, running)
+        return self._console.changes
+
+    @property
+    def releases(self) -> dict[str, Change]:
+        """The releases so far by their ids, oldest first."""
+        return self._console.releases
+
+    @property
+    def open_questions(self) -> tuple[Question, ...]:
+        """The stakeholder's questions that have no answer yet, oldest first."""
+        return tuple(question for question in self._journal.questions if not answers_to(self.actions, question))
 
     @property
     def is_paused(self) -> bool:

@@ -45,12 +45,13 @@ _RESPONDER_VERBS: Final = frozenset(
         Verb.NOTE,
         Verb.HINT,
         Verb.MITIGATE,
+        Verb.ROLLBACK,
         Verb.RESTART,
     }
 )
 # Every role may use `status`, which is read-only. The instructor-only commands are in `instructor`.
 ALLOWED_VERBS: Final[Mapping[Role, frozenset[Verb]]] = {
-    Role.COMMANDER: _RESPONDER_VERBS | {Verb.SEVERITY, Verb.UPDATE, Verb.RESOLVE},
+    Role.COMMANDER: _RESPONDER_VERBS | {Verb.SEVERITY, Verb.UPDATE, Verb.ANSWER, Verb.RESOLVE},
     Role.RESPONDER: _RESPONDER_VERBS,
     Role.INSTRUCTOR: frozenset({Verb.STATUS}),
     Role.OBSERVER: frozenset({Verb.STATUS}),

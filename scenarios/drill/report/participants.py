@@ -17,6 +17,7 @@ _RESPONDER_NOUNS = {
     to_display_name(Verb.ACKNOWLEDGE): ("acknowledgment", "acknowledgments"),
     to_display_name(Verb.SEVERITY): ("severity declaration", "severity declarations"),
     to_display_name(Verb.UPDATE): ("status update", "status updates"),
+    to_display_name(Verb.ANSWER): ("stakeholder answer", "stakeholder answers"),
     to_display_name(Verb.PIN): ("pin", "pins"),
     to_display_name(Verb.UNPIN): ("pin removal", "pin removals"),
     to_display_name(Verb.HINT): ("hint request", "hint requests"),

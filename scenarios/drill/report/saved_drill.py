@@ -17,14 +17,15 @@ from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.drill.effects import Effects
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.plan import LEVELS
+from scenarios.drill.engine.questions import parse_answer
 from scenarios.drill.engine.team import Team
 from scenarios.drill.scoring.score import MAX_POINTS, PART_NAMES, Score
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
+from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 3  # the newest version of the file format; only team drills need it
-SOLO_FORMAT = 2  # the version in which a drill without a team is saved
+FORMAT = 4  # the version of the file format in which every drill is saved
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -92,14 +93,6 @@ class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
 
 
-def format_version(log: DrillLog) -> int:
-    """Return the file format version in which to save a drill.
-
-    A team drill gets the newer version, so that earlier faultline releases reject it instead of reading it as solo.
-    """
-    return FORMAT if log.members else SOLO_FORMAT
-
-
 def write(path: Path, drill: SavedDrill) -> None:
     """Write a drill atomically, creating its directory. Raise `EnvironmentFailed` on error."""
     try:
@@ -136,6 +129,12 @@ def validate(drill: SavedDrill) -> str:
         return f"log.rules is {drill.log.rules_version}: expected a version from 1 to {CURRENT_RULES_VERSION}"
     if drill.spec is not None and sum(diagnosis.right for diagnosis in drill.spec.drill.diagnoses) != 1:
         return "spec.drill.diagnosis: expected exactly one right diagnosis"
+    try:
+        for record in drill.log.actions:
+            if record.action.verb == Verb.ANSWER:
+                parse_answer(record.action.argument)
+    except UsageError as error:
+        return f"log.deeds: {error}"
     try:
         Team(drill.log.members)
     except UsageError as error:

@@ -7,6 +7,7 @@ have impact.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 
@@ -93,9 +94,13 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         """Describe the total impact of batches, such as "10 orders charged twice, only 40% of requests served"."""
         count = self.count(batches)
         # The violations of a batch whose count is 0 are reported separately.
-        other = sum(batch.violations for batch in batches if not self.count([batch]))
+        other = sum(batch.violations - batch.truth.side_effect_count for batch in batches if not self.count([batch]))
+        side_effects = Counter[tuple[str, str]]()
+        for batch in batches if self.source is not ImpactSource.VIOLATIONS else ():
+            side_effects.update({(effect.one, effect.many): effect.count for effect in batch.truth.side_effects})
         shares = [batch.served for batch in batches if batch.served < SERVED_MIN]
-        parts = [self.format(count)] if count or not (other or shares) else []
+        parts = [self.format(count)] if count or not (other or side_effects or shares) else []
+        parts += [format_count(number, *names) for names, number in side_effects.items()]
         if other:
             parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
         if shares:

@@ -33,4 +33,7 @@ def build_rubric(spec: IncidentSpec, level: int, effects: Effects | None = None)
         helpful=tuple(dict.fromkeys(helpful)),
         harmful=tuple(rated[Rating.WORSENS]),
         neutral=tuple(rated[Rating.NONE]),
+        stopgaps=tuple(rated[Rating.MITIGATES]),
+        severity=drill.severity,
+        impact_unit=drill.impact.many if drill.impact is not None else "",
     )

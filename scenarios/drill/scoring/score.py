@@ -72,6 +72,8 @@ class Reason(StrEnum):
 
     LATE_IMPACT = "continued_impact"  # customers were still affected after the target time to mitigate
     UNRECOVERED_IMPACT = "ongoing_impact"  # customers were still affected when the drill ended
+    REMAINING_IMPACT = "remaining_impact"  # a partial mitigation left some of the impact
+    PARTIAL_RECOVERY = "partial_recovery"  # the impact was reduced, but the service recovered much later or not at all
     NOT_RECOVERED = "not_recovered"
     LATE_RECOVERY = "late_recovery"
     NO_DIAGNOSIS = "no_diagnosis"
@@ -85,8 +87,14 @@ class Reason(StrEnum):
     LATE_ACK = "late_ack"
     NO_SEVERITY = "no_severity"
     LATE_SEVERITY = "late_severity"
+    WRONG_SEVERITY = "wrong_severity"
     NO_UPDATE = "no_update"
     LATE_UPDATE = "late_update"
+    FALSE_UPDATE = "false_update"  # a status update declared the incident over while it was going on
+    NO_ANSWER = "no_answer"  # to a stakeholder's question
+    LATE_ANSWER = "late_answer"
+    WRONG_ANSWER = "wrong_answer"
+    UNMITIGATED = "unmitigated"  # the diagnosis did not lead to any reduction of the impact
     UNEXPLAINED_FIX = "unexplained_fix"  # the service was fixed, but the diagnosis shows no understanding of why
     NEEDLESS_CHANGE = "needless_change"
     HARMFUL_CHANGE = "harmful_change"
@@ -117,7 +125,8 @@ class Deduction(msgspec.Struct, frozen=True):
 class Assessment(StrEnum):
     """How the score classifies a change to the service. Only the last three cost points."""
 
-    HELPFUL = "helpful"  # part of a fix, or a stopgap that reduced the impact
+    HELPFUL = "helpful"  # part of a fix; under version 2 of the rules, also a stopgap
+    PARTIAL = "partial"  # a stopgap: it reduced the impact, but the batches were still not clean
     ROLLBACK = "rollback"  # undid a release, or one of the trainee's own changes
     REPEATED = "repeated"  # the setting already had this value, or the same change was assessed before
     NEEDLESS = "needless"  # had no effect on the incident
@@ -126,10 +135,14 @@ class Assessment(StrEnum):
 
 
 class AssessedChange(msgspec.Struct, frozen=True):
-    """The assessment of the action with the index `action` in `DrillLog.actions`."""
+    """The assessment of the action with the index `action` in `DrillLog.actions`.
+
+    `cost` names what a partial mitigation made worse, such as "3 unconfirmed refunds".
+    """
 
     action: int
     assessment: Assessment
+    cost: str = ""
 
 
 class AssessedPin(msgspec.Struct, frozen=True):

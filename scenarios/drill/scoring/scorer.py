@@ -10,18 +10,20 @@ from __future__ import annotations
 
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.scoring.rules import assessment, impact, v1, v2
+from scenarios.drill.scoring.rules import assessment, impact, v1, v2, v3
 from scenarios.drill.scoring.score import (
     Score,
 )
 from scenarios.spec.drill import DrillSpec
 
-CURRENT_RULES_VERSION = 2  # for new drills
+CURRENT_RULES_VERSION = 3  # for new drills
 
 
 def score_drill(log: DrillLog, drill_spec: DrillSpec) -> Score:
     """Score a drill. Only version 1 of the rules reads `drill_spec`."""
-    return v1.score_drill(log, drill_spec) if log.rules_version == 1 else v2.score_drill(log)
+    if log.rules_version == 1:
+        return v1.score_drill(log, drill_spec)
+    return v2.score_drill(log) if log.rules_version == 2 else v3.score_drill(log)
 
 
 def list_late_batches(log: DrillLog, drill_spec: DrillSpec) -> list[BatchResult]:

@@ -5,12 +5,14 @@ Commands are typed at the on-call console, or read from a script that also says 
     at 6 ack                             # 6 seconds after the page, acknowledge the page
     at 8 severity 2
     at 10 update Investigating           # post a status update
+    at 15 answer about 10                # answer a stakeholder's question
     at 20 pin ledger/payd order-1003     # mark as evidence the last line of log ledger/payd that contains "order-1003"
     at 25 diagnose expired_lock          # choose one of the offered root causes
     at 26 detail w1                      # answer the incident's question, such as which node is affected
     at 27 note w1 paused with the lock   # write the summary of the post-mortem
     at 28 hint                           # get a hint, which costs points
     at 30 mitigate fencing on            # change a setting of the service
+    at 31 rollback latest                # roll back the latest release, or one such as rel-48213
     at 32 restart payd                   # restart a process
     at 40 status                         # print the state of the drill
     batch 9 resolve                      # declare the incident over when the ninth batch starts
@@ -33,6 +35,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from scenarios.drill.engine.choices import Choice
+from scenarios.drill.engine.questions import parse_answer
 from scenarios.spec.backends import server_names
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import parse_setting
@@ -55,6 +58,8 @@ class Verb(StrEnum):
     DETAIL = "detail"
     SEVERITY = "severity"
     UPDATE = "update"
+    ANSWER = "answer"
+    ROLLBACK = "rollback"  # recorded as the `MITIGATE` action that restores the setting
 
 
 VERBS = tuple(verb.value for verb in Verb)
@@ -66,6 +71,8 @@ _ALIASES = {
     "acknowledge": Verb.ACKNOWLEDGE.value,
     "mitigate": Verb.MITIGATE.value,
     "resolve": Verb.RESOLVE.value,
+    "reply": Verb.ANSWER.value,
+    "revert": Verb.ROLLBACK.value,
     "sev": Verb.SEVERITY.value,
     "answers": "causes",
     "logs": "log",
@@ -80,6 +87,7 @@ _LOG_FILE = rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9_-]*"
 _LINE_ID = re.compile(rf"([0-9]{{1,9}}):({_LOG_FILE}):([0-9]{{1,9}})")
 _SEVERITY_ARGUMENT = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
 _SEVERITY_COMMAND = re.compile(r"sev-?[0-9]+", re.IGNORECASE)
+LATEST_RELEASE = "latest"
 TEXT_CHARS_MAX = 500  # of a detail or a status update
 
 
@@ -129,12 +137,17 @@ def format_script_line(action: DrillAction) -> str:
     return f"{schedule} {to_display_name(action.verb)} {action.root_cause_id or action.argument}".rstrip()
 
 
+def is_v2_script(script: Sequence[DrillAction]) -> bool:
+    """Return whether a script uses only commands that version 2 of the scoring rules had."""
+    return bool(script) and not any(action.verb in (Verb.ANSWER, Verb.ROLLBACK) for action in script)
+
+
 def is_v1_script(script: Sequence[DrillAction]) -> bool:
     """Return whether a script uses only commands that version 1 of the scoring rules had.
 
     Such a script pins only whole files, and never uses `unpin`, `detail`, `severity` or `update`.
     """
-    return bool(script) and not any(
+    return is_v2_script(script) and not any(
         action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
         or (action.verb == Verb.PIN and not re.fullmatch(_LOG_FILE, action.argument))
         for action in script
@@ -269,6 +282,21 @@ def _parse_update(argument: str, spec: IncidentSpec) -> str:
     return _parse_text(argument, "update", "the text of a status update")
 
 
+def _parse_answer(argument: str, spec: IncidentSpec) -> str:
+    text = _parse_text(argument, "answer", "your answer to the stakeholder's question")
+    parse_answer(text)
+    return text
+
+
+def _parse_release(argument: str, spec: IncidentSpec) -> str:
+    if argument.lower() == LATEST_RELEASE:
+        return LATEST_RELEASE
+    match = re.fullmatch(r"(?:release )?(?:rel-)?([0-9]{1,9})", argument.lower())
+    if match is None:
+        raise UsageError(f"rollback: expected a release such as rel-48213, or {LATEST_RELEASE}, not {argument!r}")
+    return f"rel-{match[1]}"
+
+
 def _parse_text(argument: str, command: str, expected: str) -> str:
     text = " ".join(argument.strip('"“”').split())
     if not text:
@@ -326,6 +354,8 @@ _ARGUMENT_PARSERS: dict[str, Callable[[str, IncidentSpec], str]] = {
     Verb.DETAIL: _parse_detail,
     Verb.SEVERITY: _parse_severity,
     Verb.UPDATE: _parse_update,
+    Verb.ANSWER: _parse_answer,
+    Verb.ROLLBACK: _parse_release,
     Verb.NOTE: _parse_note,
     Verb.MITIGATE: _parse_setting,
     Verb.RESTART: _parse_process,

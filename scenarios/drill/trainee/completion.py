@@ -10,7 +10,7 @@ from __future__ import annotations
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.scoring.score import HINT_COST
-from scenarios.drill.trainee.actions import VERBS, Verb, parse_action, to_display_name, to_stored_verb
+from scenarios.drill.trainee.actions import LATEST_RELEASE, VERBS, Verb, parse_action, to_display_name, to_stored_verb
 from scenarios.spec.model import IncidentSpec
 
 USAGES = {
@@ -31,17 +31,24 @@ USAGES = {
     "detail": "detail TEXT: answer the follow-up question about the diagnosis",
     "severity": "severity 1|2|3: set the severity (1 is the most severe)",
     "update": "update TEXT: post a status update",
+    "answer": "answer TEXT: answer a stakeholder's question with yes, no, a number, a time or `batch N`",
     "note": "note TEXT: write the summary for the post-mortem",
     "hint": f"hint: show the next hint (costs {HINT_COST} points)",
     "settings": "settings: list the service settings and their values",
     "mitigate": "mitigate SETTING VALUE: change a setting",
-    "restart": "restart PROCESS: restart a process (current request batch only)",
+    "rollback": "rollback RELEASE: roll back a release, such as rel-48213 or latest",
+    "restart": "restart PROCESS: restart a process",
     "resolve": "resolve: close the incident after two clean request batches in a row",
 }
 
 
 def complete_line(
-    text: str, spec: IncidentSpec, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]
+    text: str,
+    spec: IncidentSpec,
+    plan: Plan,
+    processes: tuple[str, ...],
+    files: tuple[str, ...],
+    releases: tuple[str, ...] = (),
 ) -> tuple[str, ...]:
     """Return the completed command lines that start with `text`.
 
@@ -50,6 +57,7 @@ def complete_line(
         plan: Supplies the candidate root causes for `diagnose`. Each has a letter, as in a multiple-choice question.
         processes: The process names for `log` and `restart`.
         files: The log files for `pin`.
+        releases: The release ids for `rollback`.
     """
     verb, space, rest = text.partition(" ")
     if not space:
@@ -59,6 +67,7 @@ def complete_line(
     arguments = {
         "log": processes,
         Verb.RESTART: processes,
+        Verb.ROLLBACK: (*releases, LATEST_RELEASE),
         Verb.PIN: files,
         Verb.UNPIN: files,
         Verb.SEVERITY: ("1", "2", "3"),

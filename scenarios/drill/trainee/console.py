@@ -18,12 +18,16 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_action
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.driver import Driver
+from scenarios.drill.engine.changes import list_changes
+from scenarios.drill.engine.driver import APPLIES_NEXT_BATCH, Driver
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.questions import parse_answer
 from scenarios.drill.engine.recovery import is_resolve_accepted
-from scenarios.drill.trainee.actions import DrillAction, LineId, Verb, to_display_name
+from scenarios.drill.engine.setting_change import SettingChange, setting_name
+from scenarios.drill.trainee.actions import LATEST_RELEASE, DrillAction, LineId, Verb, to_display_name
 from scenarios.drill.trainee.log_lines import ObservedLine
-from scenarios.drill.trainee.observations import BatchObservation
+from scenarios.drill.trainee.observations import BatchObservation, Change
 
 ALREADY_ACKNOWLEDGED = "already acknowledged"
 RERUN_NOTICE = "one more request batch will run without your mitigations, for comparison"
@@ -39,7 +43,8 @@ class Console:
         load_batch: Loads a completed batch's log lines. A UI that caches them sets this to avoid reading the files.
     """
 
-    def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str]) -> None:
+    def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str], plan: Plan) -> None:
+        self._plan = plan
         self._journal = journal
         self._driver = driver
         self._hints = hints
@@ -74,20 +79,35 @@ class Console:
         observations = (*self._journal.observations, self._driver.observe())
         return tuple(dict.fromkeys(file for observation in observations for file in observation.files))
 
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """The changes to the service so far, by the trainee and by releases."""
+        journal = self._journal
+        running = None
+        if journal.is_batch_running and journal.batch_began_monotonic_s:
+            running = round(journal.batch_offset_s, 3), self._driver.settings
+        return list_changes(journal.batches, journal.actions, running)
+
+    @property
+    def releases(self) -> dict[str, Change]:
+        """The releases so far by their ids, oldest first."""
+        return {self._plan.release_id(change.text): change for change in self.changes if change.author == "release"}
+
     def perform(self, action: DrillAction, actor: str = "") -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         if action.verb in _VERBS_REQUIRING_ALERT and not self._journal.paged.is_set():
             raise UsageError(f"{to_display_name(action.verb)}: you have not been paged yet")
         if reply := self.reply_without_recording(action):
             return reply
+        if action.verb in (Verb.MITIGATE, Verb.ROLLBACK, Verb.RESTART):
+            record = self._restart(action) if action.verb == Verb.RESTART else self._change_setting(action)
+            if record.result.startswith(APPLIES_NEXT_BATCH):
+                record = replace(record, outcome=ActionOutcome.DEFERRED)
+            self._journal.add_action(replace(record, actor=actor or UNSET))
+            return record.result
         effect = ""
-        outcome = ActionOutcome.NONE
-        if action.verb == Verb.MITIGATE:
-            effect = self._driver.apply_mitigation(action.argument)
-        elif action.verb == Verb.RESTART:
-            if any(process.name == action.argument and not process.up for process in self._driver.observe().processes):
-                outcome = ActionOutcome.RESTARTED_DOWN_PROCESS
-            effect = self._driver.restart(action.argument)
+        if action.verb == Verb.ANSWER:
+            self._check_answer_fits(action.argument)
         elif action.verb == Verb.RESOLVE:
             effect = self._resolve()
         elif action.verb == Verb.HINT:
@@ -97,10 +117,27 @@ class Console:
             action = replace(action, argument=target)
         elif action.verb == Verb.UNPIN:
             action = replace(action, argument=self._find_pin_to_remove(action.argument))
-        self._journal.add_action(
-            ActionRecord(self._journal.now_s(), action, effect, outcome=outcome, actor=actor or UNSET)
-        )
+        self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect, actor=actor or UNSET))
         return effect
+
+    def _change_setting(self, action: DrillAction) -> ActionRecord:
+        release = ""
+        if action.verb == Verb.ROLLBACK:
+            release, change = self._find_rollback(action.argument)
+            action = replace(action, verb=Verb.MITIGATE.value, argument=change)
+        name = setting_name(action.argument)
+        before = self._driver.settings[name]
+        effect = self._driver.apply_mitigation(action.argument)
+        previous = before if self._driver.settings[name] != before else ""
+        return ActionRecord(self._journal.now_s(), action, effect, previous=previous, release=release)
+
+    def _restart(self, action: DrillAction) -> ActionRecord:
+        is_down = any(
+            process.name == action.argument and not process.up for process in self._driver.observe().processes
+        )
+        effect = self._driver.restart(action.argument)
+        outcome = ActionOutcome.RESTARTED_DOWN_PROCESS if is_down else ActionOutcome.NONE
+        return ActionRecord(self._journal.now_s(), action, effect, outcome=outcome)
 
     def reply_without_recording(self, action: DrillAction) -> str:
         """Return the reply to an action that changes nothing: `status` or a repeated `ack`. Return "" for any other.
@@ -131,6 +168,32 @@ class Console:
         self.has_accepted_resolve = request is not None and is_resolve_accepted(
             self._journal.valid_affected_batches, request.at_s
         )
+
+    def _find_rollback(self, argument: str) -> tuple[str, SettingChange]:
+        """Return the id of the release that `rollback` names, and the change that undoes it.
+
+        `latest` is the latest release that is still in force, so that repeating the command goes further back.
+        """
+        releases = self.releases
+        undoing = {release: f"{setting_name(change.text)}={change.previous}" for release, change in releases.items()}
+        current = {f"{name}={value}" for name, value in self._driver.settings.items()}
+        in_force = [release for release, change in undoing.items() if change not in current]
+        release = in_force[-1] if argument == LATEST_RELEASE and in_force else argument
+        if release in in_force:
+            return release, undoing[release]
+        if release in releases:
+            raise UsageError(f"rollback: {release} is already rolled back")
+        if not in_force:
+            raise UsageError("rollback: there is no release to roll back")
+        raise UsageError(f"rollback: unknown release {release}; choose from {', '.join(in_force)}")
+
+    def _check_answer_fits(self, text: str) -> None:
+        questions = self._journal.questions
+        if not questions:
+            raise UsageError("answer: no stakeholder has asked a question; to give a diagnosis, use `diagnose`")
+        if all(question.topic != parse_answer(text).topic for question in questions):
+            asked = " ".join(question.prompt for question in questions)
+            raise UsageError(f"answer: {text!r} does not fit. {asked}")
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
         """Convert the argument of a `pin` command to (line id, line text), or to (file, "") for a whole log file.

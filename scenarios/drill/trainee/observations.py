@@ -84,6 +84,7 @@ class Change(msgspec.Struct, frozen=True):
         at_s: When it was made, in seconds since the drill started.
         delayed_until_s: When it took effect, if that was later; otherwise 0.
         actor: The name of the trainee who made it, if several trainees share the drill.
+        previous: The value that the setting had before; "" if it is unknown or no setting changed.
     """
 
     at_s: float
@@ -91,6 +92,12 @@ class Change(msgspec.Struct, frozen=True):
     text: str
     delayed_until_s: float = 0.0
     actor: str = ""
+    previous: str = ""
+
+    @property
+    def summary(self) -> str:
+        """The text, with the old value of a setting as well as the new one: `clock: ntp → wall`."""
+        return self.text.replace("=", f": {self.previous} → ", 1) if self.previous else self.text
 
     @property
     def author_label(self) -> str:

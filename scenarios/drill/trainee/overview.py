@@ -12,10 +12,17 @@ from msgspec.structs import replace
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.spec.drill import Component, ServiceOverview
 
+# The severity policy. The severity that an incident's spec gives must follow from it.
 SEVERITIES = {
-    1: "Critical: the service is down, or customers are losing money or data",
-    2: "Major: many requests fail, are slow or return wrong results",
-    3: "Minor: few customers are affected, or there is a workaround",
+    1: (
+        "Critical: the service is down or stalled, acknowledged data is lost, or customers are wrongly charged, "
+        "left unpaid, exposed to fraud or not given what they bought"
+    ),
+    2: (
+        "Major: the service is up, but requests are rejected, slow, repeated, stale or over a limit, "
+        "or the company loses money or stock"
+    ),
+    3: "Minor: no customer notices; only internal reports, background jobs or redundancy are affected",
 }
 
 

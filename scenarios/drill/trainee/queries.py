@@ -40,21 +40,23 @@ Investigate (ps and log use the last completed batch of requests):
   pins                    list the pinned log lines
 Respond:
   ack                     acknowledge the page
-  severity 1|2|3          set the severity (1 is the most severe)
+  severity 1|2|3          set the severity; `severity` shows the policy
   update TEXT             post a status update
+  answer TEXT             answer a stakeholder's question (levels 2 and 3)
   pin LINE                pin a log line as evidence, such as 4:trace/w1:12
   unpin LINE              remove a pin
   diagnose CAUSE          choose the root cause by letter, ID or phrase
   detail TEXT             answer the diagnosis question (levels 2 and 3)
   mitigate SETTING VALUE  change a setting
-  restart PROCESS         restart a process (current request batch only)
+  rollback RELEASE        roll back a release, such as rel-48213 or latest
+  restart PROCESS         restart a process
   note TEXT               write the summary for the post-mortem
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
   end                     end the drill now, and show the answer
   quit                    end the drill now, without showing the answer"""
-# `mitigate` or `diagnose` without an argument runs a query instead, which lists the possible arguments.
-_QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes"}
+# Without an argument, these actions run a query instead, which lists the possible arguments.
+_QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes", Verb.ROLLBACK: "changes"}
 
 
 def split_command(text: str) -> tuple[str, str]:
@@ -180,7 +182,7 @@ def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
 
 
 def format_changes(changes: Sequence[Change], plan: Plan) -> list[str]:
-    return [f"  {change.at_s:6.0f} s  {describe_author(change, plan)}  {change.text}" for change in changes] or [
+    return [f"  {change.at_s:6.0f} s  {describe_author(change, plan)}  {change.summary}" for change in changes] or [
         "  no changes"
     ]
 

@@ -20,7 +20,7 @@ from scenarios.spec.model import IncidentSpec
 
 # Action -> (the next action to suggest, the suggestion's text). An action that was already taken is not suggested.
 _NEXT_STEPS: dict[str, tuple[Verb, str]] = {
-    Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity. Type `severity` to list the levels."),
+    Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity. Type `severity` to read the policy."),
     Verb.SEVERITY: (Verb.UPDATE, "Next, post a status update with `update TEXT`, and repeat it every few minutes."),
     Verb.UPDATE: (Verb.PIN, "Investigate with `metrics` and `find`, and `pin` the lines that show the cause."),
     Verb.RESOLVE: (Verb.NOTE, "Before the debrief, type `note TEXT` to summarize the root cause and your evidence."),
@@ -61,6 +61,7 @@ class TextPrompt:
             Verb.PIN: lambda: [f"  {' '.join(self._last_completed_batch().observation.files)}"],
             Verb.UNPIN: lambda: queries.format_pins(session.pins),
             Verb.SEVERITY: lambda: [f"  {level}  {meaning}" for level, meaning in SEVERITIES.items()],
+            Verb.ANSWER: lambda: [f"  {asked.prompt}" for asked in session.open_questions] or ["  no open question"],
             Verb.DETAIL: lambda: self._format_detail_question() or ["  this drill has no detail question"],
         }
 

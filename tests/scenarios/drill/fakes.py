@@ -57,7 +57,7 @@ class FakeSession(DrillSession):
         self.driver.may_finish = asyncio.Event()
         self.driver.may_finish.set()
         self.driver.ran = []
-        self.console = Console(self.journal, self.driver, card.drill.hints)
+        self.console = Console(self.journal, self.driver, card.drill.hints, plan)
         super().__init__(plan, script, scale, self.journal, self.driver, self.console, build_rubric(card, plan.level))
 
     def _default_result(self, batch: Batch) -> BatchResult:

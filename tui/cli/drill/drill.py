@@ -86,6 +86,8 @@ In a terminal you respond from the on-call console (or a text prompt, with --lin
   at 6 ack                        acknowledge, 6 s after the page
   at 10 severity 2                set the severity, from 1 (highest) to 3
   at 15 update Investigating      post a status update
+  at 18 answer 10                 answer a stakeholder (levels 2, 3)
+  at 19 rollback latest           roll back a release
   at 20 pin ledger/payd charged   pin the latest line with this phrase
   at 25 diagnose expired_lock     root cause: ID, letter or unique phrase
   at 26 detail w1                 answer the detail question (levels 2, 3)
@@ -126,6 +128,12 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 )
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
+@click.option(
+    "--rules",
+    type=int,
+    metavar="VERSION",
+    help="Version of the scoring rules. Use 2 to compare with earlier results.  [default: the latest]",
+)
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
 @METRICS_OPTION
@@ -145,6 +153,7 @@ def command(
     role: JoinRole | None,
     lines: bool,
     script: str,
+    rules: int | None,
     name: str,
     out: str | None,
     theme: str,
@@ -169,6 +178,7 @@ def command(
     from tui.modes.drill.run import DrillOptions
 
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
+    rules_version = _choose_rules(rules, role)
     resumed = None
     trainee = _normalize_name(name)
     sink = ResultSink(out)
@@ -237,6 +247,7 @@ def command(
         theme=theme,
         ascii_only=ascii_only,
         session_context=partial(export_drill_metrics, spec),
+        rules_version=rules_version,
     )
     if share is not None:
         return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
@@ -253,6 +264,19 @@ def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
         raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
     if cause and not (slug and role == "instructor"):
         raise UsageError("--cause cannot be combined with --join, except in `--join instructor SLUG`")
+
+
+def _choose_rules(requested: int | None, role: JoinRole | None) -> int:
+    """Return the version of the scoring rules. Raise `UsageError` if `--rules` cannot be followed."""
+    from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
+
+    if requested is None:
+        return CURRENT_RULES_VERSION
+    if not 2 <= requested <= CURRENT_RULES_VERSION:
+        raise UsageError(f"--rules: expected a version from 2 to {CURRENT_RULES_VERSION}, not {requested}")
+    if role is not None:
+        raise UsageError("--rules cannot be combined with --join: the drill that you join has its own rules")
+    return requested
 
 
 def _check_share_options(

@@ -38,6 +38,7 @@ from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
+from scenarios.drill.scoring.score import Assessment
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
@@ -98,6 +99,7 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
     """Yield the report's (label, text) rows for the participants, the level, the impact and the response times."""
     log = drill.log
     times = drill.score.times
+    has_stopgap = any(change.assessment == Assessment.PARTIAL for change in drill.score.changes)
     if drill.trainee:
         yield "team" if log.is_team_effort else "trainee", drill.trainee
     for participant in list_participants(log):
@@ -111,7 +113,7 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
     yield (
         "times",
         f"page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
-        f" · mitigation {_format_delay(times.recover_s)}",
+        f" · {'full ' if has_stopgap else ''}mitigation {_format_delay(times.recover_s)}",
     )
 
 

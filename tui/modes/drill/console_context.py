@@ -23,6 +23,7 @@ _CONFIRMATIONS: dict[str, str] = {
     Verb.DIAGNOSE: "diagnosis submitted",
     Verb.DETAIL: "detail saved",
     Verb.UPDATE: "status update posted",
+    Verb.ANSWER: "answer sent",
     Verb.PIN: "pinned {}",
     Verb.UNPIN: "unpinned {}",
 }

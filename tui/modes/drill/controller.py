@@ -40,6 +40,7 @@ _QUERY_ACTIONS = {"settings": "mitigate", "causes": "diagnose", "service": "serv
 _BARE_COMMAND_ACTIONS: dict[str, str] = {
     Verb.SEVERITY: "severity",
     Verb.UPDATE: "status-update",
+    Verb.ANSWER: "answer",
     Verb.DETAIL: "write-detail",
     Verb.UNPIN: "list-pins",
 }
@@ -81,6 +82,7 @@ class DrillController(Controller):
             "drill:": self._command_line.handle_key,
             "summary:": partial(self._dialogs.on_text_key, "note"),
             "update:": partial(self._dialogs.on_text_key, "update"),
+            "answer:": partial(self._dialogs.on_text_key, "answer"),
             "detail:": partial(self._dialogs.on_text_key, "detail"),
             "resolve-summary:": self._dialogs.on_resolve_summary_key,
         }
@@ -94,6 +96,8 @@ class DrillController(Controller):
             "service": partial(self._dialogs.open_dialog, "service"),
             "list-pins": partial(self._dialogs.open_dialog, "pins"),
             "status-update": self._dialogs.prompt_for_update,
+            "answer": self._dialogs.prompt_for_answer,
+            "roll-back": self._roll_back,
             "write-detail": self._dialogs.prompt_for_detail,
             "unpin": self._dialogs.unpin_selected,
             "search": self._log.open_search_prompt,
@@ -253,6 +257,18 @@ class DrillController(Controller):
             self._dashboard.show_toast("select a process with ↑ ↓, then press r to restart it")
         elif names := self._selectable_row_names():
             self._console.execute(f"restart {names[selected_item_index(self._store.ui, names)]}")
+
+    def _roll_back(self) -> None:
+        """Roll back the selected release. If the list of changes is not focused, only focus it."""
+        view = self._console.view
+        if self._store.ui.pane == CHANGES_PANE and view.changes:
+            change = view.changes[changes.selected_index(view, self._store.ui)]
+            if change.author == "release":
+                self._console.execute(f"rollback {view.release_ids[change.text]}")
+                return
+        else:
+            self._console.focus(CHANGES_PANE)
+        self._dashboard.show_toast("select a release with ↑ ↓, then press b to roll it back")
 
     def dismiss_dialog(self) -> bool:
         """Close the dialog, so that the console can handle a key instead. Return whether a dialog was open."""

@@ -13,6 +13,7 @@ from scenarios.drill.engine.batch_states import batch_state
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.report.debrief.change_notes import describe_partial_mitigation
 from scenarios.drill.report.debrief.diagnosis import (
     describe_evidence,
     explain_wrong_diagnosis,
@@ -45,6 +46,7 @@ ACTION_LETTERS: dict[str, str] = {
     Verb.ACKNOWLEDGE: "a",
     Verb.SEVERITY: "s",
     Verb.UPDATE: "u",
+    Verb.ANSWER: "R",
     Verb.PIN: "e",
     Verb.DIAGNOSE: "d",
     Verb.DETAIL: "t",
@@ -143,9 +145,12 @@ def _list_mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter)
     for group in group_changes(drill.log):
         first, *others = group.effect.settings
         description = "" if others else descriptions.get(setting_name(first), "")
-        mitigations.append(
-            Mitigation(", ".join(group.effect.settings), description, group.describe(meter), group.effect.helped)
-        )
+        result = group.describe(meter)
+        helped = group.effect.helped
+        if note := describe_partial_mitigation(drill, *group.records):
+            result = f"{result} ({note})"
+            helped = True
+        mitigations.append(Mitigation(", ".join(group.effect.settings), description, result, helped))
     return tuple(mitigations)
 
 

@@ -151,6 +151,13 @@ class DialogControls:
         if self._require_page():
             self._store.dispatch(r.PromptOpened(Prompt("update:", "Status update:", "", hints(UPDATE_HINT))))
 
+    def prompt_for_answer(self) -> None:
+        """Ask for the answer to the stakeholder's oldest open question."""
+        if questions := self._console.view.open_questions:
+            self._store.dispatch(r.PromptOpened(Prompt("answer:", "Reply:", "", hints(questions[0].prompt))))
+        else:
+            self._dashboard.show_toast("no stakeholder is waiting for an answer")
+
     def prompt_for_detail(self) -> None:
         """Ask for the detail of the diagnosis."""
         view = self._console.view

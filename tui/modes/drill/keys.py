@@ -12,7 +12,16 @@ HELP_TOPICS = {"drill": "Drill"}  # `Action.group` -> its heading on the help sc
 
 # The footer's groups of keys. Each maps action names to priorities. A narrow footer drops the highest numbers first.
 _FOOTER_GROUPS = (
-    {"acknowledge": 0, "severity": 2, "status-update": 2, "diagnose": 0, "mitigate": 0, "resolve": 0},
+    {
+        "acknowledge": 0,
+        "severity": 2,
+        "status-update": 2,
+        "answer": 1,
+        "diagnose": 0,
+        "mitigate": 0,
+        "roll-back": 3,
+        "resolve": 0,
+    },
     {
         "service": 3,
         "search": 1,
@@ -76,7 +85,7 @@ ACTIONS = (
         key_label="s",
         group="drill",
         label="Severity",
-        description="Set the incident's severity, from SEV1 (critical) to SEV3 (minor).",
+        description="Set the incident's severity, from SEV1 (critical) to SEV3 (minor), by the policy that is shown.",
         keywords="set the severity",
     ),
     Action(
@@ -86,8 +95,18 @@ ACTIONS = (
         key_label="u",
         group="drill",
         label="Update",
-        description="Post a status update. The timing is scored, but not the text.",
+        description="Post a status update. Posting late, or a false all-clear, costs points.",
         keywords="post a status update",
+    ),
+    Action(
+        name="answer",
+        scope="console",
+        keys=("R", "shift+r"),
+        key_label="R",
+        group="drill",
+        label="Reply",
+        description="Answer a stakeholder's question (levels 2 and 3).",
+        keywords="answer the stakeholder",
     ),
     Action(
         name="service",
@@ -118,6 +137,16 @@ ACTIONS = (
         label="Mitigate",
         description="Change a service setting. Live settings apply immediately; others apply from the next batch.",
         keywords="apply a mitigation",
+    ),
+    Action(
+        name="roll-back",
+        scope="console",
+        keys=("b",),
+        key_label="b",
+        group="drill",
+        label="Roll back",
+        description="Roll back the release that is selected in CHANGES.",
+        keywords="roll back a release",
     ),
     Action(
         name="hint",
@@ -176,7 +205,7 @@ ACTIONS = (
         key_label="r",
         group="drill",
         label="Restart",
-        description="Restart the selected process. The restart affects only the current batch of requests.",
+        description="Restart the selected process. Between batches, it starts with the next batch.",
         keywords="restart a process",
     ),
     Action(

@@ -38,7 +38,9 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         "search": not known,
         "pin-line": not known,
         "follow": not known,
-        "restart-process": not drill.is_batch_running,
+        "restart-process": not known or drill.is_rerunning_unmitigated,
+        "roll-back": not drill.release_ids or drill.is_rerunning_unmitigated,
+        "answer": not drill.open_questions or drill.is_rerunning_unmitigated,
         "previous-batch": len(known) < 2,
         "post-mortem": drill.debrief is None,
     }

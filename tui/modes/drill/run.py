@@ -44,6 +44,7 @@ from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
+from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.trainee.actions import Verb, parse_action
 from scenarios.drill.trainee.completion import complete_line, explain_line
@@ -81,6 +82,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         theme: The console's color theme; "" for the configured one.
         session_context: Returns a context manager to enter while the given session runs, such as a metrics exporter.
         team: The participants of a team drill; None for a solo drill.
+        rules_version: The version of the scoring rules.
     """
 
     spec: IncidentSpec
@@ -101,6 +103,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     ascii_only: bool = False
     session_context: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
     team: Team | None = None
+    rules_version: int = CURRENT_RULES_VERSION
 
     def save_result(self, log: DrillLog, stop_reason: str = "") -> SavedDrill:
         """Score a drill, pass it to `on_finished`, and add it to the history."""
@@ -166,6 +169,7 @@ class DrillRun:
             options.blind,
         )
         session.interactive = True
+        session.rules_version = options.rules_version
         if options.team is not None:
             session.team = options.team
         session.load_probes = LoadProbes(
@@ -280,7 +284,8 @@ class DrillRun:
 
     def list_completions(self, text: str) -> tuple[str, ...]:
         processes = dict.fromkeys(file.partition("/")[2] for file in self._session.log_files)
-        return complete_line(text, self._options.spec, self._plan, tuple(processes), self._session.log_files)
+        releases = tuple(self._session.releases)
+        return complete_line(text, self._options.spec, self._plan, tuple(processes), self._session.log_files, releases)
 
     def explain_command(self, text: str) -> tuple[str, ...]:
         return explain_line(text, self._options.spec, self._plan)
@@ -325,7 +330,6 @@ class DrillRun:
         log = session.log()
         meter = ImpactMeter.for_drill(log, spec.drill)
         batches = self._build_batch_views(meter)
-        changes = session.changes
         page_s = session.alerts[0].at_s if session.alerts else session.now_s
         updated_s = session.status_updates[-1].at_s if session.status_updates else page_s
         hints_used = sum(record.action.verb == Verb.HINT for record in session.actions)
@@ -370,10 +374,9 @@ class DrillRun:
             update_age_s=log.elapsed_s(updated_s, session.now_s),
             paused_since_page_s=session.now_s - page_s - log.elapsed_s(page_s, session.now_s),
             update_interval_s=target_times(log).update_interval_s,
-            changes=changes,
-            release_ids={
-                change.text: self._plan.release_id(change.text) for change in changes if change.author == "release"
-            },
+            changes=session.changes,
+            release_ids={change.text: release for release, change in session.releases.items()},
+            open_questions=session.open_questions,
             recovered=clean_streak_start_s(affected) is not None,
             has_accepted_resolve=session.has_accepted_resolve,
             needs_unmitigated_rerun=session.needs_unmitigated_rerun,

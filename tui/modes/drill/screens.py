@@ -36,8 +36,8 @@ DIALOG_PANE = "console_dialog"
 
 
 def count_extra_alert_lines(view: DrillView) -> int:
-    """Return the number of extra lines that the ALERTS pane needs for hints and for further alerts."""
-    return min(len(view.hints) + max(0, len(view.alerts) - 2), ALERTS_EXTRA_LINES_MAX)
+    """Return the number of extra lines that the ALERTS pane needs for a question, hints and further alerts."""
+    return min(len(view.open_questions[:1]) + len(view.hints) + max(0, len(view.alerts) - 2), ALERTS_EXTRA_LINES_MAX)
 
 
 class ConsoleScreen(ModeScreen):

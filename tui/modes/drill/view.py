@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
+from scenarios.drill.engine.questions import Question
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.search import SearchResult
@@ -114,6 +115,7 @@ class DrillView(ModeView, frozen=True):
     last_update: str = ""  # the text of the latest status update
     update_age_s: float = 0.0  # the age of that update (or of the first page, if none), excluding pauses
     update_interval_s: float = 180.0  # the longest interval between status updates that costs no points
+    open_questions: tuple[Question, ...] = ()  # the stakeholder's unanswered questions, oldest first
 
     settings: tuple[ServiceSetting, ...] = ()  # those that the trainee can change
     changes: tuple[Change, ...] = ()  # by the trainee and by releases (simulated deployments)
@@ -178,7 +180,7 @@ class DrillView(ModeView, frozen=True):
         """Return the values whose changes must be drawn immediately, even when redraws are otherwise throttled."""
         # The reduced motion option is what throttles redraws.
         responses = self.acknowledged_s, self.severity, self.last_update, self.pins, self.detail_answer, self.changes
-        return len(self.batches), self.pages, responses, self.search, self.debrief
+        return len(self.batches), self.pages, self.open_questions, responses, self.search, self.debrief
 
 
 NO_DRILL = DrillView()

@@ -47,7 +47,7 @@ _GUIDES = {
         "You lead the response. Only you can set the severity, post status updates and resolve the incident.",
         (
             *_RESPONDER_KEY_HINTS,
-            ("s u", "Set the severity, and post status updates regularly."),
+            ("s u R", "Set the severity, post status updates regularly, and reply to stakeholders."),
             ("D", "Resolve the incident after the service has recovered."),
         ),
     ),

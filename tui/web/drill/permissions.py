@@ -53,13 +53,14 @@ _RESPONDING: Final = _READING | {
     "pin-line",
     "unpin",
     "restart-process",
+    "roll-back",
     "hint",
     "drill-command",
 }
 ALLOWED_ACTIONS: Final[Mapping[Role, frozenset[str]]] = {
     Role.OBSERVER: _READING,
     Role.RESPONDER: _RESPONDING,
-    Role.COMMANDER: _RESPONDING | {"severity", "select-severity", "status-update", "resolve", "start-drill"},
+    Role.COMMANDER: _RESPONDING | {"severity", "select-severity", "status-update", "answer", "resolve", "start-drill"},
     Role.INSTRUCTOR: _READING
     | {
         "start-drill",

@@ -42,8 +42,18 @@ def was_clean_with(log: DrillLog, change: SettingChange) -> bool:
     return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected_batches)
 
 
+def describe_partial_mitigation(saved: SavedDrill, *records: ActionRecord) -> str:
+    """Return "partial mitigation; cost: 3 unconfirmed refunds" if a change was a stopgap, or else nothing."""
+    for change in saved.score.changes:
+        if change.assessment == Assessment.PARTIAL and saved.log.actions[change.action] in records:
+            return f"partial mitigation; cost: {change.cost}" if change.cost else "partial mitigation"
+    return ""
+
+
 def annotate_change(saved: SavedDrill, record: ActionRecord) -> str:
     """Return the note for the setting change in `record`, or "" if nothing is known about the change."""
+    if note := describe_partial_mitigation(saved, record):
+        return note
     assessed = [
         _ASSESSMENT_TEXTS[change.assessment]
         for change in saved.score.changes

@@ -41,7 +41,7 @@ def list_release_events(log: DrillLog) -> list[ReleaseEvent]:
     groups: dict[tuple[float, ReleaseRole], list[SettingChange]] = {}
     for change in list_changes(log.batches, log.actions):
         if change.author == "release":
-            groups.setdefault((change.at_s, _classify_release(log, change)), []).append(change.text)
+            groups.setdefault((change.effective_s, _classify_release(log, change)), []).append(change.text)
     return [ReleaseEvent(at_s, tuple(settings), role) for (at_s, role), settings in groups.items()]
 
 
@@ -50,7 +50,7 @@ def _classify_release(log: DrillLog, release: Change) -> ReleaseRole:
     if any(decoy.change == release.text for decoy in plan.decoys):
         return ReleaseRole.DECOY
     incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
-    if release.at_s != incident_start_s:
+    if release.effective_s != incident_start_s:
         return ReleaseRole.OTHER
     # If the plan does not say which of these releases matter, all of them count as triggers.
     is_trigger = not plan.trigger_release_ids or plan.release_id(release.text) in plan.trigger_release_ids

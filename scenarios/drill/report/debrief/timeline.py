@@ -25,6 +25,7 @@ def build_timeline(log: DrillLog, drill_spec: DrillSpec | None = None) -> list[t
     events += [(batch.ended_s, f"batch {batch.number}: {meter.describe_batch(batch)}") for batch in log.batches]
     events += [(release.at_s, describe_release(log, release)) for release in list_release_events(log)]
     events += [(remark.at_s, remark.description) for remark in log.remarks]
+    events += [(question.at_s, f"QUESTION {question.text}") for question in log.questions]
     return sorted(events, key=lambda event: event[0])
 
 

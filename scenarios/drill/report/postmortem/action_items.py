@@ -183,6 +183,8 @@ def _items_for_changes(
         assessment = _find_assessment(facts, change)
         if assessment in (Assessment.NEEDLESS, Assessment.HARMFUL):
             yield PostmortemItem("mitigate", f"Revert {change}: the change was {assessment}.")
+        elif assessment is Assessment.PARTIAL and (cost := _find_cost(facts, change)):
+            yield PostmortemItem("mitigate", f"Revert {change} once the root cause is fixed. Its cost: {cost}.")
         elif decoy := _find_rolled_back_decoy(facts, change):
             yield PostmortemItem("mitigate", f"Decide whether to release {decoy} again: it did not cause the incident.")
         elif (warning := _explain_harm(facts, change, in_effect)) and not was_clean_with(facts.log, change):
@@ -193,6 +195,11 @@ def _items_for_changes(
             )
         else:
             yield PostmortemItem("mitigate", f"Set {change}. {warning}".strip(), done=True, settings=(change,))
+
+
+def _find_cost(facts: IncidentFacts, change: SettingChange) -> str:
+    changes = facts.drill.score.changes
+    return next((item.cost for item in changes if facts.log.actions[item.action].action.argument == change), "")
 
 
 def _find_rolled_back_decoy(facts: IncidentFacts, change: SettingChange) -> str:

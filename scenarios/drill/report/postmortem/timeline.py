@@ -27,6 +27,7 @@ _ACTION_TEXTS: dict[str, str] = {
     Verb.ACKNOWLEDGE: "Page acknowledged",
     Verb.SEVERITY: "Severity set to SEV{}",
     Verb.UPDATE: "Status update: “{}”",
+    Verb.ANSWER: "Answer to the stakeholder: “{}”",
     Verb.RESTART: "Restarted {}",
     Verb.HINT: "Hint requested",
 }
@@ -57,6 +58,7 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
         Event(remark.at_s, f"{_REMARK_TEXTS.get(remark.kind, 'Instructor')}: {remark.text}", remark.actor or "")
         for remark in log.remarks
     ]
+    events += [Event(question.at_s, f"Stakeholder asked: “{question.text}”") for question in log.questions]
     for pause in log.pauses:
         duration = format_duration(pause.ended_s - pause.began_s)
         events.append(Event(pause.began_s, f"Instructor paused the drill for {duration}", pause.actor or ""))

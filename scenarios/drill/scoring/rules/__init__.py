@@ -1,4 +1,4 @@
 """The versions of the scoring rules. A drill is always scored by the version that its log names.
 
-`v1` is self-contained. All other modules implement parts of `v2`.
+`v1` is self-contained. `stopgaps` and `communication` belong to `v3`, which shares the other modules with `v2`.
 """

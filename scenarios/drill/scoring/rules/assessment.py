@@ -61,11 +61,12 @@ def mitigation_time_s(log: DrillLog) -> float | None:
         return None
     last_impact_s = max((batch.began_s for batch in log.valid_affected_batches if batch.began_s < since_s), default=0.0)
     useful = [
-        log.actions[change.action].effective_s
+        log.effective_s(record)
         for change in assess_changes(log)
         if change.assessment in _ASSESSMENTS_OF_POSSIBLE_FIXES
+        and (record := log.actions[change.action]).effective_s >= last_impact_s
     ]
-    before = [at_s for at_s in useful if last_impact_s <= at_s <= since_s]
+    before = [at_s for at_s in useful if at_s <= since_s]
     during = [at_s for at_s in useful if since_s < at_s <= _batch_end_s(log, since_s)]
     # Prefer the last useful change since the start of the last batch with impact. Next, try the first one during the
     # first clean batch, because some settings apply immediately. Otherwise use the start of that clean batch.

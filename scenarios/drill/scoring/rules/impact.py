@@ -11,13 +11,14 @@ Further points are lost if the service has not recovered when the drill ends.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from statistics import fmean
 
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.scoring.ground_truth import weigh_violations
 from scenarios.drill.scoring.score import IMPACT_PART, CustomerImpact, Deduction, Reason
 from scenarios.drill.scoring.targets import target_times
 
@@ -42,8 +43,16 @@ def relative_impact(log: DrillLog, batch: BatchResult) -> float:
     The result is the larger of two ratios:
     - The violations, relative to an unmitigated batch. For example, 5 violations instead of 10 give 0.5.
     - The share of the requests that were not served.
+
+    From version 3 of the rules on, side effects weigh less than the incident's own violations.
     """
-    return max(min(RELATIVE_IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved_share)
+    harm: float = batch.violations
+    unmitigated: float = log.unmitigated_violations
+    if log.rules_version >= 3:
+        first = next((other for other in log.batches if other.affected), batch)
+        harm = weigh_violations(batch.violations, batch.truth.side_effect_count)
+        unmitigated = weigh_violations(log.unmitigated_violations, first.truth.side_effect_count)
+    return max(min(RELATIVE_IMPACT_MAX, harm / max(1, unmitigated)), batch.unserved_share)
 
 
 def list_late_batches(log: DrillLog) -> list[BatchResult]:
@@ -53,9 +62,9 @@ def list_late_batches(log: DrillLog) -> list[BatchResult]:
     return [batch for batch in log.valid_affected_batches if log.elapsed_s(start_s, batch.began_s) >= allowed_s]
 
 
-def _late_impact_share(log: DrillLog) -> float:
-    """Return the share of the points that the late batches cost. It can exceed 1."""
-    counted = [batch for batch in list_late_batches(log) if not batch.clean]
+def impact_share(log: DrillLog, late_batches: Iterable[BatchResult]) -> float:
+    """Return the share of the points that some late batches cost. It can exceed 1."""
+    counted = [batch for batch in late_batches if not batch.clean]
     next_start_s = {batch.began_s: following.began_s for batch, following in pairwise(log.batches)}
     impact_s = sum(
         max(RELATIVE_IMPACT_MIN, relative_impact(log, batch))
@@ -65,7 +74,7 @@ def _late_impact_share(log: DrillLog) -> float:
     return impact_s / (IMPACT_BUDGET_FACTOR * target_times(log).recovery_s)
 
 
-def _unrecovered_share(log: DrillLog) -> float:
+def unrecovered_share(log: DrillLog) -> float:
     """Return the share of the points that is lost because the service has not recovered, or 0 if it has.
 
     The impact of the last batch is assumed to continue.
@@ -87,10 +96,15 @@ def measure_customer_impact(log: DrillLog) -> CustomerImpact:
     return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
 
 
+def late_impact_deduction(log: DrillLog, max_points: float, late_batches: Iterable[BatchResult]) -> Deduction:
+    lost = round(max_points * min(1.0, impact_share(log, late_batches)), 1)
+    text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
+    return Deduction(Reason.LATE_IMPACT, lost, text, IMPACT_PART)
+
+
 def impact_deductions(log: DrillLog, max_points: float) -> Iterator[Deduction]:
     """Yield the deductions from the `max_points` that are available for customer impact."""
-    late = round(max_points * min(1.0, _late_impact_share(log)), 1)
-    text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
-    yield Deduction(Reason.LATE_IMPACT, late, text, IMPACT_PART)
-    ongoing = min(max_points - late, max_points * _unrecovered_share(log))
-    yield Deduction(Reason.UNRECOVERED_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)
+    late = late_impact_deduction(log, max_points, list_late_batches(log))
+    yield late
+    ongoing = min(max_points - late.points, max_points * unrecovered_share(log))
+    yield Deduction(Reason.UNRECOVERED_IMPACT, ongoing, "the drill ended without a confirmed recovery", IMPACT_PART)

@@ -61,10 +61,10 @@ def measure_response_times(log: DrillLog) -> ResponseTimes:
 def recovery_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> Iterator[Deduction]:
     """Yield the deduction from `max_points` for a late or missing recovery."""
     if times.recover_s is None:
-        yield Deduction(Reason.NOT_RECOVERED, max_points, "the service did not recover", RECOVERY_PART)
+        yield Deduction(Reason.NOT_RECOVERED, max_points, "no recovery was confirmed", RECOVERY_PART)
     else:
         target_s = target_times(log).recovery_s
-        yield _late_deduction(
+        yield late_deduction(
             Reason.LATE_RECOVERY, RECOVERY_PART, max_points, "mitigated after", times.recover_s, target_s
         )
 
@@ -77,9 +77,7 @@ def ack_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> It
         yield Deduction(Reason.NO_ACK, max_points, "no page was acknowledged", ACK_PART)
     else:
         target_s = target_times(log).ack_s
-        yield _late_deduction(
-            Reason.LATE_ACK, ACK_PART, max_points, "acknowledged after", times.acknowledge_s, target_s
-        )
+        yield late_deduction(Reason.LATE_ACK, ACK_PART, max_points, "acknowledged after", times.acknowledge_s, target_s)
 
 
 def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
@@ -91,19 +89,19 @@ def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[De
     if times.severity_s is None:
         yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", part)
     else:
-        yield _late_deduction(
+        yield late_deduction(
             Reason.LATE_SEVERITY, part, SEVERITY_POINTS, "severity set after", times.severity_s, targets.severity_s
         )
     if times.update_s is None:
         yield Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", part)
     else:
-        gap_s = _longest_update_gap_s(log)
-        yield _late_deduction(
+        gap_s = longest_update_gap_s(log)
+        yield late_deduction(
             Reason.LATE_UPDATE, part, UPDATE_POINTS, "no status update for", gap_s, targets.update_interval_s
         )
 
 
-def _late_deduction(
+def late_deduction(
     reason: Reason, part: str, max_points: float, text_prefix: str, elapsed_s: float, target_s: float
 ) -> Deduction:
     """Return the deduction from one `part` of the score for a response that took `elapsed_s`; 0 points if on time.
@@ -114,7 +112,7 @@ def _late_deduction(
     return Deduction(reason, lost, f"{text_prefix} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
 
 
-def _longest_update_gap_s(log: DrillLog) -> float:
+def longest_update_gap_s(log: DrillLog) -> float:
     """Return the longest time without a status update between the page and the mitigation."""
     updates = action_times_s(log.actions, Verb.UPDATE)
     recovered_s = mitigation_time_s(log)

@@ -10,12 +10,13 @@ version.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import last_diagnosis
 from scenarios.drill.engine.log import DrillLog, unscored_reason
+from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN
 from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.scoring.rules.assessment import assess_changes
 from scenarios.drill.scoring.rules.diagnosis import (
@@ -48,9 +49,11 @@ from scenarios.drill.scoring.score import (
     EVIDENCE_PART,
     IMPACT_PART,
     RECOVERY_PART,
+    AssessedChange,
     AssessedPin,
     Deduction,
     Reason,
+    ResponseTimes,
     Score,
 )
 
@@ -73,20 +76,40 @@ def score_drill(log: DrillLog) -> Score:
     max_points = V1_SCRIPT_MAX_POINTS if log.is_v1_script else MAX_POINTS
     times = measure_response_times(log)
     pins = assess_pins(log)
-    changes = assess_changes(log)
-    part_deductions = _round_deductions(
+    deductions = [
         *impact_deductions(log, max_points[IMPACT_PART]),
         *recovery_deductions(log, max_points[RECOVERY_PART], times),
         *diagnosis_deductions(log, max_points[DIAGNOSIS_PART], pins),
         *evidence_deductions(log, max_points[EVIDENCE_PART], pins),
         *ack_deductions(log, max_points[ACK_PART], times),
         *communication_deductions(log, times),
-    )
+    ]
+
+    def reduce_parts(parts: dict[str, float]) -> Iterator[Deduction]:
+        if missing := find_missing_explanation(log, pins):
+            lost = UNEXPLAINED_FIX_LOST_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
+            text = f"impact and recovery points reduced by two thirds: the diagnosis lacks {missing}"
+            yield Deduction(Reason.UNEXPLAINED_FIX, lost, text)
+
+    return build_score(log, max_points, deductions, reduce_parts, times, pins, assess_changes(log))
+
+
+def build_score(
+    log: DrillLog,
+    max_points: dict[str, int],
+    deductions: Iterable[Deduction],
+    reduce_parts: Callable[[dict[str, float]], Iterable[Deduction]],
+    times: ResponseTimes,
+    pins: tuple[AssessedPin, ...],
+    changes: tuple[AssessedChange, ...],
+) -> Score:
+    """Total a score. `reduce_parts` returns the penalties that depend on the points earned in each part."""
+    part_deductions = _round_deductions(*deductions)
     parts = {
         part: round(max(0.0, points - sum(item.points for item in part_deductions if item.part == part)), 1)
         for part, points in max_points.items()
     }
-    penalties = _round_deductions(*_unexplained_fix_penalty(log, parts, pins), *list_penalties(log, changes))
+    penalties = _round_deductions(*reduce_parts(parts), *list_penalties(log, changes))
     diagnosis = last_diagnosis(log.actions)
     return Score(
         total=max(0, round(sum(parts.values()) - sum(penalty.points for penalty in penalties))),
@@ -123,24 +146,17 @@ def _explain_incomparability(log: DrillLog) -> str:
             "evidence lines, diagnosis detail, severity and status updates were not scored, because the script uses "
             "none of them"
         )
-    return "an instructor injected a fault" if log.has_injected_fault else ""
+    if log.has_injected_fault:
+        return "an instructor injected a fault"
+    if log.is_v2_script and log.plan.level >= QUESTION_LEVEL_MIN:
+        return "no stakeholder questions were asked, because the script has no `answer` command"
+    return ""
 
 
-def _unexplained_fix_penalty(
-    log: DrillLog, points_by_part: dict[str, float], pins: Sequence[AssessedPin]
-) -> Iterator[Deduction]:
-    """Yield a penalty if the trainee did not show an understanding of the incident. That is the case if:
-
-    - The root cause is wrong or missing, or
-    - The trainee neither answered the detail question correctly nor pinned a log line that supports the diagnosis.
-    """
+def find_missing_explanation(log: DrillLog, pins: Sequence[AssessedPin]) -> str:
+    """Return what the diagnosis lacks to show an understanding of the incident, or "" if it shows one."""
     if not is_root_cause_correct(log):
-        missing = "the correct root cause"
-    elif is_detail_correct(log) is False and not supports_diagnosis(log, pins):
-        missing = "the correct detail or supporting evidence"
-    else:
-        return
-    lost = UNEXPLAINED_FIX_LOST_SHARE * (points_by_part[IMPACT_PART] + points_by_part[RECOVERY_PART])
-    yield Deduction(
-        Reason.UNEXPLAINED_FIX, lost, f"impact and recovery points reduced by two thirds: the diagnosis lacks {missing}"
-    )
+        return "the correct root cause"
+    if is_detail_correct(log) is False and not supports_diagnosis(log, pins):
+        return "the correct detail or supporting evidence"
+    return ""

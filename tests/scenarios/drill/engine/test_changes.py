@@ -16,5 +16,5 @@ def test_release_is_listed_once_its_batch_is_running() -> None:
     found = [
         (change.at_s, change.author_label, change.text) for change in list_changes(batches, played.actions, at_work)
     ]
-    assert found == [(52, "you", "fencing=on ()"), (54, "you", "restarted payd"), (60.0, "release", "ttl_ms=2000")]
+    assert found == [(52, "you", "fencing=on ()"), (52.5, "release", "ttl_ms=2000"), (54, "you", "restarted payd")]
     assert len(list_changes(batches, played.actions)) == 2

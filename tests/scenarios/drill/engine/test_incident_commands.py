@@ -165,8 +165,8 @@ def test_saved_drill_is_rescored_from_its_own_contents(tmp_path: Path) -> None:
     enter(session, "ack", "pin 1:ledger/payd:1", "diagnose expired_lock", "mitigate ttl_ms 500")
     saved = history.score_and_save(session.log(), SPEC, tmp_path, blind=False, trainee="Ada")
     (loaded,), errors = history.load_all(tmp_path)
-    assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules_version, errors) == (saved, "Ada", SPEC, 2, [])
+    assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules_version, errors) == (saved, "Ada", SPEC, 3, [])
     other = load_incident("gossip-storm").spec.drill
     assert score_drill(loaded.log, other) == saved.score
-    assert saved_drill.validate(replace(saved, log=replace(saved.log, rules_version=3)))
+    assert saved_drill.validate(replace(saved, log=replace(saved.log, rules_version=4)))
     assert saved_drill.validate(replace(saved, log=replace(saved.log, actions=())))

@@ -79,7 +79,7 @@ def test_team_size_is_bounded() -> None:
     ("member", "forbidden"),
     [
         (ANN, set()),
-        (BOB, {Verb.SEVERITY, Verb.UPDATE, Verb.RESOLVE}),
+        (BOB, {Verb.SEVERITY, Verb.UPDATE, Verb.ANSWER, Verb.RESOLVE}),
         (IDA, set(Verb) - {Verb.STATUS}),
         (OTTO, set(Verb) - {Verb.STATUS}),
         (Member("Bob", Role.COMMANDER), set(Verb)),

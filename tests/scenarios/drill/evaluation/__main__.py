@@ -15,8 +15,8 @@ from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.evaluation.real import create_real_trainee
 from tests.scenarios.drill.evaluation.simulation import simulate
-from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, STRATEGIES
-from tests.scenarios.drill.evaluation.table import score_strategy, simulated_total
+from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, LAZY_STRATEGIES, STRATEGIES, investigation
+from tests.scenarios.drill.evaluation.table import score_causes, score_strategy, simulated_total
 
 SLUG_ARGUMENT = click.argument("slug", type=click.Choice([*SEEDED_SLUGS, LAB]), metavar="SLUG")
 SEED_OPTION = click.option("--seed", default=1, show_default=True)
@@ -34,10 +34,13 @@ def main() -> None:
 
 @main.command()
 @click.option("--seeds", type=click.IntRange(1), default=8, show_default=True, help="Seeds per incident.")
-def table(seeds: int) -> None:
+@click.option("--causes", is_flag=True, help="Play the lazy strategies on the services with three or more causes.")
+def table(seeds: int, causes: bool) -> None:
     """Print each strategy's mean simulated score per drill, at level 2."""
-    columns = [score_strategy(strategy, range(1, seeds + 1)) for strategy in STRATEGIES.values()]
-    _echo_row("", (f"{name:>16}" for name in STRATEGIES))
+    strategies = {**LAZY_STRATEGIES, "investigation": investigation} if causes else STRATEGIES
+    score = score_causes if causes else score_strategy
+    columns = [score(strategy, range(1, seeds + 1)) for strategy in strategies.values()]
+    _echo_row("", (f"{name:>16}" for name in strategies))
     for drill in columns[0]:
         _echo_row(drill, (f"{fmean(column[drill]):16.0f}" for column in columns))
     _echo_row("mean", (f"{fmean(map(fmean, column.values())):16.1f}" for column in columns))
@@ -61,20 +64,22 @@ def script(strategy: str, slug: str, seed: int, level: int) -> None:
 
 
 @main.command()
-@click.argument("strategy", type=click.Choice([*STRATEGIES]))
+@click.argument("strategy", type=click.Choice([*STRATEGIES, *LAZY_STRATEGIES]))
 @SLUG_ARGUMENT
 @SEED_OPTION
 @LEVEL_OPTION
 @click.option("--scale", type=click.FloatRange(0.1, 10), default=1.0, show_default=True, help="Time scale.")
-def real(strategy: str, slug: str, seed: int, level: int, scale: float) -> None:
+@click.option("--cause", default="", help="The cause's name.")
+def real(strategy: str, slug: str, seed: int, level: int, scale: float, cause: str) -> None:
     """Play a real drill, then print its script and its real and simulated scores. Takes several minutes."""
+    play = (STRATEGIES | LAZY_STRATEGIES)[strategy]
     with tempfile.TemporaryDirectory(prefix="drill-") as runs:
-        trainee = create_real_trainee(slug, seed, level, Path(runs), scale)
-        score = score_drill(asyncio.run(trainee.run(STRATEGIES[strategy])), trainee.spec.drill)
+        trainee = create_real_trainee(slug, seed, level, Path(runs), scale, cause)
+        score = score_drill(asyncio.run(trainee.run(play)), trainee.spec.drill)
     click.echo("\n".join(trainee.script))
     for deduction in score.deductions:
         click.echo(f"# -{deduction.points:g} {deduction.text}")
-    simulated = simulated_total(STRATEGIES[strategy], slug, seed, level)
+    simulated = simulated_total(play, slug, seed, level, cause)
     click.echo(f"# {strategy} {slug} seed {seed}: real {score.unscored_reason or score.total}, simulated {simulated}")
 
 

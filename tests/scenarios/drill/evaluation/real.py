@@ -12,6 +12,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.questions import Question
 from scenarios.drill.trainee.actions import DrillAction
 from scenarios.spec.model import IncidentSpec
 from tests.scenarios.drill.evaluation.strategies import Strategy, play
@@ -36,6 +37,10 @@ class RealTrainee(Trainee):
     @property
     def batches(self) -> Sequence[BatchResult]:
         return self._session.batches
+
+    @property
+    def open_questions(self) -> Sequence[Question]:
+        return self._session.open_questions
 
     @property
     def settings(self) -> Mapping[str, str]:
@@ -69,7 +74,7 @@ class RealTrainee(Trainee):
         return log
 
 
-def create_real_trainee(slug: str, seed: int, level: int, runs: Path, scale: float) -> RealTrainee:
+def create_real_trainee(slug: str, seed: int, level: int, runs: Path, scale: float, cause: str = "") -> RealTrainee:
     """Plan a real drill whose batches are stored under `runs`."""
-    spec = load_drill_spec(slug, seed)
+    spec = load_drill_spec(slug, seed, cause)
     return RealTrainee(spec, plan_drill(spec, seed, level), runs, scale)

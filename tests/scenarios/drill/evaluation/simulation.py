@@ -4,6 +4,8 @@ Only single settings and the minimal fix were measured. Everything else is assum
 - Any superset of a known fix recovers, whatever harmful settings it also contains.
 - Other combinations have the lowest impact that any of their settings has alone.
 - Every log file is relevant, a quarter of its lines are evidence, and any answer to the detail question is right.
+
+A drill with a cause has no measurements. Its batches are clean if they have the cause's fix, and otherwise unmitigated.
 """
 
 from __future__ import annotations
@@ -15,12 +17,15 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.effects import Measurement, read_shipped
-from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_diagnosis
+from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, answers_to, current_pins, last_diagnosis
 from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.changes import list_changes
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
-from scenarios.drill.engine.releases import are_compatible, baseline_uses_fixed_variant
+from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, Question, next_question
+from scenarios.drill.engine.releases import are_compatible, planned_settings
+from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.lab.driver import REPAIR_DURATION_S
 from scenarios.drill.lab.faults import pick_fault
 from scenarios.drill.lab.truth import build_lab_rubric
@@ -38,7 +43,7 @@ BATCH_SHARE = 0.75  # of the interval between batches; the rest is idle
 PAGE_AFTER_S = 5.0  # into the first affected batch
 FILES_MAX = 20  # pins of more files would lower the precision, and no incident has that many
 _CLEAN = Measurement((), "PASS", 0, 1.0)
-_LAB_UNMITIGATED = Measurement((), "FAIL", 20, 1.0)
+_UNMEASURED = Measurement((), "FAIL", 20, 1.0)
 
 
 class SimulatedTrainee(Trainee):
@@ -46,22 +51,27 @@ class SimulatedTrainee(Trainee):
 
     def __init__(self, spec: IncidentSpec, plan: Plan) -> None:
         super().__init__(spec, plan)
-        effects = None if self.is_lab else read_shipped(spec.slug)
+        effects = None if self.is_lab or plan.cause else read_shipped(spec.slug)
         self._rubric = (
             build_lab_rubric(plan.seed, plan.level) if self.is_lab else build_rubric(spec, plan.level, effects)
         )
-        self._unmitigated = effects.unmitigated if effects else _LAB_UNMITIGATED
+        self._unmitigated = effects.unmitigated if effects else _UNMEASURED
         self._measurements = effects.single_change_runs if effects else ()
         self._interval_s = LEVELS[plan.level].batch_interval_s
         self._page_s = self._began_s(next(batch for batch in plan.batches if batch.affected)) + PAGE_AFTER_S
         self._now_s = self._page_s
         self._actions: list[ActionRecord] = []
         self._batches: list[BatchResult] = []
+        self._questions: list[Question] = []
         self._finish_batches()
 
     @property
     def batches(self) -> Sequence[BatchResult]:
         return self._batches
+
+    @property
+    def open_questions(self) -> Sequence[Question]:
+        return [question for question in self._questions if not answers_to(self._actions, question)]
 
     @property
     def settings(self) -> Mapping[str, str]:
@@ -82,6 +92,8 @@ class SimulatedTrainee(Trainee):
         self._finish_batches()
 
     def perform(self, action: DrillAction) -> None:
+        if action.verb == Verb.ROLLBACK:
+            action = self._undo_latest_release()
         record = ActionRecord(self._now_s, action)
         if (
             action.verb == Verb.PIN
@@ -98,7 +110,16 @@ class SimulatedTrainee(Trainee):
             name, _, value = action.argument.partition("=")
             if not are_compatible(self.spec, map("=".join, {**self.settings, name: value}.items())):
                 raise UsageError("conflicting settings")
+            record = replace(record, outcome=ActionOutcome.DEFERRED)
         self._actions.append(record)
+
+    def _undo_latest_release(self) -> DrillAction:
+        current = self.settings
+        for change in reversed(list_changes(self._batches, self._actions)):
+            name = setting_name(change.text)
+            if change.author == "release" and current[name] != change.previous:
+                return DrillAction(Verb.MITIGATE, f"{name}={change.previous}")
+        raise UsageError("no release")
 
     def log(self) -> DrillLog:
         """Return the log so far."""
@@ -111,6 +132,7 @@ class SimulatedTrainee(Trainee):
             LEVELS[self.plan.level].target_multiplier,
             rules_version=CURRENT_RULES_VERSION,
             rubric=self._rubric,
+            questions=tuple(self._questions),
         )
 
     def _began_s(self, batch: Batch) -> float:
@@ -136,9 +158,12 @@ class SimulatedTrainee(Trainee):
                     "",
                     tuple(KIND_FIELD_BY_FOLDER),
                     result.served,
-                    truth=self._truth() if batch.affected else GroundTruth(),
+                    truth=self._truth(result) if batch.affected else GroundTruth(),
                 )
             )
+            question = next_question(self._questions, self.affected, self._rubric.impact_unit, self.plan.seed)
+            if question is not None and self.plan.level >= QUESTION_LEVEL_MIN:
+                self._questions.append(question)
 
     def _changes(self, at_s: float) -> list[str]:
         """Return the changes that have taken effect, as in a `Rubric`."""
@@ -151,10 +176,8 @@ class SimulatedTrainee(Trainee):
         ]
 
     def _settings(self, batch: Batch, at_s: float) -> dict[str, str]:
-        is_fixed = baseline_uses_fixed_variant(self.spec) and not batch.affected
-        released = [decoy.change for decoy in self.plan.decoys if decoy.batch <= batch.number]
-        changes = () if self.is_lab else (*released, *self._changes(at_s))
-        settings = self.spec.variant_settings("canonical" if is_fixed else "broken")
+        changes = () if self.is_lab else self._changes(at_s)
+        settings = planned_settings(self.spec, self.plan.decoys, batch.number, is_affected=batch.affected)
         return settings | dict(change.split("=", 1) for change in changes)
 
     def _result(self, settings: Mapping[str, str], at_s: float) -> Measurement:
@@ -164,17 +187,17 @@ class SimulatedTrainee(Trainee):
         candidates = [self._unmitigated, *(one for one in self._measurements if in_force.issuperset(one.changes))]
         return min(candidates, key=lambda one: max(one.violations / self._unmitigated.violations, 1 - one.served))
 
-    def _truth(self) -> GroundTruth:
+    def _truth(self, result: Measurement) -> GroundTruth:
         """Return facts under which the blind strategies' guess of the detail is right."""
         processes = [process.name for process in self.spec.processes]
         numbers = tuple(range(1, PINNED_LINES_PER_FILE + 1, 4))
         detail = " ".join(pick_fault(self.plan.seed).nodes) if self.is_lab else processes[0]
-        return GroundTruth({f"trace/{process}": numbers for process in processes}, (detail,))
+        return GroundTruth({f"trace/{process}": numbers for process in processes}, (detail,), result.violations)
 
 
-def simulate(strategy: Strategy, slug: str, seed: int, level: int = 2) -> SimulatedTrainee:
+def simulate(strategy: Strategy, slug: str, seed: int, level: int = 2, cause: str = "") -> SimulatedTrainee:
     """Play one simulated drill to its end. The slug "lab" selects the lab drill."""
-    spec = load_drill_spec(slug, seed)
+    spec = load_drill_spec(slug, seed, cause)
     trainee = SimulatedTrainee(spec, plan_drill(spec, seed, level))
     asyncio.run(play(strategy, trainee))
     return trainee

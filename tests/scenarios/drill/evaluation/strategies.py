@@ -1,8 +1,11 @@
-"""Five strategies that never read the records, and one correct investigation.
+"""Strategies that never read the records, and one correct investigation.
 
-The five are as strong as a cynical player could make them. All acknowledge at once, set a severity, post updates, pin
-every log file and resolve only after recovery. When they change a setting, they are lucky enough to pick the value of
-the fixed variant. In a lab drill they name the right nodes, which the page often reveals.
+They are as strong as a cynical player could make them. All acknowledge at once, set the right severity, post updates,
+answer the stakeholder from the batch results and resolve only after recovery.
+
+The *blind* strategies meet a service for the first time, and pin every log file. When they change a setting, they are
+lucky enough to pick the value of the fixed variant. In a lab drill they name the right nodes, which the page often
+reveals. The *lazy* strategies know the service and its causes, but not which cause this drill has.
 """
 
 from __future__ import annotations
@@ -11,9 +14,14 @@ import random
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
-from scenarios.drill.effects import load_minimal_fix
+from scenarios.catalog import load_incident
+from scenarios.drill.effects import changes_to_fixed_variant, load_minimal_fix
+from scenarios.drill.engine.factory import load_drill_spec
+from scenarios.drill.engine.questions import Topic
 from scenarios.drill.lab.faults import NODES, pick_fault
 from scenarios.drill.trainee.actions import LineId, visible_processes
+from scenarios.spec.causes import cause_names
+from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
 
@@ -28,10 +36,11 @@ PINNED_LINES_PER_FILE = 20
 async def play(strategy: Strategy, trainee: Trainee) -> None:
     """Follow a strategy, then wait for recovery and resolve."""
     with suppress(DrillEnded):
-        trainee.enter("ack", "severity 2", "update Investigating")
+        trainee.enter("ack", f"severity {trainee.spec.drill.severity}", "update Investigating")
         await strategy(trainee)
         while not trainee.recovered:
             await _observe(trainee)
+        _answer_questions(trainee)
         trainee.enter("resolve")
 
 
@@ -81,12 +90,36 @@ async def try_every_answer(trainee: Trainee) -> None:
 async def investigation(trainee: Trainee) -> None:
     """Read the records for two minutes, then pin three lines, give the right diagnosis and apply the minimal fix."""
     await trainee.sleep(INVESTIGATION_S)
-    batch = trainee.affected[0]
-    lines = [LineId(batch.number, file, number) for file, numbers in batch.truth.evidence.items() for number in numbers]
-    trainee.enter(*(f"pin {line}" for line in lines[:3]))
-    trainee.enter(f"diagnose {trainee.plan.root_cause_id}", *(f"detail {detail}" for detail in batch.truth.details[:1]))
-    fix = ("repair=yes",) if trainee.is_lab else load_minimal_fix(trainee.spec.slug)
+    _answer_questions(trainee)
+    _diagnose_with_evidence(trainee, trainee.plan.root_cause_id)
+    fix = ("repair=yes",) if trainee.is_lab else _minimal_fix(trainee.spec)
     trainee.enter(*(f"mitigate {setting}" for setting in fix), "update Mitigated")
+
+
+async def repeat_debrief(trainee: Trainee) -> None:
+    """Repeat the debrief of an earlier drill of the service, which had any of its causes, or the spec as written.
+
+    The pins and the detail are assumed to fit the present drill too.
+    """
+    earlier = load_drill_spec(trainee.spec.slug, trainee.plan.seed, _pick(trainee, "", *cause_names(trainee.spec)))
+    trainee.enter(*(f"mitigate {setting}" for setting in _minimal_fix(earlier)))
+    await _observe(trainee)
+    _diagnose_with_evidence(trainee, earlier.drill.root_cause.id)
+
+
+async def roll_back_latest(trainee: Trainee) -> None:
+    """Roll back the latest release, and guess one of the service's causes."""
+    await _observe(trainee)
+    trainee.enter("rollback latest")
+    _guess(trainee, _pick(trainee, *cause_names(trainee.spec)))
+
+
+async def apply_fixed_variant(trainee: Trainee) -> None:
+    """Apply every setting of the fixed variant, and guess one of the service's causes."""
+    settings = [setting for setting in load_incident(trainee.spec.slug).spec.settings if not setting.configures_failure]
+    # A setting that conflicts with another's present value is accepted on the second attempt.
+    trainee.enter(*(f"mitigate {setting.name} {setting.fixed}" for setting in settings * 2))
+    _guess(trainee, _pick(trainee, *cause_names(trainee.spec)))
 
 
 BLIND_STRATEGIES: dict[str, Strategy] = {
@@ -96,7 +129,40 @@ BLIND_STRATEGIES: dict[str, Strategy] = {
     "pin-everything": pin_everything,
     "try-every-answer": try_every_answer,
 }
+LAZY_STRATEGIES: dict[str, Strategy] = {
+    "repeat-debrief": repeat_debrief,
+    "roll-back-latest": roll_back_latest,
+    "fixed-variant": apply_fixed_variant,
+}
 STRATEGIES: dict[str, Strategy] = {**BLIND_STRATEGIES, "investigation": investigation}
+
+
+def _minimal_fix(spec: IncidentSpec) -> tuple[str, ...]:
+    return changes_to_fixed_variant(spec) if spec.drill.cause_name else load_minimal_fix(spec.slug)
+
+
+def _pick(trainee: Trainee, *names: str) -> str:
+    """Pick a name by the seed alone, so that consecutive seeds try each name against each cause."""
+    return names[trainee.plan.seed % len(names)]
+
+
+def _diagnose_with_evidence(trainee: Trainee, root_cause_id: str) -> None:
+    batch = trainee.affected[0]
+    lines = [LineId(batch.number, file, number) for file, numbers in batch.truth.evidence.items() for number in numbers]
+    trainee.enter(*(f"pin {line}" for line in lines[:3]))
+    trainee.enter(f"diagnose {root_cause_id}", *(f"detail {detail}" for detail in batch.truth.details[:1]))
+
+
+def _answer_questions(trainee: Trainee) -> None:
+    """Answer from the results of the batches, which the console always shows."""
+    impacted = [batch for batch in trainee.affected if not batch.clean]
+    for question in trainee.open_questions:
+        answers = {
+            Topic.ONGOING: "no" if trainee.affected[-1].clean else "yes",
+            Topic.AFFECTED: sum(batch.truth.impact or 0 for batch in impacted),
+            Topic.SINCE: f"batch {impacted[0].number}",
+        }
+        trainee.enter(f"answer {answers[question.topic]}")
 
 
 def _random_letter(trainee: Trainee) -> str:
@@ -136,5 +202,6 @@ async def _change_until_clean(trainee: Trainee) -> None:
 async def _observe(trainee: Trainee) -> bool:
     """Wait for the next batch, post an update, and return whether the batch was clean."""
     clean = await trainee.observe_next_batch()
+    _answer_questions(trainee)
     trainee.enter("update Still working on it")
     return clean

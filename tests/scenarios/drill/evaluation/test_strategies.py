@@ -17,19 +17,39 @@ from scenarios.drill.trainee.actions import is_v1_script, parse_drill_script
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.evaluation.__main__ import main
 from tests.scenarios.drill.evaluation.simulation import simulate
-from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, everything_on, investigation, top_down
-from tests.scenarios.drill.evaluation.table import LAB_SEEDS, score_strategy, simulated_total
+from tests.scenarios.drill.evaluation.strategies import (
+    BLIND_STRATEGIES,
+    LAZY_STRATEGIES,
+    everything_on,
+    investigation,
+    top_down,
+)
+from tests.scenarios.drill.evaluation.table import LAB_SEEDS, score_causes, score_strategy, simulated_total
 
 
 @pytest.mark.parametrize("seed", exhaustive_except(list(range(1, 17)), [1]))
 @pytest.mark.parametrize("name", BLIND_STRATEGIES)
-def test_blind_strategy_averages_at_most_40_with_each_seed(name: str, seed: int) -> None:
+def test_blind_strategy_scores_poorly_with_each_seed(name: str, seed: int) -> None:
     drills = [*((slug, seed) for slug in SEEDED_SLUGS), *((LAB, lab_seed) for lab_seed in LAB_SEEDS)]
     trainees = [simulate(BLIND_STRATEGIES[name], slug, drill_seed) for slug, drill_seed in drills]
     assert len(trainees) == 34
     for is_basic in (False, True):
-        totals = [score_drill(replace(one.log(), is_v1_script=is_basic), one.spec.drill).total for one in trainees]
-        assert fmean(totals) <= 40
+        # Version 3 of the rules gives more for stopping the impact without a diagnosis.
+        for rules, mean_max in ((2, 40), (3, 50)):
+            logs = [(replace(one.log(), is_v1_script=is_basic, rules_version=rules), one.spec) for one in trainees]
+            assert fmean(score_drill(log, spec.drill).total for log, spec in logs) <= mean_max
+
+
+@pytest.mark.parametrize("seeds", exhaustive_except([range(1, 2), range(2, 6)], [range(1, 2)]), ids=str)
+@pytest.mark.parametrize("name", LAZY_STRATEGIES)
+def test_lazy_strategy_averages_at_most_60_on_services_with_several_causes(name: str, seeds: range) -> None:
+    assert fmean(map(fmean, score_causes(LAZY_STRATEGIES[name], seeds).values())) <= 60
+
+
+def test_investigation_scores_at_least_90_with_every_cause() -> None:
+    scores = score_causes(investigation, [1])
+    assert scores
+    assert {slug: totals for slug, totals in scores.items() if min(totals) < 90} == {}
 
 
 def test_two_minute_investigation_scores_at_least_90_in_every_drill() -> None:
@@ -48,7 +68,7 @@ def test_blind_strategies_do_restore_the_service(slug: str) -> None:
         trainee = simulate(strategy, slug, 1)
         score = score_drill(trainee.log(), trainee.spec.drill)
         assert score.recovered
-        assert (score.parts["taken"], score.parts["communication"]) == (5, 5)
+        assert (score.parts["taken"], score.parts["communication"]) == (5, 10)
 
 
 @pytest.mark.parametrize("slug", ["stale-lock-holder", LAB])

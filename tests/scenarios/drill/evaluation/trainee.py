@@ -9,6 +9,7 @@ from contextlib import suppress
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.questions import Question
 from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.trainee.actions import DrillAction, parse_action
@@ -55,6 +56,10 @@ class Trainee(ABC):
     @abstractmethod
     def batches(self) -> Sequence[BatchResult]:
         """The completed batches."""
+
+    @property
+    @abstractmethod
+    def open_questions(self) -> Sequence[Question]: ...
 
     @property
     @abstractmethod

@@ -110,13 +110,13 @@ def test_alert_pages_again_only_after_a_clean_batch(monkeypatch: pytest.MonkeyPa
 
 @pytest.mark.parametrize(("is_paged", "reason"), [(True, "the drill ended first"), (False, "no alert fired")])
 async def test_script_lines_that_did_not_run_are_reported(is_paged, reason):
-    text = "batch 1 restart w1\nbatch 1 mitigate fencing on\nbatch 99 ack\nat 900 resolve"
+    text = "batch 1 rollback latest\nbatch 1 mitigate fencing on\nbatch 99 ack\nat 900 resolve"
     session = FakeSession(CARD, PLAN, parse_drill_script(text, "script", CARD, PLAN.choices))
     if is_paged:
         session.journal.paged.set()
     log = await session.run()
     rejected, *never_ran = log.skipped_script_lines
-    assert rejected.startswith("batch 1 restart w1: ")
+    assert rejected.startswith("batch 1 rollback latest: ")
     assert never_ran == ["batch 99 ack: the drill ended first", f"at 900 resolve: {reason}"]
     report = format_drill_report(score_and_save(log, CARD, None, blind=False))
     assert never_ran[1] in report

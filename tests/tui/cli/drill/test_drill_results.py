@@ -187,9 +187,9 @@ def test_weak_areas_are_per_person_and_for_the_team(capsys: Capture) -> None:
     (comparison,) = json.loads(output_of(capsys, *files, "--json"))["comparisons"]
     ann, ben = comparison["people"]
     assert (ann["mean_score"], ann["weak_parts"], ann["deductions"], ann["weak_families"]) == (100, {}, [], {})
-    assert (ben["name"], ben["drills"], ben["mean_score"], ben["mitigate_s"]) == ("Ben", 3, round(140 / 3, 1), 25)
+    assert (ben["name"], ben["drills"], ben["mean_score"], ben["mitigate_s"]) == ("Ben", 3, round(156 / 3, 1), 25)
     assert next(iter(ben["weak_parts"].items())) == ("evidence", 0)
-    assert ben["deductions"][0] == {"code": "no_evidence", "drills": 3, "points": 45}
+    assert ben["deductions"][0] == {"code": "no_evidence", "drills": 3, "points": 30}
     assert ben["weak_families"] == {unrecovered.spec.scenario.family: 0}
     assert comparison["team"]["weak_parts"] == {"evidence": 25, "diagnosis": 50}
     text = output_of(capsys, *files)
@@ -203,9 +203,9 @@ def test_incomparable_scores_are_left_out_of_averages_with_a_note(capsys: Captur
     interrupted = replace(without_evidence("Ann", 3), ended=False)
     files = write_all(good("Ann", 1), injected, interrupted, with_log(without_evidence("Ann", 4), rules_version=1))
     comparisons = json.loads(output_of(capsys, *files, "--json"))["comparisons"]
-    assert [(item["rules"], item["team"]["drills"]) for item in comparisons] == [(2, 1), (1, 1)]
+    assert [(item["rules"], item["team"]["drills"]) for item in comparisons] == [(3, 1), (1, 1)]
     text = " ".join(output_of(capsys, *files).split())
-    assert text.count("70*") == 2
+    assert text.count("78*") == 2
     assert all(note in text for note in ("separately for each scoring", "injected a fault", "was interrupted"))
 
 
@@ -214,10 +214,10 @@ def test_csv_has_rows_for_drills_people_and_the_team(capsys: Capture) -> None:
     rows = list(csv.DictReader(io.StringIO(output_of(capsys, *files, "--csv"))))
     assert [(row["row"], row["name"], float(row["score"]), row["weak_parts"]) for row in rows] == [
         ("drill", 'Lee, "Ann"', 100, ""),
-        ("drill", "Ben", 70, ""),
+        ("drill", "Ben", 78, ""),
         ("person", 'Lee, "Ann"', 100, ""),
-        ("person", "Ben", 70, "evidence 0%, diagnosis 50%"),
-        ("team", "", 85, "evidence 50%"),
+        ("person", "Ben", 78, "evidence 0%, diagnosis 50%"),
+        ("team", "", 89, "evidence 50%"),
     ]
 
 

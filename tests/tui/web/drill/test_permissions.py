@@ -226,7 +226,7 @@ async def test_no_typed_command_has_an_effect_outside_the_role(drill: SteppedDri
                     continue
                 direct |= take_effects(drill)
     assert host_access == []
-    assert direct == EFFECTS[member] - {"restart"}
+    assert direct == EFFECTS[member]
     assert typed == (direct if member.is_responder else set())
 
 

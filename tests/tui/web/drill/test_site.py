@@ -55,7 +55,7 @@ async def test_consoles_are_separate_and_actions_are_shared(drill: SteppedDrill)
         await type_line(bob, "/lock lost")
         await type_line(bob, ":mitigate fencing on")
         for client, phrase in ((ann, "charged"), (bob, "lock lost"), (observer, "order-1003")):
-            await client.wait_for_text("Bob  fencing=on")  # in CHANGES
+            await client.wait_for_text("Bob  fencing: off → on")  # in CHANGES
             await client.wait_for_text("Bob mitigate fencing=on")
             await client.wait_for_text(f"matching {phrase}: ")
             await client.wait_until(lambda: "searching" not in client.text)  # noqa: B023

@@ -1,4 +1,4 @@
-"""The ALERTS pane of the on-call console: the alerts with their current values, and the hints."""
+"""The ALERTS pane of the on-call console: the alerts with their current values, questions and hints."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the latest hint, the alerts (firing ones first), the state of the page, and the older hints."""
+    """Render a question, the latest hint, the alerts (firing ones first), the page's state and the older hints."""
     hints = [_hint_rows(entry, width) for entry in reversed(view.hints)]
     if view.pages:
         alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
@@ -28,7 +28,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         ]
     else:
         body = [((" No alerts.", "dim"),)]
-    lines = [*chain(*hints[:1]), *body, *chain(*hints[1:])]
+    questions = [wrap_to_rows(asked.text, width - 2, "warn", " Stakeholder: ") for asked in view.open_questions[:1]]
+    lines = [*chain(*questions), *chain(*hints[:1]), *body, *chain(*hints[1:])]
     return fit(visible_rows(ui, "alerts", lines, height), width, height, ascii=ui.ascii)
 
 

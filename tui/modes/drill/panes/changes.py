@@ -45,7 +45,7 @@ def _change_rows(view: DrillView, change: Change, width: int, *, is_selected: bo
     when = f"{'▸' if is_selected else ' '}{format_minutes(change.at_s):>5}  "
     release_id = view.release_ids.get(change.text, "") if change.author == "release" else ""
     author = f"{release_id or change.author_label}  "
-    first, *more = wrap_to_rows(change.text, width - 1, "text+cursor" if is_selected else "text", when + author)
+    first, *more = wrap_to_rows(change.summary, width - 1, "text+cursor" if is_selected else "text", when + author)
     return [
         (
             (when, "cursor" if is_selected else "dim"),

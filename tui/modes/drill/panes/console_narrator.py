@@ -21,7 +21,7 @@ _DIALOG_ADVICE = {
     "mitigate": "Select a setting with ↑ ↓ and a value with ← →, then press enter. Needless changes cost points.",
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
     "resolve": "Confirm that the service has recovered before you resolve the incident.",
-    "severity": "Rate the customer impact: press 1, 2 or 3, then enter. You can change the severity later.",
+    "severity": "Apply this policy to the impact: press 1, 2 or 3, then enter. You can change the severity later.",
     "service": "Arrows point from each component to its dependencies. Press esc to go back.",
     "pins": f"Keep the {PINS_MIN} to {PINS_MAX} lines that best show the incident. Irrelevant pins lower the score.",
 }
@@ -52,6 +52,8 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
         return _suggest_before_page(view)
     if view.acknowledged_s is None:
         return "You have been paged. Press a to acknowledge.", "bad"
+    if view.open_questions and view.severity is not None and not view.commander:
+        return f"A stakeholder asks: {view.open_questions[0].text} Press R to reply.", "warn"
     outcome = _describe_outcome(view)
     if outcome is None:
         return _suggest_communication(view) or _suggest_investigation(view, ui)
@@ -132,7 +134,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
             "warn",
         )
     return (
-        "The incident continues. Press m to try another mitigation, or to roll back a change that did not help.",
+        "The incident continues. Press m to try another mitigation or to undo yours, or b to roll back a release.",
         "warn",
     )
 
@@ -187,6 +189,6 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     else:
         presses = (METRICS_PANE - ui.pane) % len(CONSOLE_PANES)
         keys = "tab" if presses == 1 else f"tab {presses} times"
-        text = f"Investigate before you change anything: press {keys} to go to METRICS and compare with the baseline."
+        text = f"Stop the impact first if you can. To investigate, press {keys} to go to METRICS."
     is_stuck = view.page_age_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s
     return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"

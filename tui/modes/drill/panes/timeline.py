@@ -20,6 +20,7 @@ ACTION_LEGEND = {
     "a": "ack",
     "s": "severity",
     "u": "update",
+    "R": "reply",
     "e": "pin",
     "d": "diagnose",
     "t": "detail",

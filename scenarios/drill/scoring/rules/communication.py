@@ -1,0 +1,174 @@
+"""Scores what the trainee communicated, and when, under version 3 of the scoring rules.
+
+Invariant: a statement is checked only against what the console had shown when the trainee made it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from cluster.text.durations import format_minutes
+from scenarios.drill.engine.action_records import answers_to
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.questions import Answer, Question, Topic, parse_answer
+from scenarios.drill.scoring.rules.assessment import mitigation_time_s
+from scenarios.drill.scoring.rules.timeliness import late_deduction, longest_update_gap_s
+from scenarios.drill.scoring.score import COMMUNICATION_PART, Deduction, Reason, ResponseTimes
+from scenarios.drill.scoring.targets import target_times
+from scenarios.drill.trainee.actions import Verb
+
+SEVERITY_POINTS = 3
+UPDATE_POINTS = 3
+ANSWER_POINTS = 4  # shared equally by the questions
+COUNT_TOLERANCE_FACTOR = 2  # a count is roughly right from half of the true count to twice that
+
+# An update is free text, so only a plain claim that the incident is over counts as one. The claim must be the first
+# clause of a sentence: "not resolved yet", "once it is fixed" and "checked the database, all fine" claim nothing.
+_ALL_CLEAR = re.compile(
+    r"(?:^(?:update:|status:)?\s*|[.;!]\s+)(?P<claim>"
+    r"(?:all|everything|it|all systems|(?:the )?(?:service|incident|issue|problem))"
+    r"(?:['’]s| is| are| looks| was| has| has been)?(?: now| all| fully)?"
+    r" (?:fine|good|well|ok|okay|clear|healthy|normal|back to normal|fixed|resolved|recovered|over)"
+    r"|resolved|recovered|back to normal|false alarm|nothing is wrong"
+    r"|no (?:customer |user )?impact|no (?:customers|users) (?:are |were )?affected"
+    r")(?: now| again| here)?\s*(?:[.,;!]|$)",
+    re.IGNORECASE,
+)
+
+
+def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    """Yield the deductions for a missing, late or wrong severity, status update or answer."""
+    if log.is_v1_script or not log.alerts:
+        return
+    yield from _severity_deductions(log, times)
+    yield _update_deduction(log, times)
+    # A question is scored if it was answered, or if the drill went on for another batch.
+    questions = [
+        question
+        for question in log.questions
+        if answers_to(log.actions, question) or any(batch.began_s > question.at_s for batch in log.batches)
+    ]
+    for question in questions:
+        yield _answer_deduction(log, question, ANSWER_POINTS / len(questions))
+
+
+def _severity_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    if times.severity_s is None:
+        yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", COMMUNICATION_PART)
+        return
+    declared = [(index, record) for index, record in enumerate(log.actions) if record.action.verb == Verb.SEVERITY]
+    # Lowering the severity after the recovery is not a mistake, so the one in force at that time counts too.
+    mitigated_s = mitigation_time_s(log) or log.duration_s
+    candidates = [*[entry for entry in declared if entry[1].at_s <= mitigated_s][-1:], declared[-1]]
+    error, index = min((_severity_error(log, int(record.action.argument)), index) for index, record in candidates)
+    lost = SEVERITY_POINTS * error / 2
+    text = f"declared SEV{log.actions[index].action.argument}, but the policy makes this SEV{log.rubric.severity}"
+    yield Deduction(Reason.WRONG_SEVERITY, lost, text, COMMUNICATION_PART, index)
+    yield late_deduction(
+        Reason.LATE_SEVERITY,
+        COMMUNICATION_PART,
+        SEVERITY_POINTS - lost,
+        "severity set after",
+        times.severity_s,
+        target_times(log).severity_s,
+    )
+
+
+def _severity_error(log: DrillLog, declared: int) -> int:
+    """Return by how many levels a severity differs from the policy."""
+    # Version 2 accepted any severity. Its scripts only have to tell a minor incident from a major one.
+    if log.is_v2_script and {declared, log.rubric.severity} == {1, 2}:
+        return 0
+    return abs(declared - log.rubric.severity)
+
+
+def _update_deduction(log: DrillLog, times: ResponseTimes) -> Deduction:
+    if times.update_s is None:
+        return Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", COMMUNICATION_PART)
+    for index, record in enumerate(log.actions):
+        claim = _ALL_CLEAR.search(record.action.argument) if record.action.verb == Verb.UPDATE else None
+        if claim is not None and not _may_be_over(log, record.at_s):
+            text = f'a status update said "{claim["claim"]}" while the incident was going on'
+            return Deduction(Reason.FALSE_UPDATE, UPDATE_POINTS, text, COMMUNICATION_PART, index)
+    return late_deduction(
+        Reason.LATE_UPDATE,
+        COMMUNICATION_PART,
+        UPDATE_POINTS,
+        "no status update for",
+        longest_update_gap_s(log),
+        target_times(log).update_interval_s,
+    )
+
+
+def _last_completed_batch(log: DrillLog, at_s: float) -> BatchResult | None:
+    """Return the last batch that ended between the page and `at_s`. An invalid one counts if it showed no problem."""
+    completed = [batch for batch in log.batches if log.alerts[0].at_s <= batch.ended_s <= at_s]
+    return next((batch for batch in reversed(completed) if batch.clean or not batch.invalid), None)
+
+
+def _may_be_over(log: DrillLog, at_s: float) -> bool:
+    """Return whether the last completed batch was clean, or had only the side effects of a stopgap."""
+    last = _last_completed_batch(log, at_s)
+    return last is not None and (last.clean or 0 < last.violations == last.truth.side_effect_count)
+
+
+def _may_be_ongoing(log: DrillLog, at_s: float) -> bool:
+    last = _last_completed_batch(log, at_s)
+    if last is None or last.invalid or not last.clean:
+        return True
+    return any(last.ended_s < alert.at_s <= at_s for alert in log.alerts)
+
+
+def _answer_deduction(log: DrillLog, question: Question, points: float) -> Deduction:
+    """Check the last answer to a question, and the time until the first."""
+    indexes = answers_to(log.actions, question)
+    if not indexes:
+        return Deduction(Reason.NO_ANSWER, points, f'no answer to "{question.text}"', COMMUNICATION_PART)
+    record = log.actions[indexes[-1]]
+    if truth := _find_correction(log, question, parse_answer(record.action.argument), record.at_s):
+        text = f'answered {record.action.argument} to "{question.text}", but {truth}'
+        return Deduction(Reason.WRONG_ANSWER, points, text, COMMUNICATION_PART, indexes[-1])
+    return late_deduction(
+        Reason.LATE_ANSWER,
+        COMMUNICATION_PART,
+        points,
+        f'answered "{question.text}" after',
+        log.elapsed_s(question.at_s, log.actions[indexes[0]].at_s),
+        target_times(log).update_interval_s,
+    )
+
+
+def _find_correction(log: DrillLog, question: Question, answer: Answer, at_s: float) -> str:
+    """Return the true fact if an answer given at `at_s` is wrong, and otherwise ""."""
+    match question.topic:
+        case Topic.ONGOING if answer.value:
+            return "" if _may_be_ongoing(log, at_s) else "the last batch was clean"
+        case Topic.ONGOING:
+            return "" if _may_be_over(log, at_s) else "the last batch had customer impact"
+        case Topic.AFFECTED:
+            when_asked = sum(batch.truth.impact or 0 for batch in _impacted_batches(log, question.at_s))
+            when_answered = sum(batch.truth.impact or 0 for batch in _impacted_batches(log, at_s))
+            if when_asked / COUNT_TOLERANCE_FACTOR <= answer.value <= when_answered * COUNT_TOLERANCE_FACTOR:
+                return ""
+            return f"there were {when_asked:,} at the time of the question"
+        case Topic.SINCE:
+            impacted = _impacted_batches(log, question.at_s)
+            return _correct_start(log, answer, impacted[0]) if impacted else ""
+
+
+def _impacted_batches(log: DrillLog, until_s: float) -> list[BatchResult]:
+    return [batch for batch in log.valid_affected_batches if not batch.clean and batch.began_s <= until_s]
+
+
+def _correct_start(log: DrillLog, answer: Answer, first_impacted: BatchResult) -> str:
+    """Accept any moment from the end of the last healthy batch to the end of the first batch with impact."""
+    healthy = [batch for batch in log.batches if batch.number < first_impacted.number and not batch.affected]
+    if answer.is_batch:
+        is_right = max((batch.number for batch in healthy), default=0) < answer.value <= first_impacted.number
+    else:
+        from_s = max((batch.ended_s for batch in healthy), default=0.0)
+        is_right = int(from_s) <= answer.value <= first_impacted.ended_s + 1  # the console shows whole seconds
+    started = f"it began in batch {first_impacted.number}, at {format_minutes(first_impacted.began_s)}"
+    return "" if is_right else started

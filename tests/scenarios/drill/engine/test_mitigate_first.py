@@ -1,0 +1,117 @@
+"""Rollbacks, restarts between batches and stakeholder questions, in sessions that start no processes."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.catalog import load_incident
+from scenarios.drill.engine.action_records import ActionOutcome
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.engine.questions import Topic
+from scenarios.drill.engine.releases import planned_settings
+from scenarios.drill.engine.selection import SEEDED_SLUGS
+from scenarios.drill.trainee.actions import parse_action, parse_drill_script
+from scenarios.drill.trainee.text_prompt import TextPrompt
+from scenarios.records.outcome import AlertFired
+from scenarios.spec.causes import cause_names
+from tests.scenarios.drill.fakes import FakeSession
+
+SPEC = load_incident("stale-lock-holder").spec
+
+
+def session_at_onset(slug, cause=""):
+    """Return a session whose batches up to the incident's first have run, 20 s apart, and its text prompt."""
+    spec = load_drill_spec(slug, 3, cause)
+    plan = plan_drill(spec, 3, 3)
+    session = FakeSession(spec, plan)
+    for batch in plan.batches:
+        settings = planned_settings(spec, plan.decoys, batch.number, is_affected=batch.affected)
+        began_s = 20.0 * (batch.number - 1)
+        session.journal.current_batch = batch
+        result = BatchResult(batch.number, batch.affected, began_s, began_s + 5, "PASS", 0, settings, "")
+        session.journal.add_batch(result, session.driver.observe())
+        if batch.affected:
+            return session, TextPrompt(session, spec, plan)
+    raise AssertionError("no batch is affected")
+
+
+def test_releases_show_both_values_at_distinct_times_before_their_batch():
+    session, prompt = session_at_onset("lww-lost-update")
+    releases = session.releases.values()
+    assert len({int(change.at_s) for change in releases}) == len(releases) > 4
+    assert all(session.batches[-2].ended_s < change.at_s < session.batches[-1].began_s for change in releases)
+    before = session.batches[0].settings["clock"]
+    assert any(line.endswith(f"clock: {before} → wall") for line in prompt.execute("changes"))
+
+
+@pytest.mark.parametrize("slug", SEEDED_SLUGS)
+def test_every_release_can_be_rolled_back(slug):
+    for cause in ("", *cause_names(load_incident(slug).spec)):
+        for release in session_at_onset(slug, cause)[0].releases:
+            session, prompt = session_at_onset(slug, cause)
+            name = session.releases[release].text.partition("=")[0]
+            prompt.execute(f"rollback {release}")
+            assert session.settings[name] == session.batches[0].settings[name]
+            assert session.actions[0].description.startswith(f"rollback {release}: {name}=")
+
+
+def test_repeated_rollback_goes_further_back_until_no_release_is_left():
+    session, prompt = session_at_onset("hll-bad-merge")
+    releases = [*session.releases]
+    with pytest.raises(UsageError, match=f"unknown release rel-1; choose from {releases[0]}"):
+        prompt.execute("rollback 1")
+    for _ in releases:
+        prompt.execute("rollback latest")
+    assert [record.release for record in session.actions] == releases[::-1]
+    assert session.settings == session.batches[0].settings
+    with pytest.raises(UsageError, match="already rolled back"):
+        prompt.execute(f"rollback {releases[0]}")
+    with pytest.raises(UsageError, match="no release to roll back"):
+        prompt.execute("rollback latest")
+
+
+def test_restart_between_batches_is_accepted():
+    session, prompt = session_at_onset("stale-lock-holder")
+    prompt.execute("restart payd")
+    (record,) = session.actions
+    assert record.outcome == ActionOutcome.DEFERRED
+    assert "starts as a new process" in record.result
+
+
+async def run_script(text, level=2, cause="", rules=3):
+    plan = replace(plan_drill(SPEC, 7, level, batches=10), cause=cause)
+    session = FakeSession(SPEC, plan, parse_drill_script(text, "script", SPEC, plan.choices))
+    session.rules_version = rules
+    session.journal.page(AlertFired("Alert", 0, 1, ""))
+    return await session.run()
+
+
+async def test_stakeholder_asks_two_questions_and_accepts_only_answers_that_fit():
+    log = await run_script("batch 1 answer yes\nbatch 9 answer 12\nbatch 9 answer batch 3\nbatch 9 answer yes")
+    assert [question.topic for question in log.questions] == [Topic.SINCE, Topic.ONGOING]
+    assert [record.action.argument for record in log.actions] == ["batch 3", "yes"]
+    too_early, wrong_form = log.skipped_script_lines
+    assert "no stakeholder has asked" in too_early
+    assert "'12' does not fit. Since when" in wrong_form
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "is_asked"),
+    [
+        ("batch 9 answer yes", {"level": 1}, False),
+        ("batch 9 answer yes", {"rules": 2}, False),
+        ("batch 9 severity 2", {}, False),
+        ("batch 9 severity 2", {"cause": "expired_lock"}, True),
+    ],
+)
+async def test_questions_are_asked_from_level_2_except_of_earlier_scripts(text, options, is_asked):
+    assert bool((await run_script(text, **options)).questions) is is_asked
+
+
+@pytest.mark.parametrize("line", ["answer maybe", "answer 1:99", "answer", "rollback", "rollback clock"])
+def test_malformed_answer_or_rollback_is_rejected(line):
+    with pytest.raises(UsageError, match=f"{line.split()[0]}: expected"):
+        parse_action(line, SPEC, ())
