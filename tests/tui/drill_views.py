@@ -96,7 +96,10 @@ MITIGATED = replace(
     detail_answer="w1",
     update_age_s=35.0,
     summary="w1 paused while holding the lock",
-    changes=(Change(20.0, "release", "ttl_ms=2000"), Change(71.0, "trainee", "fencing=on (applied immediately)")),
+    changes=(
+        Change(20.0, "release", "ttl_ms=2000", previous="1000"),
+        Change(71.0, "trainee", "fencing=on (applied immediately)", previous="off"),
+    ),
     release_ids={"ttl_ms=2000": PLAN.release_id("ttl_ms")},
 )
 RECOVERED = replace(

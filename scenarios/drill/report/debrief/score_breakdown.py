@@ -95,6 +95,8 @@ def _describe_score_part(part: str, saved: SavedDrill, drill_spec: DrillSpec) ->
         return "no alert fired"
     if part == ACK_PART:
         return _format_time_and_target("acknowledged", times.acknowledge_s, ack_target_s)
+    if log.rules_version >= 3:
+        return f"severity{', updates and answers' if log.questions else ' and updates'} accepted, and on time"
     return "severity and status updates on time"
 
 

@@ -19,9 +19,7 @@ from scenarios.drill.scoring.score import COMMUNICATION_PART, Deduction, Reason,
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.trainee.actions import Verb
 
-SEVERITY_POINTS = 3
-UPDATE_POINTS = 3
-ANSWER_POINTS = 4  # shared equally by the questions
+ANSWER_POINTS = 4  # shared by the questions, if there are any. The severity and the updates share the other points.
 COUNT_TOLERANCE_FACTOR = 2  # a count is roughly right from half of the true count to twice that
 
 # An update is free text, so only a plain claim that the incident is over counts as one. The claim must be the first
@@ -38,38 +36,39 @@ _ALL_CLEAR = re.compile(
 )
 
 
-def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+def communication_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> Iterator[Deduction]:
     """Yield the deductions for a missing, late or wrong severity, status update or answer."""
     if log.is_v1_script or not log.alerts:
         return
-    yield from _severity_deductions(log, times)
-    yield _update_deduction(log, times)
     # A question is scored if it was answered, or if the drill went on for another batch.
     questions = [
         question
         for question in log.questions
         if answers_to(log.actions, question) or any(batch.began_s > question.at_s for batch in log.batches)
     ]
+    points = (max_points - (ANSWER_POINTS if questions else 0)) / 2
+    yield from _severity_deductions(log, points, times)
+    yield _update_deduction(log, points, times)
     for question in questions:
         yield _answer_deduction(log, question, ANSWER_POINTS / len(questions))
 
 
-def _severity_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> Iterator[Deduction]:
     if times.severity_s is None:
-        yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", COMMUNICATION_PART)
+        yield Deduction(Reason.NO_SEVERITY, points, "no severity set", COMMUNICATION_PART)
         return
     declared = [(index, record) for index, record in enumerate(log.actions) if record.action.verb == Verb.SEVERITY]
     # Lowering the severity after the recovery is not a mistake, so the one in force at that time counts too.
     mitigated_s = mitigation_time_s(log) or log.duration_s
     candidates = [*[entry for entry in declared if entry[1].at_s <= mitigated_s][-1:], declared[-1]]
     error, index = min((_severity_error(log, int(record.action.argument)), index) for index, record in candidates)
-    lost = SEVERITY_POINTS * error / 2
+    lost = points * error / 2
     text = f"declared SEV{log.actions[index].action.argument}, but the policy makes this SEV{log.rubric.severity}"
     yield Deduction(Reason.WRONG_SEVERITY, lost, text, COMMUNICATION_PART, index)
     yield late_deduction(
         Reason.LATE_SEVERITY,
         COMMUNICATION_PART,
-        SEVERITY_POINTS - lost,
+        points - lost,
         "severity set after",
         times.severity_s,
         target_times(log).severity_s,
@@ -84,18 +83,18 @@ def _severity_error(log: DrillLog, declared: int) -> int:
     return abs(declared - log.rubric.severity)
 
 
-def _update_deduction(log: DrillLog, times: ResponseTimes) -> Deduction:
+def _update_deduction(log: DrillLog, points: float, times: ResponseTimes) -> Deduction:
     if times.update_s is None:
-        return Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", COMMUNICATION_PART)
+        return Deduction(Reason.NO_UPDATE, points, "no status update", COMMUNICATION_PART)
     for index, record in enumerate(log.actions):
         claim = _ALL_CLEAR.search(record.action.argument) if record.action.verb == Verb.UPDATE else None
         if claim is not None and not _may_be_over(log, record.at_s):
             text = f'a status update said "{claim["claim"]}" while the incident was going on'
-            return Deduction(Reason.FALSE_UPDATE, UPDATE_POINTS, text, COMMUNICATION_PART, index)
+            return Deduction(Reason.FALSE_UPDATE, points, text, COMMUNICATION_PART, index)
     return late_deduction(
         Reason.LATE_UPDATE,
         COMMUNICATION_PART,
-        UPDATE_POINTS,
+        points,
         "no status update for",
         longest_update_gap_s(log),
         target_times(log).update_interval_s,

@@ -58,7 +58,7 @@ def score_drill(log: DrillLog) -> Score:
         *diagnosis_deductions(log, max_points[DIAGNOSIS_PART], pins),
         *evidence_deductions(log, max_points[EVIDENCE_PART], pins),
         *ack_deductions(log, max_points[ACK_PART], times),
-        *communication_deductions(log, times),
+        *communication_deductions(log, MAX_POINTS[COMMUNICATION_PART], times),
     ]
 
     def reduce_parts(parts: dict[str, float]) -> Iterator[Deduction]:

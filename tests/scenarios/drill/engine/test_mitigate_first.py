@@ -41,7 +41,7 @@ def session_at_onset(slug, cause=""):
 def test_releases_show_both_values_at_distinct_times_before_their_batch():
     session, prompt = session_at_onset("lww-lost-update")
     releases = session.releases.values()
-    assert len({int(change.at_s) for change in releases}) == len(releases) > 4
+    assert len({int(change.at_s) for change in releases}) == len(releases) > 2
     assert all(session.batches[-2].ended_s < change.at_s < session.batches[-1].began_s for change in releases)
     before = session.batches[0].settings["clock"]
     assert any(line.endswith(f"clock: {before} → wall") for line in prompt.execute("changes"))

@@ -57,6 +57,10 @@ def test_good_response_loses_nothing():
     assert losses(build_log("xx..", GOOD)) == {}
 
 
+def test_no_action_scores_zero():
+    assert score(build_log("x" * 20, "")).total == 0
+
+
 def test_time_to_mitigate_ends_when_the_change_takes_effect():
     log = build_log("xx..", GOOD)
     assert score(log).times.recover_s == 80 - v2.PAGE_S
@@ -116,8 +120,8 @@ def test_unconfirmed_fix_earns_partial_credit():
 @pytest.mark.parametrize(
     ("severities", "lost", "lost_by_earlier_script"),
     [
-        ("at 11 sev2", 1.5, 0),
-        ("at 11 sev3", 3, 3),
+        ("at 11 sev2", 2.5, 0),
+        ("at 11 sev3", 5, 5),
         ("at 9 sev3", 0, 0),  # corrected
         ("at 60 sev3", 0, 0),  # lowered after the recovery
     ],
@@ -133,7 +137,7 @@ def test_severity_is_scored_against_the_policy(severities, lost, lost_by_earlier
     ["all fine", "Everything is OK now!", "Looked into it. No customer impact.", "Resolved", "it's fixed, sorry"],
 )
 def test_all_clear_is_false_only_during_the_incident(text):
-    assert losses(build_log("xx..", f"{GOOD}; at 40 update {text}")) == {Reason.FALSE_UPDATE: 3}
+    assert losses(build_log("xx..", f"{GOOD}; at 40 update {text}")) == {Reason.FALSE_UPDATE: 5}
     assert losses(build_log("xx..", f"{GOOD}; at 55 update {text}")) == {}
 
 

@@ -176,7 +176,7 @@ def test_title_shows_the_severity_and_the_age_of_the_last_update() -> None:
 
 
 def test_release_is_listed_with_its_id() -> None:
-    assert f"0:20 {PLAN.release_id('ttl_ms')} ttl_ms=2000" in pane_text("changes", MITIGATED)
+    assert f"0:20 {PLAN.release_id('ttl_ms')} ttl_ms: 1000 → 2000" in pane_text("changes", MITIGATED)
 
 
 def test_overflowing_settings_are_counted() -> None:
