@@ -6,11 +6,11 @@ question number, and a script can answer without knowing the order of the questi
 
 from __future__ import annotations
 
-import random
 import re
 from collections.abc import Sequence
 from enum import StrEnum
 from typing import NamedTuple
+from zlib import crc32
 
 import msgspec
 
@@ -92,6 +92,6 @@ def next_question(
         return Question(last.ended_s, Topic.ONGOING, "Is it still happening?") if is_due else None
     if last.clean:
         return None
-    if impact_unit and last.truth.impact and random.Random(f"{seed}/question").random() < 1 / 2:
+    if impact_unit and last.truth.impact and crc32(f"{seed}/question".encode()) % 2 == 0:
         return Question(last.ended_s, Topic.AFFECTED, f"Roughly how many {impact_unit} so far?")
     return Question(last.ended_s, Topic.SINCE, "Since when has this been going on?")
