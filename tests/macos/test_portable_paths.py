@@ -18,6 +18,8 @@ TESTS = (
     "tests/cluster/external/proxy/test_owners.py::test_socket_is_attributed_to_the_server",
     "tests/cluster/external/proxy/test_server_proxy.py::test_reject_resets_open_and_new_connections_until_it_heals",
     "tests/cluster/external/proxy/test_server_proxy.py::test_reset_by_the_target_reaches_the_caller",
+    "tests/cluster/external/sim/test_process.py::test_exit_is_reported_with_its_reason_and_last_output",
+    "tests/cluster/external/sim/test_process.py::test_hung_thread_is_reported_with_its_stack",
     "tests/scenarios/convergence/test_gossip_storm_datagrams.py",
     "tests/scenarios/drill/engine/test_attach.py",
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",

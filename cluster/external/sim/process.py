@@ -27,12 +27,13 @@ import msgspec
 import psutil
 
 from cluster.core.errors import UNDECODABLE, FaultlineError
-from cluster.core.types import Micros
-from cluster.external.router.process_groups import Activity, measure_activity
+from cluster.core.types import SECOND, Micros
+from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
 from cluster.external.sim.runtimes import SHIMS_DIR, USE_OWN, Runtime, build_environment, describe_unsupported
 from cluster.processes.exits import describe_exit, signal_name
+from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 
 BUSY_LIMIT_S: Final = 5.0
 _TURN_BYTES_MAX: Final = 64 * 1024 * 1024
@@ -127,6 +128,7 @@ class NodeProcess:
             "FAULTLINE_STALL_THREADS": str(int(stall_threads)),
             "FAULTLINE_DATA": data_dir,
         }
+        raise_open_file_limit(RECOMMENDED_OPEN_FILES)
         stdin, self._stdin = os.pipe()
         self._stdout, stdout = os.pipe()
         self._stderr, stderr = os.pipe()
@@ -306,16 +308,18 @@ class _BusyTime:
     def __init__(self, pid: int) -> None:
         self._pid = pid
         self._measured_s = time.monotonic()
-        self._activity: Activity | None = None
+        self._cpu_us: Micros | None = None
         self._total_s = 0.0
 
     def measure_s(self) -> float:
         now_s = time.monotonic()
         if now_s - self._measured_s >= _POLL_MS / 1e3:
-            activity = measure_activity(_list_tree(self._pid))
-            if self._activity is not None:
-                self._total_s += activity.cpu_s - self._activity.cpu_s if activity.is_running else _POLL_MS / 1e3
-            self._activity = activity
+            processes = _list_tree(self._pid)
+            cpu_us = measure_usage(processes).cpu_us
+            if self._cpu_us is not None:
+                is_running = measure_activity(processes).is_running
+                self._total_s += (cpu_us - self._cpu_us) / SECOND if is_running else _POLL_MS / 1e3
+            self._cpu_us = cpu_us
             self._measured_s = now_s
         return self._total_s
 

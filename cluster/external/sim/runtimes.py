@@ -189,7 +189,8 @@ def _build_go(go: str, directory: str, sources: list[str]) -> str:
         content = built.read_bytes()
         if not content.startswith(b"\0asm"):
             raise UsageError(f"{directory} is not a Go program; pass the directory of its main package")
-        module = built.replace(cache / f"{hashlib.sha256(content).hexdigest()[:16]}.wasm")
+        name = Path(directory, sources[0]).resolve().stem[:40]  # reports and repro files show it
+        module = built.replace(cache / f"{name}-{hashlib.sha256(content).hexdigest()[:10]}.wasm")
     for old in sorted(cache.glob("*.wasm"), key=os.path.getmtime)[:-_CACHED_BUILDS_MAX]:
         old.unlink(missing_ok=True)
     return str(module)

@@ -131,6 +131,19 @@ def test_stalls_expose_a_race_and_respect_locks(tmp_path, guard, loses_updates):
     assert stalled == run(runtime, stall_threads=True, fresh=True)
 
 
+@pytest.mark.exhaustive
+def test_thread_may_wait_inside_a_cached_property(tmp_path):
+    source = """
+        import functools, threading, time
+        class Node:
+            @functools.cached_property
+            def peers(self): return time.sleep(1)
+        for _ in range(2): threading.Thread(target=lambda node=Node(): print(node.peers)).start()
+        input()
+    """
+    assert [line for _, line in run(write_program(tmp_path, "node.py", source))] == ["None", "None"]
+
+
 REFUSED = {
     "socket.socket().bind(('127.0.0.1', 0))": "a socket",
     "subprocess.run(['true'])": "a subprocess",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import _thread
+import functools
 import importlib
 import itertools
 import os
@@ -145,6 +146,7 @@ def install() -> None:
     patch(threading, get_ident=lambda: SCHEDULER.current.ident, get_native_id=lambda: SCHEDULER.current.ident)
     patch(threading.Thread, start=_start, join=_join, is_alive=_is_alive)
     patch(threading.Event, is_set=_is_set)
+    patch(functools, RLock=_threading._PyRLock)  # before 3.12, `cached_property` calls the user's code under a lock
     patch(_thread, start_new_thread=_start_bare_thread)
     patch(queue, SimpleQueue=vars(queue)["_PySimpleQueue"])
 
