@@ -142,6 +142,7 @@ class Fleet:
         """Start the member, or kill it with SIGKILL."""
         member = self._members[name]
         member.should_run = running
+        member.is_stopping &= running
         member.reason = reason
         self._reconcile(member)
 
@@ -152,6 +153,10 @@ class Fleet:
             member.should_pause = paused
             member.reason = reason
             self._reconcile(member)
+
+    def expect_exit(self, name: str) -> None:
+        """Treat the member's exit as expected, without signalling it."""
+        self._members[name].should_run = False
 
     def terminate(self, name: str) -> None:
         """Ask a process to exit with SIGTERM. This is for shutdown, and is not a fault."""
@@ -184,7 +189,7 @@ class Fleet:
 
     def _reconcile(self, member: ManagedProcess) -> None:
         """Move the member one step toward its desired state, by signalling or starting its process if necessary."""
-        if member.process_name and not member.should_run:
+        if member.process_name and not member.should_run and not member.is_stopping:
             if not member.is_killed:
                 member.is_killed = True
                 self._children.signal(member.process_name, signal.SIGKILL)

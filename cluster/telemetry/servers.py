@@ -69,6 +69,12 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         return not self.command
 
     @property
+    def client_proxy_address(self) -> str:
+        """The address at which faults apply to applications, or "" if the port of `client_address` has no proxy."""
+        ports = (port for port in self.ports if self.client_address in (port.address, port.proxy_address))
+        return next((port.proxy_address for port in ports), "")
+
+    @property
     def proxied(self) -> tuple[str, ...]:
         """The names of the ports that have a proxy."""
         return tuple(port.name for port in self.ports if port.proxy_port)

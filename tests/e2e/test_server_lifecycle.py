@@ -76,6 +76,8 @@ async def test_stop_sends_its_signal_to_the_first_process_and_waits_for_the_exit
     program = ("sh", "-c", f"trap '{handler}' USR1; \"$@\" & wait", "sh", *PROGRAM)
     lab = await start_text(labs, describe_server(program=program) + 'stop = "usr1"')
     await lab.order("stop db")
+    await lab.order("freeze")  # must not turn the shutdown into a crash
+    await lab.order("resume")
     await lab.order("restart db")  # before the server has exited
     assert await request(lab.view.servers[0].client_address, b"ROLE\n") == b'"leader"\n'
     (labs.base / "go").touch()

@@ -163,6 +163,7 @@ async def test_direct_connection_across_a_partition_is_reported(labs, port, faul
     assert [(each.node, each.message) for each in warnings] == [
         ("n2", view.traffic.result.vacuous_reason)
     ] * is_bypassed
+    assert ("that port has a proxy, so give app {db.client.proxy}" in view.traffic.result.vacuous_reason) == is_bypassed
 
 
 @exhaustive

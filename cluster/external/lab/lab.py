@@ -269,6 +269,8 @@ class UserNodeLab(Lab):
     async def stop_gracefully(self) -> None:
         """Shut down the servers that have a stop signal, each before those that it depends on."""
         programs = self.target.programs
+        for name in programs:  # a program may exit when a server that it uses stops
+            self.fleet.expect_exit(name)
         running = {name for name, program in programs.items() if program.stop_signal}
         with suppress(TimeoutError):
             async with asyncio.timeout(STOP_TIMEOUT_S):
@@ -320,7 +322,7 @@ class UserNodeLab(Lab):
             self._daemonized.discard(node)
         is_setup_step = node != ROUTER and self.target.programs[node].is_setup_step
         if isinstance(report, Exited) and report.status == 0 and is_setup_step:
-            self.fleet.terminate(node)  # marks the exit as expected
+            self.fleet.expect_exit(node)
             self._finished_steps.add(node)
         elif isinstance(report, Exited) and report.status == 0 and report.left_processes:
             # A launcher such as `pg_ctl start` exits only when its daemon is ready, which may be after startup.

@@ -43,7 +43,7 @@ def format_client_addresses(view: ClusterView) -> list[str]:
 def _describe_address(server: ServerInfo) -> str:
     if server.is_attached:
         return f"proxy {server.client_address}, forwarding to {server.ports[0].address}"
-    proxy = next((port.proxy_address for port in server.ports if port.address == server.client_address), "")
+    proxy = server.client_proxy_address
     return f"client address {server.client_address}" + (f", proxy {proxy}" if proxy else "")
 
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import shlex
+import shutil
 import socket
+import subprocess
 import sys
 from collections.abc import Iterator
 
@@ -70,3 +72,17 @@ def test_socket_closed_during_the_search_is_not_taken_for_a_client(
     with socket.create_connection(destination) as caller:
         monkeypatch.setattr(owners, "has_socket_inode", lambda _pid, _inode: caller.close())
         assert find_owner(caller.getsockname(), destination, {os.getpid(): "n1"}) is NonNodeOwner.UNKNOWN
+
+
+_FIND_OTHER_USERS_SOCKET = """
+import os, socket, subprocess
+from cluster.runtime.platform.socket_owners import has_socket_inode
+with socket.socket() as held, subprocess.Popen(["cat"], stdin=-1, pass_fds=[held.fileno()], user=1, group=1) as child:
+    print(has_socket_inode(child.pid, os.fstat(held.fileno()).st_ino))
+"""
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root on Linux")
+def test_root_without_ptrace_capability_finds_another_users_socket():
+    command = ["setpriv", "--bounding-set", "-sys_ptrace", sys.executable, "-c", _FIND_OTHER_USERS_SOCKET]
+    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.split() == ["True"]

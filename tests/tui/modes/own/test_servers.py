@@ -5,12 +5,15 @@ from __future__ import annotations
 from contextlib import asynccontextmanager
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import ProcessChanged, RoleReported
 from cluster.telemetry.outline import Chapter, Outline, PlaybackProgress
 from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.servers import LEADER, ServerInfo, ServerPort
+from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import SampleLab
 from tests.tui.fake_session import FakeSession
@@ -200,3 +203,20 @@ async def test_events_and_faults_name_the_servers():
         assert "etcd1 LEADER" not in user.text("events")
         await user.press("6")
         assert "partition etcd1 |" in user.text("faultlist")
+
+
+def test_running_server_shows_its_proxy_and_no_process():
+    lab = SampleLab(("n1",))
+    server = ServerInfo("n1", "db", "db", (ServerPort("client", 5432, 6432),), client_address="127.0.0.1:6432")
+    lab.events[0] = replace(lab.events[0], servers=(server,), workload="")
+    lab.add(ProcessChanged(lab.tick(), "n1", "up", 0, 0, "already running"))
+    assert line_with(nodes.rows(lab.view, UI, 78, 10), "db").split()[4:8] == ["127.0.0.1:6432", "n1", "–", "–"]
+    assert "Connect your application to 127.0.0.1:6432" in joined_text(narrator.rows(lab.view, UI, 78, 2))
+    assert "PID" not in joined_text(inspector.rows(lab.view, UI, 78, 20))
+
+
+def test_every_shard_shows_its_leader():
+    lab = sample_servers()
+    roles = (NodeTraffic("n1", role=LEADER, shard="0"), NodeTraffic("n2", role=LEADER, shard="8192"))
+    lab.add(TrafficCounted(lab.tick(), roles))
+    assert "Shard leaders: etcd1 and etcd2." in joined_text(narrator.rows(lab.view, UI, 78, 2))

@@ -21,6 +21,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return []
     log = f"{view.name_of(name)}.log"
     facts = [*_list_facts(view, ui, name), ("full log", log if ui.presenting else f"{view.lab.log_dir}/{log}")]
+    if (server := find_server(view, name)) and server.is_attached:
+        facts = [fact for fact in facts if fact[0] not in ("process", "resources", "full log")]
     label_width = max(len(label) for label, _ in facts) + 2
     lines = [
         row

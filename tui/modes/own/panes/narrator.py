@@ -160,6 +160,10 @@ def _narrate_normal_operation(view: ClusterView) -> Narration:
     style = "warn" if view.servers and names_in_state(view, "stale", UNRESPONSIVE) else "good"
     if view.faults_total:
         return Narration(text, style, "Press C to run the final checks, or inject another fault.")
+    if len(view.servers) == 1 and view.servers[0].client_proxy_address:
+        server = view.servers[0]
+        text = f"{text} Connect your application to {server.client_proxy_address}."
+        return Narration(text, style, f"Then type :latency client>{server.name} 500ms, or press p and enter.")
     leader = find_leader(view)
     commands = (format_connect_command(server) for server in view.servers if leader in (None, server.node))
     if command := next(filter(None, commands), ""):

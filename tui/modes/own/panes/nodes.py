@@ -46,7 +46,7 @@ def _format_counter(number: int, *, is_warning: bool = False) -> Span:
 
 
 def _format_if_running(node: NodeView, value: object) -> Span:
-    return (str(value), "text") if value and node.process != "down" else ("–", "dim")
+    return (str(value), "text") if value and node.pid and node.process != "down" else ("–", "dim")
 
 
 _NODE_COLUMNS = (

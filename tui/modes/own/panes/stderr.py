@@ -7,6 +7,7 @@ from cluster.telemetry.traffic import StderrLine
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import ScrollState
+from tui.modes.own.view import find_server
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, format_clock
 
@@ -17,6 +18,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = visible_lines(view, ui)
     if not lines:
         empty = "has not logged anything" if view.servers else "has not written to stderr"
+        server = find_server(view, ui.mode_state(LabState).selected_node)
+        if server and server.is_attached:
+            empty = "was already running, so its log is not available"
         text = (
             f"no lines match {ui.filter!r}"
             if ui.filter
