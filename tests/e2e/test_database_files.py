@@ -36,9 +36,9 @@ def build_spec_or_skip(name, **options):
 
 async def test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash(labs):
     build_spec_or_skip("postgres.toml")
-    lab = await start(labs, EXAMPLES / "postgres.toml", ready_timeout_us=60_000_000)
+    lab = await start(labs, EXAMPLES / "postgres.toml", seed=1, ready_timeout_us=60_000_000)
     for epoch, verb in enumerate(("stop", "crash"), 2):
-        await wait_for_successes(lab, 20)
+        await wait_for_successes(lab, 50)
         await lab.order(f"{verb} db for 1ms")
         await lab.until(lambda view, epoch=epoch: (view.nodes["n1"].process, view.nodes["n1"].epoch) == ("up", epoch))
     view = await finish(lab)
@@ -129,13 +129,20 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
             "user": "nobody",
             "group": pwd.getpwnam("nobody").pw_gid,
             "extra_groups": [],
-            "env": {"PATH": os.environ["PATH"], "HOME": home, "PYTHONPATH": path},
+            "env": {
+                "PATH": os.environ["PATH"],
+                "HOME": home,
+                "PYTHONPATH": path,
+                "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+            },
             "capture_output": True,
             "text": True,
         }
         if subprocess.run([python, "-c", "import cluster, psycopg"], check=False, **options).returncode:
             pytest.skip("the user nobody cannot read this checkout")
         test = f"{__file__}::test_patroni_loses_writes_only_with_asynchronous_replication"
-        command = [python, "-m", "pytest", "-q", "-n0", "--all", "-p", "no:cacheprovider", test]
+        # Other installed plugins may need packages that only an older patch release of Python requires.
+        plugins = ("no:cacheprovider", "pytest_asyncio.plugin", "pytest_timeout", "xdist.plugin")
+        command = [python, "-m", "pytest", "-q", "-n0", "--all", *(f"-p{name}" for name in plugins), test]
         result = subprocess.run(command, cwd=cli_process.ROOT, check=False, **options)
     assert "2 passed" in result.stdout, result.stdout + result.stderr
