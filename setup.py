@@ -4,9 +4,10 @@ An installation then adds only top-level names that begin with `faultline`. See 
 """
 
 import shutil
+from collections.abc import Iterator
 from pathlib import Path
 
-from setuptools import setup
+from setuptools import Distribution, setup
 from setuptools.command.build_py import build_py
 
 PACKAGES = ("cluster", "scenarios", "tui")
@@ -29,4 +30,10 @@ class BuildWithPrivateFolder(build_py):
         (root / "faultline.pth").write_text(f"{FOLDER}\nimport faultline_fallback; faultline_fallback.install()\n")
 
 
-setup(cmdclass={"build_py": BuildWithPrivateFolder})
+class DistributionWithPrivateFolder(Distribution):
+    def iter_distribution_names(self) -> Iterator[str]:
+        """Yield the names for the metadata file top_level.txt."""
+        yield from ("faultline", "faultline_start", FOLDER)
+
+
+setup(distclass=DistributionWithPrivateFolder, cmdclass={"build_py": BuildWithPrivateFolder})

@@ -54,7 +54,7 @@ class Endpoint:
     """Where a real server, such as etcd, accepts clients.
 
     Attributes:
-        port: The client port.
+        port: The client port. Network faults affect only the connections to `proxy_port`.
         group: The NAME of the `[server.NAME]` table that describes the server in the TOML file (`Lab(servers=FILE)`).
         ports: All ports of the server, by their names in that file.
         proxy_ports: The ports of the fault injection proxies, by the name of the port that each forwards to. The
@@ -77,6 +77,19 @@ class Endpoint:
     def address(self) -> str:
         """The client address as HOST:PORT."""
         return f"{self.host}:{self.port}"
+
+    @property
+    def proxy_port(self) -> int:
+        """The port of the proxy in front of `port`. Raise `UsageError` if the server file gives it none."""
+        for name, proxy_port in self.proxy_ports.items():
+            if self.port in (self.ports[name], proxy_port):
+                return proxy_port
+        raise UsageError(f"the client port of {self.group} has no proxy: add it to `proxied` in the server file")
+
+    @property
+    def proxy_address(self) -> str:
+        """The HOST:PORT at which faults such as "latency client>db 1s" apply."""
+        return f"{self.host}:{self.proxy_port}"
 
 
 @dataclass(frozen=True)
@@ -135,6 +148,7 @@ class BaseLab:
         strict: Whether a warning about `program` or `servers` makes the verdict "violation".
         ready_timeout: The seconds to wait for startup. The default is 20 for the built-in cluster, 10 for each node of
             a program, and 30 for each server.
+        params: Values for the `[param]` table of the server file, as for `--param`.
 
     Raises:
         UsageError: An option is invalid, or does not apply to this kind of cluster.
@@ -163,6 +177,7 @@ class BaseLab:
         consistency: str | None = None,
         strict: bool = False,
         ready_timeout: float | None = None,
+        params: Mapping[str, object] | None = None,
     ) -> None:
         self._options = {
             "nodes": nodes,
@@ -181,6 +196,7 @@ class BaseLab:
             "consistency": consistency,
             "strict": bool(strict) or None,
             "ready_timeout": ready_timeout,
+            "params": params,
         }
         self._cwd = os.getcwd()
         self._recording = Path(os.path.abspath(record)) if record else None

@@ -1,4 +1,4 @@
-"""`simulate`: runs the built-in cluster in the deterministic simulator, like `faultline sim`."""
+"""`simulate`: runs the built-in cluster or a user's program in the deterministic simulator, like `faultline sim`."""
 
 from __future__ import annotations
 
@@ -27,6 +27,7 @@ class SimulationReport(BaseReport):
 
     Attributes:
         seeds: The number of seeds that ran.
+        failures: The failing seeds. For a program, there is one for each kind of failure.
         trace_hash: A digest of all runs. The same arguments give the same digest.
     """
 
@@ -48,6 +49,11 @@ def simulate(
     gossip: bool = False,
     stop_after: int = 1,
     repro_dir: StrPath | None = None,
+    program: StrPath | Sequence[StrPath] | None = None,
+    workload: str | None = None,
+    consistency: str | None = None,
+    rate: float | None = None,
+    duration: float | None = None,
 ) -> SimulationReport:
     """Simulate one run per seed, and check its invariants. Raise `UsageError` for an invalid option.
 
@@ -63,25 +69,33 @@ def simulate(
         stop_after: The number of failing seeds after which to stop, or 0 for no limit.
         repro_dir: The directory in which to save failing runs. For each check, the first run that violates it is
             shrunk to a smaller run.
+        program: The command of a Maelstrom node to simulate instead of the built-in cluster. It excludes `steps`,
+            `bugs`, `tuning` and `gossip`. The remaining arguments require it.
+        workload: The client workload, by default "lin-kv".
+        consistency: The consistency models for transactions, separated by commas.
+        rate: The workload's operations per second. By default, each seed chooses a rate.
+        duration: The simulated seconds for which the workload runs.
     """
     if not isinstance(seeds, range) or not seeds or seeds.step != 1 or seeds.start < 0:  # type: ignore[redundant-expr]
         raise UsageError(
             f"seeds must be a range of consecutive non-negative integers, such as range(100), not {seeds!r}"
         )
+    options = {
+        "script": script,
+        "nodes": nodes,
+        "steps": steps,
+        "faults": faults,
+        "bugs": bugs,
+        "tuning": tuning,
+        "calm": calm,
+        "gossip": gossip,
+        "stop_after": stop_after,
+        "repro_dir": repro_dir,
+        "program": program,
+        "workload": workload,
+        "consistency": consistency,
+        "rate": rate,
+        "duration": duration,
+    }
     with closing(Connection("functions")) as engine:
-        return engine.call(
-            SimulationReport,
-            "simulate",
-            script=script,
-            first_seed=seeds[0],
-            last_seed=seeds[-1],
-            nodes=nodes,
-            steps=steps,
-            faults=faults,
-            bugs=bugs,
-            tuning=tuning,
-            calm=calm,
-            gossip=gossip,
-            stop_after=stop_after,
-            repro_dir=repro_dir,
-        ).wait()
+        return engine.call(SimulationReport, "simulate", first=seeds[0], last=seeds[-1], options=options).wait()

@@ -53,6 +53,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         has_role: Whether it has a role probe.
         client_address: The HOST:PORT at which applications connect, or "" if the server has no ports. For a server
             that was already running, this is its proxy.
+        data_dir: The server's `{data}` directory.
     """
 
     node: NodeId
@@ -63,6 +64,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     command: str = ""
     has_role: bool = False
     client_address: str = ""
+    data_dir: str = ""
 
     @property
     def is_attached(self) -> bool:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import json
+import sys
 
 import pytest
 
 import faultline
 from faultline._connection import Call
-from tests.api.projects import assert_nothing_left, processes_of
+from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of
 from tui.cli import run
 
 
@@ -114,6 +115,53 @@ def test_simulate_saves_a_failure_that_the_command_reproduces(tmp_path):
     assert run(["sim", "--repro", str(failure.repro), "--out", str(tmp_path)]) == 1
 
 
+@pytest.mark.exhaustive
+def test_simulate_runs_a_program_like_the_command(tmp_path, capsys):
+    program = [sys.executable, str(EXAMPLES / "gossip.py")]
+    report = faultline.simulate(program=program, workload="broadcast", nodes=3, seeds=range(2), rate=10, duration=8)
+    run(
+        [
+            "sim",
+            "-w",
+            "broadcast",
+            "-n",
+            "3",
+            "--seeds",
+            "0..1",
+            "--rate",
+            "10",
+            "--for",
+            "8s",
+            "--json",
+            "--out",
+            str(tmp_path),
+            "--",
+            *program,
+        ]
+    )
+    document = json.loads(capsys.readouterr().out)
+    assert (report.verdict, report.seeds, report.trace_hash) == ("pass", 2, document["trace_hash"])
+    assert report.details.keys() == document.keys()
+
+
+@pytest.mark.exhaustive
+def test_simulate_saves_a_programs_failure(tmp_path, runtime):
+    (tmp_path / "node.py").write_text("""if True:
+        import json, sys
+        for line in sys.stdin:
+            message = json.loads(line)
+            body = {"type": message["body"]["type"] + "_ok", "in_reply_to": message["body"]["msg_id"], "echo": "wrong"}
+            print(json.dumps({"src": message["dest"], "dest": message["src"], "body": body}), flush=True)
+    """)
+    report = faultline.simulate(
+        program=[sys.executable, tmp_path / "node.py"], workload="echo", nodes=1, repro_dir=tmp_path
+    )
+    (failure,) = report.failures
+    assert (report.verdict, failure.seed, failure.repro.parent) == ("violation", 0, tmp_path)
+    assert failure.repro.is_file()
+    assert_nothing_left(runtime)
+
+
 def test_interrupted_simulation_stops(runtime, monkeypatch):
     def interrupt(call):
         raise KeyboardInterrupt
@@ -133,6 +181,7 @@ def test_check_reuses_its_process_in_another_directory(runtime, tmp_path, monkey
     assert processes_of(runtime) == engines != []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "options",
     [
@@ -143,6 +192,8 @@ def test_check_reuses_its_process_in_another_directory(runtime, tmp_path, monkey
         {"bugs": "no_such_bug"},
         {"script": "at 1 crsh leader"},
         {"stop_after": -1},
+        {"workload": "echo"},
+        {"program": "node.py", "steps": 0},
     ],
 )
 def test_simulate_rejects_invalid_options(options):

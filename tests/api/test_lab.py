@@ -212,6 +212,7 @@ async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
             {"client": endpoint.port},
             ["client"],
         )
+        assert endpoint.proxy_address == f"127.0.0.1:{endpoint.proxy_ports['client']}"
         _, writer = await asyncio.open_connection(endpoint.host, endpoint.port)
         writer.close()
         assert endpoint.port in {each.laddr.port for each in psutil.Process(endpoint.pid).net_connections()}
@@ -240,6 +241,8 @@ async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
         {"seed": -1},
         {"nodes": "5"},
         {"ready_timeout": 0},
+        {"params": {"name": "value"}},
+        {"servers": EXAMPLES / "etcd.toml", "params": {"no_such": 1}},
         {"profile": "moon"},
         {"bugs": "no_such_bug"},
         {"tuning": {"threshold": "high"}},

@@ -10,7 +10,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-import msgspec
 from msgspec.structs import replace
 
 from cluster.commands import display_command, model, parse
@@ -29,7 +28,7 @@ from cluster.text.plaintext import mask_controls
 from faultline._base_lab import CommandResult, Endpoint, Fault, LabState
 from faultline._engine.client import LabClient
 from faultline._engine.events import EventTranslator
-from faultline._engine.options import LabOptions
+from faultline._engine.options import LabOptions, convert_options
 from faultline._engine.report import build_report
 from faultline._errors import (
     CommandFailed,
@@ -69,10 +68,7 @@ class EngineLab:
     # ---- start and end ----------------------------------------------------------------------------------------------
 
     async def configure(self, options: Mapping[str, object]) -> None:
-        try:
-            parsed = msgspec.convert(options, LabOptions)
-        except msgspec.ValidationError as error:
-            raise UsageError(f"invalid option: {error}") from None
+        parsed = convert_options(options, LabOptions)
         self._spec = parsed.build_spec()
         user_nodes = self._spec.user_nodes
         self._ready_timeout_s = (
@@ -285,6 +281,6 @@ def _build_endpoint(client: LabClient, server: ServerInfo) -> Endpoint:
         ports={port.name: port.port for port in server.ports},
         proxy_ports={port.name: port.proxy_port for port in server.ports if port.proxy_port},
         pid=None if node.process == "down" else node.pid or None,
-        data_dir=client.session.run_dir / "nodes" / server.node,
+        data_dir=Path(server.data_dir),
         log=Path(client.view.lab.log_dir, f"{server.name}.log"),
     )

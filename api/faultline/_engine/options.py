@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
+from typing import TypeVar
 
+import msgspec
 from msgspec.structs import replace
 
 from cluster.commands.normalization import match_name
@@ -16,6 +18,8 @@ from cluster.core.types import NODES_MAX, SECOND
 from cluster.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from faultline._errors import UsageError
+
+T = TypeVar("T")
 
 _BUILT_IN_RATE = 40.0  # the default operations per second for the built-in cluster
 _OWN_RATE = 20.0  # the default operations per second for a user's program or servers
@@ -43,6 +47,7 @@ class LabOptions:
     consistency: str | None
     strict: bool | None
     ready_timeout: float | None
+    params: Mapping[str, str | int | float | bool] | None
 
     def build_spec(self) -> LabSpec:
         """Validate the options, and convert them to a `LabSpec`.
@@ -126,10 +131,11 @@ class LabOptions:
         from cluster.external.lab.options import user_python_path
         from cluster.session.server_spec import build_server_spec
 
-        self._reject_other_options("a server file", "servers", "workload", "strict")
+        self._reject_other_options("a server file", "servers", "workload", "strict", "params")
         return build_server_spec(
             path,
             workload=self.workload,
+            params=self.params,
             rate=_OWN_RATE if self.rate is None else self.rate,
             seed=self.seed,
             record=_absolute(self.record),
@@ -137,6 +143,14 @@ class LabOptions:
                 command=(), python_path=user_python_path(), log_dir=_absolute(self.log_dir), is_strict=bool(self.strict)
             ),
         )
+
+
+def convert_options(options: Mapping[str, object], options_type: type[T]) -> T:
+    """Convert the arguments of a request. Raise `UsageError` if one has the wrong type."""
+    try:
+        return msgspec.convert(options, options_type)
+    except msgspec.ValidationError as error:
+        raise UsageError(f"invalid argument: {str(error).replace('`$.', '`')}") from None
 
 
 def choose(option: str, text: str, choices: Sequence[str]) -> str:

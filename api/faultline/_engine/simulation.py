@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from msgspec.structs import replace
 
+from cluster.check.workloads.consistency import parse_consistency
+from cluster.core.types import NODES_MAX, SECOND
+from cluster.external.lab.options import parse_clients, parse_nodes
+from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.sim.plan import build_plan
+from cluster.external.sim.report import build_program_report
+from cluster.external.sim.setup import parse_commands
+from cluster.external.sim.sweep import open_program, sweep_program
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.shrink import RUNS_MAX
 from cluster.sweep.options import build_template
@@ -15,7 +26,8 @@ from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import sweep
 from cluster.sweep.totals import Failure
 from cluster.telemetry.check_names import display_check
-from faultline._engine.options import as_names, parse_tuning
+from cluster.telemetry.specs import UserNodeOptions
+from faultline._engine.options import as_names, choose, convert_options, parse_tuning
 from faultline._errors import EnvironmentFailed, UsageError
 from faultline._simulation import SeedFailure, SimulationReport
 from faultline._verdicts import Verdict, Violation
@@ -23,57 +35,127 @@ from faultline._verdicts import Verdict, Violation
 _VERDICTS: dict[str, Verdict] = {"good": "pass", "violated": "violation", "vacuous": "vacuous", "unknown": "unknown"}
 
 
-def simulate(
-    *,
-    script: str | None,
-    first_seed: int,
-    last_seed: int,
-    nodes: int,
-    steps: int | None,
-    faults: str | Sequence[str] | None,
-    bugs: str | Sequence[str],
-    tuning: Mapping[str, str | float] | None,
-    calm: bool,
-    gossip: bool,
-    stop_after: int,
-    repro_dir: str | None,
-) -> SimulationReport:
-    if stop_after < 0:
-        raise UsageError(f"stop_after must be 0 or more, not {stop_after}")
+@dataclass(frozen=True, kw_only=True)
+class _Options:
+    """The arguments of `faultline.simulate`."""
+
+    script: str | None
+    nodes: int
+    steps: int | None
+    faults: str | Sequence[str] | None
+    bugs: str | Sequence[str]
+    tuning: Mapping[str, str | int | float] | None
+    calm: bool
+    gossip: bool
+    stop_after: int
+    repro_dir: str | None
+    program: str | Sequence[str] | None
+    workload: str | None
+    consistency: str | None
+    rate: float | None
+    duration: float | None
+
+    @property
+    def fault_list(self) -> str | None:
+        return None if self.faults is None else ",".join(as_names(self.faults)) or "none"
+
+    def reject(self, kind: str, *names: str) -> None:
+        for name in names:
+            if getattr(self, name) not in (None, []) and getattr(self, name) is not False:
+                raise UsageError(f"{name}= does not apply to {kind}: omit it")
+
+
+def simulate(first: int, last: int, options: Mapping[str, object]) -> SimulationReport:
+    parsed = convert_options(options, _Options)
+    if parsed.stop_after < 0:
+        raise UsageError(f"stop_after must be 0 or more, not {parsed.stop_after}")
+    if parsed.program is None:
+        return _simulate_built_in(first, last, parsed)
+    return _simulate_program(as_names(parsed.program), range(first, last + 1), parsed)
+
+
+def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationReport:
+    options.reject("the built-in cluster", "workload", "consistency", "rate", "duration")
     template = build_template(
-        nodes=nodes,
-        steps=steps,
-        faults=None if faults is None else ",".join(as_names(faults)) or "none",
-        bugs=as_names(bugs),
-        calm=calm,
-        tuning=parse_tuning(tuning),
-        gossip_checks=gossip,
-        has_script=script is not None,
+        nodes=options.nodes,
+        steps=options.steps,
+        faults=options.fault_list,
+        bugs=as_names(options.bugs),
+        calm=options.calm,
+        tuning=parse_tuning(options.tuning),
+        gossip_checks=options.gossip,
+        has_script=options.script is not None,
     )
-    lines = [] if script is None else parse_simulated_script(script, "script", template.members)
+    lines = [] if options.script is None else parse_simulated_script(options.script, "script", template.members)
     totals = sweep(
         replace(template, script=encode_script(lines)),
-        first_seed,
-        last_seed,
-        stop_after=stop_after,
-        shrink_runs=0 if repro_dir is None else RUNS_MAX,
+        first,
+        last,
+        stop_after=options.stop_after,
+        shrink_runs=0 if options.repro_dir is None else RUNS_MAX,
         script=lines,
     )
-    if totals.interrupted:  # `sweep` catches Ctrl-C; the seeds so far must not count as a pass
-        raise EnvironmentFailed(totals.error_message) if totals.error_message else KeyboardInterrupt
-    repros, write_error = ({}, "") if repro_dir is None else write_repros(totals, Path(repro_dir))
+    _require_complete(totals.interrupted, totals.error_message)
+    repros, write_error = ({}, "") if options.repro_dir is None else write_repros(totals, Path(options.repro_dir))
+    verdict = totals.derive_verdict()
+    details = {**build_report(totals, repros), "exit_code": int(verdict.code), "reason": verdict.reason}
+    return _build_report(details, [_convert_failure(failure, repros) for failure in totals.failures], write_error)
+
+
+def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> SimulationReport:
+    options.reject("a program", "steps", "bugs", "tuning", "gossip")
+    if not argv:
+        raise UsageError("program= is empty: pass the command that starts a node")
+    if not 1 <= options.nodes <= NODES_MAX:
+        raise UsageError(f"a simulated cluster must have 1 to {NODES_MAX} nodes, not {options.nodes}")
+    if options.duration is not None and not 0 < options.duration < math.inf:
+        raise UsageError(f"duration must be a positive number of seconds, not {options.duration}")
+    nodes = parse_nodes(options.nodes, "")
+    workload = choose("workload", options.workload or "lin-kv", list(WORKLOADS))
+    consistency = parse_consistency(options.consistency) if options.consistency else ()
+    lines = [] if options.script is None else parse_commands(options.script, "script", nodes, workload)
+    plan = build_plan(
+        UserNodeOptions(command=(), workload=workload, consistency=consistency),
+        nodes,
+        parse_clients("2n", len(nodes)),
+        rate=options.rate,
+        varies_latency=not options.calm,
+        duration_us=None if options.duration is None else round(options.duration * SECOND),
+        faults=options.fault_list,
+        script=lines,
+    )
+    out = None if options.repro_dir is None else Path(options.repro_dir)
+    with open_program(argv) as program:
+        totals = sweep_program(program, plan, seeds, stop_after=options.stop_after, out=out, script=lines)
+    _require_complete(totals.interrupted, totals.error_message)
+    details = build_program_report(program.identity, plan, totals)
+    failures = [
+        SeedFailure(
+            found["seed"],
+            Violation(display_check(found["monitor"]), found["evidence"]),
+            Path(found["repro"]) if found["repro"] else None,
+        )
+        for found in details["violations"]
+    ]
+    return _build_report(details, failures, totals.write_error)
+
+
+def _require_complete(was_interrupted: bool, error_message: str) -> None:
+    if was_interrupted:  # a sweep catches interrupts; the seeds so far must not count as a pass
+        raise EnvironmentFailed(error_message) if error_message else KeyboardInterrupt
+
+
+def _build_report(details: Mapping[str, Any], failures: Sequence[SeedFailure], write_error: str) -> SimulationReport:
     if write_error:
         raise EnvironmentFailed(f"cannot save a failing run: {write_error}")
-    failures = tuple(_convert_failure(failure, repros) for failure in totals.failures)
-    verdict = totals.derive_verdict()
     return SimulationReport(
-        verdict=_VERDICTS[totals.status],
-        reason=f"seed {failures[0].seed}: {failures[0].violation}" if failures else verdict.reason,
-        details={**build_report(totals, repros), "exit_code": int(verdict.code), "reason": verdict.reason},
-        warnings=tuple(warning.text for warning in totals.list_warnings()),
-        seeds=totals.seed_count,
-        failures=failures,
-        trace_hash=totals.trace_hash,
+        verdict=_VERDICTS[details["verdict"]],
+        reason=f"seed {failures[0].seed}: {failures[0].violation}" if failures else details["reason"],
+        details=details,
+        warnings=tuple(warning["text"] for warning in details["warnings"]),
+        seeds=details["seeds"],
+        failures=tuple(failures),
+        trace_hash=details["trace_hash"],
     )
 
 

@@ -149,4 +149,5 @@ def _describe_server(server: Server, allocation: Allocation) -> ServerInfo:
         command=shlex.join(mask_passwords(word, server.masked) for word in server.command)[:LINE_CHARS_MAX],
         has_role=server.role is not None,
         client_address=ports[0].proxy_address if server.is_attached else server.address,
+        data_dir=allocation.data_dir,
     )
