@@ -28,7 +28,7 @@ class Project:
         self.environ = {name: value for name, value in os.environ.items() if not name.startswith(dropped)}
         self.environ["XDG_STATE_HOME"] = str(directory.parent / "state")
         if not self.is_installed:
-            self.environ["PYTHONPATH"] = os.pathsep.join(map(str, (CHECKOUT, CHECKOUT / "api")))
+            self.environ["PYTHONPATH"] = str(CHECKOUT / "api")
             self.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
 
     def write(self, name: str, text: str) -> None:

@@ -1,4 +1,4 @@
-"""The examples in docs/python-api.md run in an empty project and pass strict mypy."""
+"""The examples in docs/python-api.md run in an empty project and pass strict mypy, also in an installation."""
 
 from __future__ import annotations
 
@@ -6,41 +6,69 @@ import re
 import shlex
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
-from tests.api.projects import CHECKOUT, Project, assert_nothing_left
+from tests.api.projects import CHECKOUT, COLLIDING_LAYOUTS, Project, assert_nothing_left, write_colliding_project
 from tests.architecture.source import paths
 from tests.e2e.test_lowest_versions import Installation
 
 pytestmark = pytest.mark.processes
 
 PAGE = (CHECKOUT / "docs" / "python-api.md").read_text(encoding="utf-8")
-# Each example begins with a comment that names its file.
-EXAMPLES = {
-    re.match(r"# (\w+\.py)\n", text)[1]: text for text in re.findall(r"^```python\n(.*?)^```", PAGE, re.M | re.S)
-}
+RELEASED_PAGE = (CHECKOUT / "tests/released/8989f0a1/python-api.md").read_text(encoding="utf-8")
 (SETUP,) = re.findall(r"^```sh\nfaultline (.*)\n```", PAGE, re.M)
-HAS_ETCD = shutil.which("etcd") is not None
+HAS_SERVER = {
+    "test_etcd.py": shutil.which("etcd"),
+    "test_timeouts.py": any(Path("/usr/lib/postgresql").glob("*/bin/postgres")) or shutil.which("postgres"),
+}
+ANYIO_TEST = """
+    import anyio, faultline, pytest
+
+    @pytest.mark.anyio
+    @pytest.mark.faultline(nodes=1, scope="module")
+    async def test_cancelled_block_is_healed(lab):
+        with anyio.CancelScope() as scope:
+            async with lab.fault("pause n1"):
+                scope.cancel()
+                await anyio.sleep_forever()
+        with pytest.raises(faultline.CommandRejected):
+            await lab.run("resume n1")
+
+    @pytest.mark.anyio
+    async def test_cancelled_lab_stops(make_lab):
+        with anyio.CancelScope() as scope:
+            async with make_lab(nodes=1) as lab:
+                scope.cancel()
+                await anyio.sleep_forever()
+        assert [event async for event in lab.events()]
+"""
 
 
-def write_examples(project):
-    for name, text in EXAMPLES.items():
+def write_examples(project, page=PAGE):
+    """Write the page's examples, each of which begins with a comment that names its file. Return the names."""
+    examples = re.findall(r"^```python\n(# (\w+\.py)\n.*?)^```", page, re.M | re.S)
+    assert len(examples) == page.count("```python")
+    for text, name in examples:
         project.write(name, text)
+    return [name for _, name in examples]
 
 
-def run_examples(project):
-    project.run("-P", "-m", "tui", *shlex.split(SETUP))
-    for script in (name for name in EXAMPLES if not name.startswith("test_")):
+def run_examples(project, names):
+    start = "import faultline_start; faultline_start.main()"
+    path = "" if project.is_installed else f"import sys; sys.path.insert(0, {str(CHECKOUT)!r}); "
+    project.run("-c", path + start, *shlex.split(SETUP))
+    for script in (name for name in names if not name.startswith("test_")):
         project.run("-Werror", script)
-    tests = [name for name in EXAMPLES if name.startswith("test_") and (HAS_ETCD or name != "test_etcd.py")]
-    assert f" {len(tests)} passed in " in project.run(*project.pytest_command(*tests), deadline_s=500)
+    tests = [name for name in names if name.startswith("test_") and HAS_SERVER.get(name, True)]
+    assert re.search(r"= \d+ passed in ", project.run(*project.pytest_command(*tests), deadline_s=500))
 
 
-def check_types(project):
+def check_types(project, names):
     """Assert that mypy accepts the examples, and that it does see the API's types."""
     project.write("planted.py", "import faultline\nfaultline.Lab(nodes='5')\nfaultline.Labs\n")
-    output = project.run("-m", "mypy", "--strict", "planted.py", *EXAMPLES, code=1, deadline_s=500)
+    output = project.run("-m", "mypy", "--strict", "planted.py", *names, code=1, deadline_s=500)
     errors = re.findall(r"^(\S+):\d+: error: .*\[([\w-]+)\]$", output, re.M)
     assert errors == [("planted.py", "arg-type"), ("planted.py", "attr-defined")], output
 
@@ -48,16 +76,14 @@ def check_types(project):
 @pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 def test_examples_run_against_the_checkout(project, runtime):
-    write_examples(project)
-    run_examples(project)
+    run_examples(project, write_examples(project))
     assert_nothing_left(runtime)
 
 
 @pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 def test_examples_pass_mypy_against_the_checkout(project):
-    write_examples(project)
-    check_types(project)
+    check_types(project, write_examples(project))
 
 
 @pytest.mark.slow
@@ -79,14 +105,24 @@ def test_examples_run_and_pass_mypy_in_an_installation(source, tmp_path, runtime
         for arguments in (("init",), ("add", "."), (*identity, "commit", "-m", "Copy the checkout")):
             subprocess.run(["git", *arguments], cwd=repository, check=True, capture_output=True)
         url = f"git+{repository.as_uri()}"
-    tools = ("pytest", "pytest-asyncio", "mypy")
-    installation.pip("install", "--no-compile", f"faultline[incidents] @ {url}", *tools)
+    tools = ("pytest", "pytest-asyncio", "mypy", "anyio", "trio")
+    installation.pip("install", "--no-compile", f"faultline[incidents,postgres] @ {url}", *tools)
     shutil.rmtree(repository)
-    project = Project(tmp_path / "project", installation.python)
-    assert project.run("-c", "import faultline; print(faultline.__file__)").startswith(str(tmp_path / "venv"))
-    write_examples(project)
-    run_examples(project)
-    check_types(project)
+    for name, page in (("released", RELEASED_PAGE), ("current", PAGE)):
+        project = Project(tmp_path / name, installation.python)
+        assert project.run("-c", "import faultline; print(faultline.__file__)").startswith(str(tmp_path / "venv"))
+        names = write_examples(project, page)
+        run_examples(project, names)
+        check_types(project, names)
+    for layout in COLLIDING_LAYOUTS:
+        colliding = Project(tmp_path / layout, installation.python)
+        write_colliding_project(colliding, layout)
+        colliding.run(*colliding.pytest_command())
+    project.write("pack.py", "from scenarios.kit.ledger import Ledger\nprint(Ledger.__name__)")
+    project.run("pack.py")
+    project.run("-m", "mypy", "--strict", "pack.py", deadline_s=500)
+    project.write("test_anyio.py", ANYIO_TEST)
+    assert " 4 passed" in project.run(*project.pytest_command("-pno:asyncio", "test_anyio.py"))
     project.write("test_fails.py", "import pytest\n@pytest.mark.asyncio\nasync def test_it(lab):\n    assert False")
     assert f"  {installation.script} replay " in project.run(*project.pytest_command("test_fails.py"), code=1)
     assert_nothing_left(runtime)
