@@ -62,6 +62,8 @@ class Endpoint:
         pid: The server's process ID when `lab.endpoints` was read, or None if the server was down.
         data_dir: The server's `{data}` directory. It is deleted when the lab stops.
         log: The file with the server's output. It is deleted when the lab stops, unless the lab has a `log_dir`.
+
+    For a server that was already running, `port` is the proxy's, and `pid`, `data_dir` and `log` are None.
     """
 
     host: str
@@ -70,8 +72,8 @@ class Endpoint:
     ports: Mapping[str, int]
     proxy_ports: Mapping[str, int]
     pid: int | None = field(default=None, compare=False)
-    data_dir: Path = field(default=Path(), compare=False)
-    log: Path = field(default=Path(), compare=False)
+    data_dir: Path | None = field(default=None, compare=False)
+    log: Path | None = field(default=None, compare=False)
 
     @property
     def address(self) -> str:
@@ -132,7 +134,7 @@ class BaseLab:
     Args:
         nodes: The number of nodes, by default 5. With `servers`, the server file sets the number instead.
         program: The command of a node that speaks the Maelstrom protocol, as for `faultline own`.
-        servers: The path of a server file.
+        servers: The path of a server file, or the `[NAME=]HOST:PORT` of a server that is already running.
         workload: The client workload for `program` or `servers`, such as "broadcast". With `servers`, "none" runs no
             clients.
         rate: The workload's operations per second. With 0, it is off until a `workload` command.

@@ -6,6 +6,7 @@ import asyncio
 import inspect
 import json
 import shutil
+import socket
 import sys
 from itertools import takewhile
 
@@ -230,6 +231,18 @@ async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
     assert (report.verdict, report.linearizable, report.leaders[0]) == ("pass", None, "redis")
     assert list(tmp_path.iterdir()) == []
     assert_nothing_left(runtime)
+
+
+@pytest.mark.exhaustive
+def test_running_server_is_reached_through_its_proxy():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
+        with faultline.SyncLab(servers=f"db=127.0.0.1:{port}") as lab:
+            endpoint = lab.endpoints["db"]
+            assert endpoint.port == endpoint.proxy_port != port
+            assert (endpoint.pid, endpoint.data_dir, endpoint.log) == (None, None, None)
+            lab.run("latency client>db 1s")
+            lab.heal()
 
 
 @pytest.mark.parametrize(

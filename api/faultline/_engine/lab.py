@@ -281,6 +281,6 @@ def _build_endpoint(client: LabClient, server: ServerInfo) -> Endpoint:
         ports={port.name: port.port for port in server.ports},
         proxy_ports={port.name: port.proxy_port for port in server.ports if port.proxy_port},
         pid=None if node.process == "down" else node.pid or None,
-        data_dir=Path(server.data_dir),
-        log=Path(client.view.lab.log_dir, f"{server.name}.log"),
+        data_dir=None if server.is_attached else Path(server.data_dir),
+        log=None if server.is_attached else Path(client.view.lab.log_dir, f"{server.name}.log"),
     )
