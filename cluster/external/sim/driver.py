@@ -100,7 +100,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         started: The planned operations that were started.
         cited: Those of them that the witness shows.
         injected: The faults that began, with their targets resolved to nodes.
-        warnings: The first text of each kind of warning, by its code.
+        warnings, notes: The first text of each kind, by a code for that kind.
     """
 
     setup: ProgramSetup
@@ -119,6 +119,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     injected: tuple[ScriptLine, ...]
     script_results: tuple[LineResult, ...]
     warnings: dict[str, str]
+    notes: dict[str, str]
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         return next((finding for finding in self.findings if finding.kind == kind), None)
@@ -378,6 +379,7 @@ class _Run:
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=self._list_warnings(),
+            notes={_derive_code(note): note for note in (view.traffic.result.notes if view.traffic.result else ())},
         )
 
     def _list_findings(self, result: FinalResult | None) -> tuple[Finding, ...]:
@@ -399,8 +401,12 @@ class _Run:
 
     def _list_warnings(self) -> dict[str, str]:
         warnings = {code: text for (kind, code), text in self._problems.items() if kind is control.ProblemKind.WARNING}
-        # The final checks' warnings have no code. Their texts differ mainly in numbers.
         for warning in list_warnings(self._events.view):
             if not warning.node and warning.text not in warnings.values():
-                warnings.setdefault("".join(filter(str.isalpha, warning.text))[:20], warning.text)
+                warnings.setdefault(_derive_code(warning.text), warning.text)
         return warnings
+
+
+def _derive_code(text: str) -> str:
+    """Return a key that groups a remark of the final checks with similar ones, which differ mainly in numbers."""
+    return "".join(filter(str.isalpha, text))[:20]

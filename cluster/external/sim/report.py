@@ -50,6 +50,11 @@ def _describe_seeds(totals: ProgramTotals, seeds: SeedsWith, predicate: str) -> 
     return f"{share} {predicate}; seed {seeds.first_seed}: {seeds.text}"
 
 
+def _describe_remark(seeds: SeedsWith) -> str:
+    others = f", and {seeds.count - 1:,} more" if seeds.count > 1 else ""
+    return f"{seeds.text} (seed {seeds.first_seed}{others})"
+
+
 def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: ProgramTotals) -> dict[str, Any]:
     """Build the JSON report. Its fields have the same meaning as those of the built-in sweep with the same name."""
     name, verdict = derive_sweep_verdict(totals)
@@ -84,6 +89,7 @@ def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: Prog
         ],
         "divergence": msgspec.to_builtins(totals.divergence),
         "script": [line.document() for line in totals.script_results],
+        "notes": [_describe_remark(seeds) for seeds in totals.notes.values()],
         "warnings": msgspec.to_builtins(_list_warnings(plan, totals, verdict)),
         "trace_hash": totals.trace_hash,
     }
@@ -113,10 +119,7 @@ def describe_failure(outcome: ProgramOutcome, finding: Finding) -> dict[str, Any
 
 
 def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) -> list[RunWarning]:
-    warnings = [
-        RunWarning("node_warning", _describe_seeds(totals, seeds, "had this warning"))
-        for seeds in totals.warnings.values()
-    ]
+    warnings = [RunWarning("node_warning", _describe_remark(seeds)) for seeds in totals.warnings.values()]
     for name, predicate in (("vacuous", "proved nothing"), ("unknown", "could not be checked")):
         if (
             name in totals.verdicts

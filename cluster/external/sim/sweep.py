@@ -97,6 +97,7 @@ class ProgramTotals(BaseTotals):
     dropped: int = 0
     verdicts: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    notes: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
     groups: dict[tuple[str, str], FailureGroup] = msgspec.field(default_factory=dict)
     divergence: Divergence | None = None
@@ -116,9 +117,10 @@ class ProgramTotals(BaseTotals):
         verbs = (display_command(line.command.verb) for line in outcome.injected)
         self.faults.update("partition" if verb == "isolate" else verb for verb in verbs)
         self.merge_script_results(outcome.script_results)
-        for code, text in outcome.warnings.items():
-            if code in self.warnings or len(self.warnings) < _WARNINGS_MAX:
-                self.warnings.setdefault(code, SeedsWith(seed, text)).count += 1
+        for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
+            for code, text in remarks.items():
+                if code in known or len(known) < _WARNINGS_MAX:
+                    known.setdefault(code, SeedsWith(seed, text)).count += 1
         for finding in outcome.findings:
             if finding.kind in self.groups or len(self.groups) < _GROUPS_MAX:
                 group = self.groups.setdefault(finding.kind, FailureGroup(finding.kind, outcome))
@@ -158,18 +160,12 @@ def sweep_program(
     chunks = split_into_chunks(partial(_run_seed, program.launcher, plan), seeds[0], seeds[-1], 1)
     try:
         collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=lambda: progress(totals))
-        for group in totals.groups.values() if out is not None else ():
-            assert out is not None
-            if not totals.interrupted:
-                totals.interrupted = not _shrink_group(program.launcher, group, shrink_progress)
-            data = encode_program_repro(_build_repro(program, plan, seeds, group))
-            path = out / _name_repro(program, group, file_suffix)
-            try:
-                out.mkdir(parents=True, exist_ok=True)
-                write_atomically(path, data)
-                group.repro = str(path)
-            except OSError as error:
-                totals.write_error = f"{path}: {error.strerror}"
+        if out is not None:
+            for group in totals.groups.values():
+                if not totals.interrupted:
+                    totals.interrupted = not _shrink_group(program.launcher, group, shrink_progress)
+                path = out / _name_repro(program, group, file_suffix)
+                totals.write_error = _save(_build_repro(program, plan, seeds, group), path, group) or totals.write_error
     except _Diverged as diverged:
         totals.divergence = diverged.args[0]
     except KeyboardInterrupt:
@@ -209,6 +205,17 @@ def _build_repro(program: Program, plan: SweepPlan, seeds: range, group: Failure
         setup=group.smallest.setup,
         recording=encode_recording(recorded),
     )
+
+
+def _save(repro: ProgramRepro, path: Path, group: FailureGroup) -> str:
+    """Write the group's repro. Return the error, or ""."""
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        write_atomically(path, encode_program_repro(repro))
+    except OSError as error:
+        return f"{path}: {error.strerror}"
+    group.repro = str(path)
+    return ""
 
 
 def _name_repro(program: Program, group: FailureGroup, suffix: str) -> str:

@@ -30,7 +30,7 @@ from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count
 from tui.cli.debug.sim_program_report import format_program_report
 from tui.cli.debug.sweep_progress import Progress, derive_exit_status
-from tui.cli.exits import ENVIRONMENT, GOOD, print_error
+from tui.cli.exits import ENVIRONMENT, GOOD, VIOLATION, print_error
 from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_shared_options
 from tui.option_types import list_given_options
@@ -131,7 +131,10 @@ def _sweep(
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
     code, reason = derive_exit_status(totals, derive_sweep_verdict(totals)[1], len(seeds))
-    return build_program_report(program.identity, plan, totals) | {"exit_code": code, "reason": reason}
+    report = build_program_report(program.identity, plan, totals) | {"exit_code": code, "reason": reason}
+    if code == VIOLATION and totals.seed_count < len(seeds):
+        report["notes"].append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
+    return report
 
 
 def _load_repro(ctx: click.Context) -> ProgramRepro:

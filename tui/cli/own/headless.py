@@ -29,11 +29,12 @@ from cluster.telemetry.traffic import (
 )
 from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict
 from cluster.text.plaintext import mask_controls
-from tui.cli.exits import GOOD, INTERRUPTED, print_error
+from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION, print_error
 from tui.cli.lab.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.own.headless_report import format_client_addresses, format_own_report
 from tui.cli.own.options import create_log_dir
+from tui.cli.own.sim_command import format_sim_command
 from tui.cli.script_player import Steps, run_script
 
 
@@ -44,7 +45,6 @@ class OutputOptions(NamedTuple):
     log_stderr: bool = False
     log_send: bool = False
     log_receive: bool = False
-    sim_command: str = ""  # suggested after a violation
 
 
 def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max: int, output: OutputOptions) -> int:
@@ -65,7 +65,8 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         )
         document["runs"] = number + 1
         if not output.as_json and run.reporter.view.traffic.started_us:
-            print(("\n" if number else "") + format_own_report(document, spec.record, output.sim_command), flush=True)
+            sim_command = format_sim_command(spec) if verdict.code == VIOLATION else ""
+            print(("\n" if number else "") + format_own_report(document, spec.record, sim_command), flush=True)
         _print_notices(run, verdict)
         if document["exit_code"] != GOOD:
             break

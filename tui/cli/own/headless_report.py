@@ -80,7 +80,7 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
         *[("note", note) for note in report["notes"]],
         ("logs", report["log_dir"]),
         *([("explain", _format_why_command(recording))] if can_explain else []),
-        *([("simulate", sim_command)] if is_violated and sim_command else []),
+        *([("simulate", sim_command)] if sim_command else []),
         ("verdict", report["verdict"].upper() + manual + reason),
     ]
 

@@ -229,7 +229,6 @@ def command(**options: Any) -> int:
     is_headless = has_headless_option or not _has_terminal(options["script"])
     # Even a run that is shorter than the nemesis interval must have a fault.
     own = replace(spec.user_nodes, first_fault_max_us=(for_us if is_headless else options["for_us"] or 0) // 2)
-    sim_command = format_sim_command(spec)
     if is_headless:
         from tui.cli.own.headless import OutputOptions, run_own_headless
 
@@ -238,7 +237,7 @@ def command(**options: Any) -> int:
         if runs > 1 and (spec.record or spec.keep):
             raise UsageError("--test-count cannot be combined with --record or --keep")
         output = OutputOptions(
-            options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"], sim_command
+            options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"]
         )
         return run_own_headless(replace(spec, user_nodes=own), steps, for_us, runs, output)
 
@@ -253,7 +252,7 @@ def command(**options: Any) -> int:
         reads_stdin=options["script"] == "-",
         share=options["share"],
     )
-    if code == VIOLATION and sim_command:
+    if code == VIOLATION and (sim_command := format_sim_command(spec)):
         print(f"to search for a repeatable failure: {sim_command}")
     return code
 
