@@ -63,7 +63,7 @@ async def measure_overhead(for_us: Micros) -> Overhead:
     spec = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
     count = max(1, for_us // _ROUND_US)
     try:
-        async with _running_lab(without_proxies(spec)) as direct, _running_lab(spec) as proxied:
+        async with running_lab(without_proxies(spec)) as direct, running_lab(spec) as proxied:
             latency_rounds = await _run_rounds(direct, proxied, 1, count)
             throughput_rounds = await _run_rounds(direct, proxied, IN_FLIGHT, count)
     except* (EnvironmentFailed, ConnectionError) as errors:
@@ -112,20 +112,20 @@ class _Lab:
 
     def __init__(self, session: LiveSession) -> None:
         self._session = session
-        self._view = session.initial
+        self.view = session.initial
         self.has_started = asyncio.Event()  # also set if the lab has failed
 
     async def follow(self) -> None:
         try:
             async for batch in self._session.events():
-                self._view = fold_all(self._view, batch)
-                if self._view.traffic.phase == PHASE_RUNNING:
+                self.view = fold_all(self.view, batch)
+                if self.view.traffic.phase == PHASE_RUNNING:
                     self.has_started.set()
         finally:
             self.has_started.set()
 
     async def load(self, in_flight: int) -> LoadResult:
-        view = self._view
+        view = self.view
         leader = next((server for server in view.servers if server.node == find_running_leader(view)), None)
         if leader is None or view.closed:
             raise EnvironmentFailed(view.traffic.failure or view.closed or "the cluster has no leader")
@@ -134,7 +134,7 @@ class _Lab:
 
 
 @asynccontextmanager
-async def _running_lab(spec: LabSpec) -> AsyncIterator[_Lab]:
+async def running_lab(spec: LabSpec) -> AsyncIterator[_Lab]:
     session = await LiveSession.open(spec)
     lab = _Lab(session)
     try:

@@ -90,6 +90,12 @@ def serve(port, defect):
     Server(("127.0.0.1", port), Handler).serve_forever()
 
 
+def serve_with_udp(port, defect):
+    with socket.socket(type=socket.SOCK_DGRAM) as gossip:
+        gossip.bind(("127.0.0.1", port))
+        serve(port, defect)
+
+
 def adapt(port, defect):
     if defect == "mute":
         signal.pause()
@@ -110,4 +116,6 @@ def adapt(port, defect):
 
 
 if __name__ == "__main__":
-    {"serve": serve, "adapt": adapt}[sys.argv[1]](int(sys.argv[2]), "".join(sys.argv[3:]))
+    {"serve": serve_with_udp if "udp" in sys.argv[3:] else serve, "adapt": adapt}[sys.argv[1]](
+        int(sys.argv[2]), "".join(sys.argv[3:])
+    )

@@ -1,4 +1,4 @@
-"""The etcd part of `bench own`: its arithmetic, its two labs, and its behavior without etcd."""
+"""The proxy parts of `bench own`: its arithmetic, its labs, and its behavior without etcd."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
 from tui.tools.bench.baselines.interface import LoadResult
 from tui.tools.bench.proxy_overhead import SERVER_FILE, Overhead, Round, compare, without_proxies
-from tui.tools.bench.suites.own import measure_proxy
+from tui.tools.bench.suites.own import measure_client_proxy, measure_proxy
 
 needs_etcd = pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed")
 
@@ -34,6 +34,16 @@ def test_labs_are_compared_within_each_round() -> None:
 def test_stalled_or_failed_round_gives_no_figure(bad: LoadResult) -> None:
     with pytest.raises(EnvironmentFailed):
         compare([Round(load(), load())], [Round(load(), bad)])
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+def test_client_is_measured_on_both_paths() -> None:
+    figures = measure_client_proxy(print, 1).document["client_proxy"]
+    for name in ("round_trip_ms", "connect_ms", "bulk_mb_per_s"):
+        assert min(figures[f"direct_{name}"], figures[f"proxied_{name}"]) > 0
+    added_ms = figures["proxied_round_trip_ms"] - figures["direct_round_trip_ms"]
+    assert figures["added_latency_ms"] == pytest.approx(added_ms, abs=0.002)
 
 
 def test_missing_etcd_is_skipped(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

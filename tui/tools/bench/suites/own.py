@@ -5,7 +5,8 @@ slow reader. During the flood, client latency is measured at an uninvolved node.
 
 The benchmark then measures the speed of `faultline sim PROGRAM`.
 
-If etcd is installed, the benchmark also compares it with and without faultline's proxies between its members.
+The benchmark also compares a client's connection with and without faultline's proxy. If etcd is installed, it does the
+same for the connections between etcd's members.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.telemetry.traffic import PHASE_FINISHED, PHASE_RUNNING, TrafficCounted
 from cluster.telemetry.view import ClusterView
 from tui.option_types import Duration
+from tui.tools.bench.client_proxy import measure_client_overhead
 from tui.tools.bench.proxy_overhead import IN_FLIGHT, measure_overhead
 from tui.tools.bench.report import Progress, Report, Target, table
 
@@ -103,11 +105,12 @@ def measure(report_progress: Progress, for_us: Micros) -> Report:
     for_us = max(for_us, _RUN_MIN_US)
     router = _measure_router(report_progress, for_us)
     simulation = measure_simulation(report_progress, for_us)
+    client = measure_client_proxy(report_progress, for_us)
     proxy = measure_proxy(report_progress, for_us)
     return Report(
-        router.document | simulation.document | proxy.document,
-        router.lines + simulation.lines + proxy.lines,
-        router.targets + simulation.targets + proxy.targets,
+        router.document | simulation.document | client.document | proxy.document,
+        router.lines + simulation.lines + client.lines + proxy.lines,
+        router.targets + simulation.targets + client.targets + proxy.targets,
     )
 
 
@@ -131,6 +134,27 @@ def measure_simulation(report_progress: Progress, for_us: Micros) -> Report:
         {"simulation": {"seeds": len(simulated_us), "simulated_s_per_cpu_s": round(speed, 3)}},
         (*table(("Simulation, 5 Python nodes, 10 operations/s", "Value"), rows), ""),
         (Target("simulated seconds per CPU second", 20, speed, "", at_least=True),),
+    )
+
+
+def measure_client_proxy(report_progress: Progress, for_us: Micros) -> Report:
+    report_progress("a client with and without the proxy")
+    overhead = asyncio.run(measure_client_overhead(for_us))
+    rows = [
+        ("Median round trip (ms)", *(f"{value:.3f}" for value in overhead.round_trip_ms)),
+        ("Connect and first response (ms)", *(f"{value:.2f}" for value in overhead.connect_ms)),
+        ("Bulk download (MB/s)", *(f"{value:,.0f}" for value in overhead.bulk_mb_per_s)),
+    ]
+    added_ms = overhead.round_trip_ms.proxied - overhead.round_trip_ms.direct
+    figures = {
+        f"{path}_{name}": round(value, 3)
+        for name, comparison in overhead._asdict().items()
+        for path, value in comparison._asdict().items()
+    }
+    return Report(
+        {"client_proxy": figures | {"added_latency_ms": round(added_ms, 3)}},
+        (*table(("One client", "Direct", "Proxied"), rows), ""),
+        (Target("median client latency added by the proxy", 0.3, added_ms, "ms"),),
     )
 
 

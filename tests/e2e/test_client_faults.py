@@ -1,0 +1,159 @@
+"""Faults between servers and their clients, in a whole lab. The slow cases use unmodified psycopg and redis-py."""
+
+from __future__ import annotations
+
+import asyncio
+import glob
+import shutil
+import time
+from contextlib import suppress
+
+import pytest
+
+import faultline
+from cluster.runtime.platform.packet_drops import supports_packet_drops
+from cluster.telemetry.events import NodeWarning
+from tests.api.projects import EXAMPLES
+from tests.cluster.external.proxy.network import is_refused
+from tests.cluster.supervisor.labs import DEADLINE_S
+from tests.e2e.test_servers import describe_server, finish, request, start_text
+from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
+
+pytestmark = pytest.mark.processes
+needs_redis = pytest.mark.skipif(shutil.which("redis-server") is None, reason="Redis is not installed")
+needs_postgres = pytest.mark.skipif(not glob.glob("/usr/lib/postgresql/*/bin"), reason="PostgreSQL is not installed")
+
+ONE_REDIS = """
+[server.db]
+ports = ["client"]
+proxied = ["client"]
+command = ["redis-server", "--port", "{client}", "--bind", "127.0.0.1", "--dir", "{data}", "--save", ""]
+"""
+
+
+@pytest.fixture
+def write_file(tmp_path):
+    def write(text):
+        path = tmp_path / "servers.toml"
+        path.write_text(text)
+        return path
+
+    return write
+
+
+async def test_single_server_is_delayed_and_refuses_connections_while_down(write_file):
+    async with faultline.Lab(servers=write_file(describe_server())) as lab:
+        port = lab.endpoints["db"].proxy_ports["client"]
+        with pytest.raises(faultline.FaultlineError, match="latency client>db"):
+            await lab.run("latency db 50ms")
+        async with lab.fault("latency db.client>client 1ms") as fault:
+            assert await request(f"127.0.0.1:{port}", b"ROLE\n") == b'"leader"\n'
+        assert (fault.command, fault.nodes) == ("latency db.client > client 1ms", ("db", "client"))
+        async with lab.fault("crash db"):
+            assert is_refused(port)
+        await lab.run("expect db up within 60s")
+        assert await request(f"127.0.0.1:{port}", b"ROLE\n") == b'"leader"\n'
+        report = await lab.finish()
+    assert (report.verdict, report.warnings) == ("pass", ())
+
+
+@pytest.mark.parametrize(
+    "fault", ["latency client>db 50ms", pytest.param("partition client | db", marks=pytest.mark.exhaustive)]
+)
+async def test_fault_on_clients_that_use_the_real_port_is_vacuous(labs, fault):
+    lab = await start_text(labs, describe_server())
+    await lab.order(fault)
+    await request(lab.view.servers[0].ports[0].address, b"ROLE\n")
+    view = await finish(lab)
+    assert "clients must connect to a proxy port" in view.traffic.result.vacuous_reason
+
+
+async def test_udp_between_partitioned_servers_is_reported(labs):
+    lab = await start_text(labs, describe_server("a", "udp") + describe_server("b", "udp"))
+    await lab.order("partition a | b")
+    view = await finish(lab)
+    assert [warning.message for warning in lab.all_of(NodeWarning)] == [view.traffic.result.vacuous_reason]
+    assert f"a receives UDP on port {view.servers[0].ports[0].port}," in view.traffic.result.vacuous_reason
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("emulated")
+async def test_blackhole_on_macos_blocks_data_and_names_its_limit(labs):
+    lab = await start_text(labs, describe_server())
+    await lab.order("blackhole client | db")
+    await lab.until(lambda view: lab.all_of(NodeWarning))
+    response = asyncio.create_task(request(lab.view.servers[0].ports[0].proxy_address, b"ROLE\n"))
+    await lab.until(lambda view: view.traffic.counts.dropped)
+    assert not response.done()
+    view = await finish(lab)
+    assert await response == b'"leader"\n'
+    (warning,) = lab.all_of(NodeWarning)
+    assert "TCP keepalive and retransmission timeouts will not fire" in warning.message
+    assert not view.traffic.result.vacuous_reason
+
+
+# ---- real clients ---------------------------------------------------------------------------------------------------
+
+
+@needs_redis
+@pytest.mark.slow
+async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
+    redis = pytest.importorskip("redis")
+    async with faultline.Lab(servers=write_file(ONE_REDIS)) as lab:
+        db = lab.endpoints["db"]
+        retry = redis.retry.Retry(redis.backoff.NoBackoff(), -1)
+        with (
+            redis.Redis(db.host, db.port) as observer,
+            redis.Redis(db.host, db.proxy_ports["client"], socket_timeout=0.5, retry=retry) as client,
+        ):
+            client.ping()
+            connections = observer.info("stats")["total_connections_received"]
+            async with lab.fault("partition db > client"):
+                increment = asyncio.create_task(asyncio.to_thread(client.incr, "n"))
+                async with asyncio.timeout(DEADLINE_S):  # the client reconnects after its timeout
+                    while observer.info("stats")["total_connections_received"] == connections:  # noqa: ASYNC110
+                        await asyncio.sleep(0.01)
+            assert await increment == int(observer.get("n")) >= 2
+
+
+@needs_postgres
+@pytest.mark.slow
+@pytest.mark.skipif(not supports_packet_drops(), reason="needs IP_MINTTL")
+async def test_psycopg_sees_latency_and_its_keepalive_detects_a_blackhole():
+    psycopg = pytest.importorskip("psycopg")
+    async with faultline.Lab(servers=EXAMPLES / "postgres.toml", workload="none") as lab:
+        address = f"host=127.0.0.1 port={lab.endpoints['db'].proxy_ports['client']} user=postgres"
+        keepalive = "keepalives_idle=1 keepalives_interval=1 keepalives_count=1"
+        with psycopg.connect(f"{address} {keepalive}", autocommit=True) as connection:
+            async with lab.fault("latency client>db 200ms"):
+                began_s = time.monotonic()
+                connection.execute("select 1")
+                assert time.monotonic() - began_s >= 0.2
+            connection.execute("listen events")
+            async with lab.fault("blackhole client | db"):
+                with pytest.raises(psycopg.OperationalError, match="timed out"):
+                    list(connection.notifies(timeout=DEADLINE_S))
+        with psycopg.connect(address) as connection:
+            assert connection.execute("select 1").fetchone() == (1,)
+        assert (await lab.finish()).passed
+
+
+@needs_redis
+@pytest.mark.slow
+async def test_sentinel_client_that_is_cut_off_from_its_primary_finds_the_new_one():
+    redis = pytest.importorskip("redis")
+    async with faultline.Lab(servers=EXAMPLES / "redis.toml", workload="none") as lab:
+        addresses = {name: (each.host, each.proxy_ports["client"]) for name, each in lab.endpoints.items()}
+        sentinel = redis.Sentinel([addresses[f"sentinel{index}"] for index in (1, 2, 3)], socket_timeout=1)
+        # The library's own retries reconnect to the same address. It queries the Sentinels only for a new command.
+        with sentinel.master_for("main", retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0)) as client:
+            assert client.info("server")["tcp_port"] == lab.endpoints["redis"].port
+            async with lab.fault("partition redis | client rest"):
+                async with asyncio.timeout(DEADLINE_S):
+                    while True:
+                        with suppress(redis.TimeoutError, redis.ConnectionError):
+                            assert await asyncio.to_thread(client.set, "greeting", "hello")
+                            break
+                assert client.info("server")["tcp_port"] == lab.endpoints["replica"].port
+        for connection in sentinel.sentinels:
+            connection.close()
