@@ -77,6 +77,12 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         return next((port.proxy_address for port in ports), "")
 
     @property
+    def faultable_address(self) -> str:
+        """The proxy in front of `client_address`, where faults on clients apply, or that address if it has none."""
+        proxies = (port.proxy_address for port in self.ports if port.address == self.client_address)
+        return next(proxies, "") or self.client_address
+
+    @property
     def proxied(self) -> tuple[str, ...]:
         """The names of the ports that have a proxy."""
         return tuple(port.name for port in self.ports if port.proxy_port)

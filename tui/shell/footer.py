@@ -197,12 +197,17 @@ def _wrap_line(text: str, width: int, rows_max: int) -> list[str]:
 
 
 def _menu_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
-    """Lay out a prompt that offers single-key choices, followed by its preview."""
-    spans: list[Span] = [(f" {prompt.label}  ", "prompt")]
+    """Lay out a prompt that offers single-key choices, followed by its preview. Choices wrap if there is room."""
+    heading = f" {prompt.label}  "
     spacious = "   ".join(f"{key} {label}" for key, label in prompt.choices)
-    gap = "   " if len(spans[0][0]) + len(spacious) <= width else "  "
+    gap = "   " if len(heading) + len(spacious) <= width else "  "
+    lines: list[list[Span]] = [[(heading, "prompt")]]
     for key, label in prompt.choices:
-        spans += [(key, "prompt+key"), (f" {label}{gap}", "prompt")]
-    spans[-1] = (spans[-1][0].rstrip(), "prompt")
-    spans.append((" " * max(0, width - sum(len(text) for text, _ in spans)), "prompt"))
-    return [clip(tuple(spans), width), *_preview_rows(prompt.preview, width, height - 1)]
+        used = sum(len(text) for text, _ in lines[-1])
+        if used + len(f"{key} {label}") > width and len(lines) < height:
+            lines.append([(" ", "prompt")])
+        lines[-1] += [(key, "prompt+key"), (f" {label}{gap}", "prompt")]
+    for spans in lines:
+        spans[-1] = (spans[-1][0].rstrip(), "prompt")
+        spans.append((" " * max(0, width - sum(len(text) for text, _ in spans)), "prompt"))
+    return [*(clip(tuple(spans), width) for spans in lines), *_preview_rows(prompt.preview, width, height - len(lines))]

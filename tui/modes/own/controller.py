@@ -242,4 +242,4 @@ class ServersController(UserNodeController):
             return super().row_text()
         view = self._store.view
         selected = target_nodes(view, self._store.ui)
-        return ",".join(filter(None, (each.client_address for each in view.servers if each.node in selected)))
+        return ",".join(filter(None, (each.faultable_address for each in view.servers if each.node in selected)))

@@ -92,8 +92,8 @@ def format_connect_command(server: ServerInfo) -> str:
     if protocol is None or not server.client_address:
         return ""
     if protocol == "etcd":
-        return f"etcdctl --endpoints={server.client_address} put greeting hello"
-    return f"redis-cli -p {server.client_address.rpartition(':')[2]}"
+        return f"etcdctl --endpoints={server.faultable_address} put greeting hello"
+    return f"redis-cli -p {server.faultable_address.rpartition(':')[2]}"
 
 
 def first_violation(view: ClusterView) -> CheckStatusChanged | None:

@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.commands import parse
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import ProcessChanged, RoleReported
 from cluster.telemetry.outline import Chapter, Outline, PlaybackProgress
@@ -220,3 +221,37 @@ def test_every_shard_shows_its_leader():
     roles = (NodeTraffic("n1", role=LEADER, shard="0"), NodeTraffic("n2", role=LEADER, shard="8192"))
     lab.add(TrafficCounted(lab.tick(), roles))
     assert "Shard leaders: etcd1 and etcd2." in joined_text(narrator.rows(lab.view, UI, 78, 2))
+
+
+def with_proxied_client_port(view, *links):
+    first, *others = view.servers
+    ports = (ServerPort("client", 15001, 16001), ServerPort("peer", 15101, 16101))
+    lab = replace(view.lab, servers=(replace(first, ports=ports), *others))
+    return replace(view, lab=lab, plan=FaultPlan(links=links))
+
+
+def test_address_is_the_proxy_if_the_client_port_has_one():
+    view = with_proxied_client_port(sample_servers().view)
+    assert "127.0.0.1:16001" in line_with(nodes.rows(view, UI, 78, 10), "etcd1").split()
+
+
+def test_links_show_faults_on_clients_and_on_one_port():
+    faults = (LinkFault("client", "n1", cut=True), LinkFault("n1.peer", "n2", cut=True))
+    view = with_proxied_client_port(sample_servers().view, *faults)
+    rows = {row.split()[0]: row.split()[1:] for row in lines(links.rows(view, UI, 70, 6))[1:]}
+    assert rows["clients"][0] == "╳"
+    assert (rows["etcd1"][1][0], rows["etcd1"][3]) == ("~", "·")
+
+
+async def test_clients_menu_fits_80_columns_and_builds_a_command():
+    async with dashboard(sample_servers().view, size=(80, 24)) as user:
+        await user.press("c")
+        assert "x truncate" in user.text("narrator")
+        await user.press("o", "enter")
+    assert user.session.submitted == ["partition etcd1 > client"]
+
+
+async def test_fault_keys_of_a_single_server_apply_to_its_clients():
+    async with dashboard(sample_servers(1).view) as user:
+        await user.press("p", "enter", "d", "d", "enter")
+    assert user.session.submitted == ["partition client | rest", "latency client > etcd1 500ms"]

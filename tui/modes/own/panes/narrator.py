@@ -119,9 +119,9 @@ def _narrate_active_fault(view: ClusterView) -> Narration | None:
     fault = view.faults[max(view.faults)].fault
     text = f"Active fault: {display_command(fault.text)}."
     if view.servers:
-        ports = [port for server in view.servers if server.node in fault.targets for port in server.ports]
-        proxies = [port.proxy_address for port in ports if port.proxy_port] if CLIENT in fault.targets else []
-        advice = f" It affects clients of {join_names(proxies)}." if proxies else ""
+        is_on_clients = any(CLIENT in (link.source, link.target) for link in view.plan.links)
+        has_clients = any(link.source == traffic.ALL_CLIENTS for link in view.traffic.counts.links)
+        advice = " No client has connected to a proxy port yet." if is_on_clients and not has_clients else ""
         return Narration(text + _describe_roles(view), "warn", f"Press H to heal.{advice}")
     if stale := names_in_state(view, "stale"):
         text += f" Stale leader: {join_names(stale)}."

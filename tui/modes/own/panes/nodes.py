@@ -124,7 +124,7 @@ def _node_row(
         (f"{glyph} {describe_state(view, node_id)[:state_width]:<{state_width}}", state_style),
     ]
     if (server := find_server(view, node_id)) is not None:
-        spans.append(((server.client_address or "–").ljust(_ADDRESS_WIDTH), "accent"))
+        spans.append(((server.faultable_address or "–").ljust(_ADDRESS_WIDTH), "accent"))
     traffic = traffic_of(view, node_id)
     for column in columns:
         text, style = column.format_value(node, traffic)
