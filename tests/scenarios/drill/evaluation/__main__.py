@@ -70,11 +70,12 @@ def script(strategy: str, slug: str, seed: int, level: int) -> None:
 @LEVEL_OPTION
 @click.option("--scale", type=click.FloatRange(0.1, 10), default=1.0, show_default=True, help="Time scale.")
 @click.option("--cause", default="", help="The cause's name.")
-def real(strategy: str, slug: str, seed: int, level: int, scale: float, cause: str) -> None:
+@click.option("--batches", type=click.IntRange(0), default=0, help="End after this many batches.")
+def real(strategy: str, slug: str, seed: int, level: int, scale: float, cause: str, batches: int) -> None:
     """Play a real drill, then print its script and its real and simulated scores. Takes several minutes."""
     play = (STRATEGIES | LAZY_STRATEGIES)[strategy]
     with tempfile.TemporaryDirectory(prefix="drill-") as runs:
-        trainee = create_real_trainee(slug, seed, level, Path(runs), scale, cause)
+        trainee = create_real_trainee(slug, seed, level, Path(runs), scale, cause, batches)
         score = score_drill(asyncio.run(trainee.run(play)), trainee.spec.drill)
     click.echo("\n".join(trainee.script))
     for deduction in score.deductions:

@@ -74,7 +74,9 @@ class RealTrainee(Trainee):
         return log
 
 
-def create_real_trainee(slug: str, seed: int, level: int, runs: Path, scale: float, cause: str = "") -> RealTrainee:
+def create_real_trainee(
+    slug: str, seed: int, level: int, runs: Path, scale: float, cause: str = "", batches: int = 0
+) -> RealTrainee:
     """Plan a real drill whose batches are stored under `runs`."""
     spec = load_drill_spec(slug, seed, cause)
-    return RealTrainee(spec, plan_drill(spec, seed, level), runs, scale)
+    return RealTrainee(spec, plan_drill(spec, seed, level, batches), runs, scale)

@@ -133,6 +133,8 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
             "warn",
         )
+    if last.impact == 0:
+        return f"No more {view.impact_unit}, but other checks fail. Fix the root cause, then undo any stopgap.", "warn"
     return (
         "The incident continues. Press m to try another mitigation or to undo yours, or b to roll back a release.",
         "warn",
