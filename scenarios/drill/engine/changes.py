@@ -11,6 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from math import inf
 
+from msgspec.structs import replace
+
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
@@ -55,6 +57,18 @@ def list_changes(
             for text, at_s in _spread(released, from_s, began_s)
         ]
     return tuple(sorted(changes, key=lambda change: change.at_s))
+
+
+def hide_original_values(changes: Sequence[Change]) -> Iterator[Change]:
+    """Drop the old value from the trainee's first change of a setting, unless a release has already shown it.
+
+    Otherwise a trainee could apply every fix, and read the cause from the one change that made a difference.
+    """
+    shown = set[str]()
+    for change in changes:
+        name = setting_name(change.text)
+        yield change if change.author == "release" or name in shown else replace(change, previous="")
+        shown.add(name)
 
 
 def _spread(releases: Sequence[SettingChange], from_s: float, to_s: float) -> Iterator[tuple[SettingChange, float]]:

@@ -18,7 +18,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_action
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.changes import list_changes
+from scenarios.drill.engine.changes import hide_original_values, list_changes
 from scenarios.drill.engine.driver import APPLIES_NEXT_BATCH, Driver
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Plan
@@ -86,7 +86,8 @@ class Console:
         running = None
         if journal.is_batch_running and journal.batch_began_monotonic_s:
             running = round(journal.batch_offset_s, 3), self._driver.settings
-        return list_changes(journal.batches, journal.actions, running)
+        changes = list_changes(journal.batches, journal.actions, running)
+        return tuple(hide_original_values(changes)) if self._plan.cause else changes
 
     @property
     def releases(self) -> dict[str, Change]:

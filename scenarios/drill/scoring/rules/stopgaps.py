@@ -87,7 +87,14 @@ def _pick_stopgaps(log: DrillLog, group: Sequence[AssessedChange]) -> Sequence[A
     """Return the changes, of several made together, that best explain a reduction of the impact."""
     settings = {change: log.actions[change.action].action.argument for change in group}
     measured = [change for change in group if settings[change] in log.rubric.stopgaps]
-    return measured or [change for change in group if settings[change] not in log.rubric.neutral] or group
+    possible = [change for change in group if settings[change] not in log.rubric.neutral]
+    # A fix has no cost, and a rollback restores a value with which the service was healthy.
+    untried = [
+        change
+        for change in possible
+        if settings[change] not in log.rubric.helpful and change.assessment != Assessment.ROLLBACK
+    ]
+    return measured or untried or possible or group
 
 
 def _name_cost(before: BatchResult, after: BatchResult) -> str:

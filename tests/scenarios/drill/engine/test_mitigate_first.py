@@ -73,6 +73,16 @@ def test_repeated_rollback_goes_further_back_until_no_release_is_left():
         prompt.execute("rollback latest")
 
 
+@pytest.mark.parametrize(("cause", "first"), [("", "idempotency: off → on"), ("refund_retried", "idempotency=on")])
+def test_own_change_shows_its_old_value_unless_that_reveals_the_cause(cause, first):
+    session, prompt = session_at_onset("double-refund", cause)
+    session.journal.batches[:] = session.batches[:1]  # before any release
+    session.journal.current_batch = None
+    prompt.execute("mitigate idempotency on")
+    prompt.execute("mitigate idempotency off")
+    assert [change.summary.partition(" (")[0] for change in session.changes] == [first, "idempotency: on → off"]
+
+
 def test_restart_between_batches_is_accepted():
     session, prompt = session_at_onset("stale-lock-holder")
     prompt.execute("restart payd")

@@ -87,6 +87,11 @@ def test_stopgap_earns_partial_credit_however_long_it_lasts(sign, cost, impact_l
     assert losses(log) == {Reason.REMAINING_IMPACT: impact_lost, Reason.PARTIAL_RECOVERY: 10}
 
 
+def test_cost_of_a_stopgap_is_not_blamed_on_a_fix_made_with_it():
+    log = replace(build_log("xxss", f"{GOOD}; {STOPGAP}"), rubric=v2.UNMEASURED)
+    assert [change.assessment for change in score(log).changes] == [Assessment.HELPFUL, Assessment.PARTIAL]
+
+
 def test_side_effects_are_described_by_name():
     log = build_log("xs", "")
     assert ImpactMeter.for_drill(log, v2.SPEC.drill).describe(log.batches[-1:]) == "10 delays"
