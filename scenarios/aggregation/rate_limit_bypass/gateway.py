@@ -55,8 +55,11 @@ async def main(process: Process) -> None:
     synced = SyncedLimiter(counters, limit)
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))
 
+    def log_outage(error: str, is_admitted: bool) -> None:
+        process.trace("quota.check_failed", error=error, admitted=is_admitted)
+
     def with_fail_mode(limiter: Limiter) -> Limiter:
-        return FailModeLimiter(limiter, lambda: process.setting("fail_mode") == "open")
+        return FailModeLimiter(limiter, lambda: process.setting("fail_mode") == "open", log_outage)
 
     def atomic() -> bool:
         return process.setting("atomic_expire") == "lua"

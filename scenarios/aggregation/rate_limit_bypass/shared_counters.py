@@ -50,14 +50,30 @@ class SharedCounters:
 
 
 class FailModeLimiter:
-    """A wrapper that admits (fail open) or rejects (fail closed) requests when its limiter cannot reach Redis."""
+    """A wrapper that admits (fail open) or rejects (fail closed) requests when its limiter cannot reach Redis.
 
-    def __init__(self, limiter: Limiter, fails_open: Callable[[], bool]) -> None:
+    `on_outage` receives the error and the decision, for the first request of each outage.
+    """
+
+    def __init__(
+        self,
+        limiter: Limiter,
+        fails_open: Callable[[], bool],
+        on_outage: Callable[[str, bool], None] = lambda error, is_admitted: None,
+    ) -> None:
         self._limiter = limiter
         self._fails_open = fails_open
+        self._on_outage = on_outage
+        self._is_in_outage = False
 
     async def admit(self, user: str, now_ms: float) -> bool:
         try:
-            return await self._limiter.admit(user, now_ms)
-        except CountersUnavailable:
-            return self._fails_open()
+            is_admitted = await self._limiter.admit(user, now_ms)
+        except CountersUnavailable as error:
+            is_admitted = self._fails_open()
+            if not self._is_in_outage:
+                self._on_outage(str(error), is_admitted)
+            self._is_in_outage = True
+        else:
+            self._is_in_outage = False
+        return is_admitted

@@ -97,9 +97,11 @@ class PaymentWorker:
             return True
         async with self._keep_lock_alive(name, owner):
             await self._fraud.call_until_answered("check", order=name)
-            if self._process.args["check_before_write"] == "on" and await self._lock.holder(name) != owner:
-                self._process.trace("worker.gave_up", order=name)
-                return False
+            if self._process.args["check_before_write"] == "on":
+                if await self._lock.holder(name) != owner:
+                    self._process.trace("worker.gave_up", order=name)
+                    return False
+                self._process.trace("lock.still_held", order=name, token=token)
             await self._process.failpoint("pay.before_charge", order=name, token=token)
             return await self._charge(order, token)
 
