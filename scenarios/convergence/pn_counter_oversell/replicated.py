@@ -51,6 +51,8 @@ class Replica(Generic[CounterT]):
             if self._saved_state is None
             else msgspec.json.decode(self._saved_state, type=type(initial_counter))
         )
+        if self._saved_state is not None:
+            process.trace("stock.restored", stock=self.counter.value)
 
     @property
     def peer_handlers(self) -> dict[str, Handler]:
@@ -171,8 +173,11 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
 
     def _take_over_rights(self, peer: str) -> None:
         """Take over the peer's last known rights. This is unsafe: the peer may be running and spending them."""
-        updated = self.counter.transfer_rights(peer, self.name, self.counter.available_rights(peer))
+        units = self.counter.available_rights(peer)
+        updated = self.counter.transfer_rights(peer, self.name, units)
         assert updated is not None
+        if units:
+            self._process.trace("quota.reclaimed", peer=peer, units=units)
         self._update_and_save(updated)
 
     async def grant_rights(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

@@ -49,6 +49,7 @@ async def main(process: Process) -> None:
         await Reaper(worker.worker_id, holds, inventory, process.args["alive_ms"]).open(process.tasks)
     if process.setting("crash_cleanup") == "atexit":
         worker.install_sigterm_handler()
+        process.trace("exit_handler.installed", worker=worker.worker_id)
     await serve(process.socket_path(process.name), {"purchase": worker.purchase}, process.tasks)
     await process.serve_forever()
 
@@ -100,10 +101,11 @@ class CheckoutWorker:
         if not await self._holds.acquire(unit, owner, ttl_ms if atomic else None):
             return False
         self._process.trace("hold.taken", unit=unit, owner=owner)
-        if not atomic:
+        if not atomic or self._process.setting("crash", "") == "midway":
             await self._process.failpoint("inv.before_expire", unit=unit, owner=owner)
-            if ttl_ms is not None:
-                await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
+        if not atomic and ttl_ms is not None:
+            await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
+            self._process.trace("hold.expiry_set", unit=unit, owner=owner, ttl_ms=round(ttl_ms))
         return True
 
     async def _check_out(

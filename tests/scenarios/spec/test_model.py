@@ -211,15 +211,11 @@ def test_invalid_combination_is_rejected_with_a_reason() -> None:
 
 
 def test_setting_that_is_invalid_alone_has_a_reason() -> None:
-    found = {
-        name_of_run(settings): why
-        for settings, why in skip_reason_by_run(load_incident("lock-leak-crash").spec).items()
-    }
-    assert [setting for setting, why in found.items() if why] == ["crash=midway"]
-    assert any(
-        found["crash=midway"].endswith(conflict.reason) for conflict in load_incident("lock-leak-crash").spec.conflicts
-    )
-    assert found["ttl=2s"] == ""
+    spec = load_incident("token-bucket-burst").spec
+    found = {name_of_run(settings): why for settings, why in skip_reason_by_run(spec).items()}
+    assert [setting for setting, why in found.items() if why] == ["clock_source=redis"]
+    assert any(found["clock_source=redis"].endswith(conflict.reason) for conflict in spec.conflicts)
+    assert found["capacity=200"] == ""
 
 
 @pytest.mark.parametrize(
