@@ -63,6 +63,7 @@ _INTERNAL_KEYS: Final[dict[str, dict[str, str]]] = {
     "drill.diagnosis": {"correct": "right"},
     "drill.cause.evidence": _SOURCE_KEY,
     "drill.cause.detail": _SOURCE_KEY,
+    "drill.cause.impact": {"expression": "is"},
     "drill.all_causes.alert": _ALERT_KEYS,
     "drill.all_causes.impact": {"expression": "is"},
     "drill.all_causes.detail": _SOURCE_KEY,

@@ -7,8 +7,7 @@ idempotency key per attempt, or from results that are kept in memory. The other 
 Invariants:
 - A derived spec is an ordinary spec, whose broken variant is the cause and whose fixed variant adds the cause's fix.
   The rest of a drill therefore needs no special case for causes.
-- Siblings share the diagnoses, the alert rules, the impact unit and the detail question, so none of these identifies
-  the cause.
+- Siblings share the diagnoses, the alert rules and the detail question, so none of these identifies the cause.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.spec.diagnoses import Diagnosis, id_errors
-from scenarios.spec.drill import ActionItem, Cause, DrillSpec, shared_table_errors
+from scenarios.spec.drill import ActionItem, Cause, DrillSpec, impact_errors, shared_table_errors
 from scenarios.spec.evidence import detail_errors, evidence_errors
 from scenarios.spec.messages import format_choices
 from scenarios.spec.model import IncidentSpec
@@ -74,12 +73,16 @@ def _derive_drill(drill: DrillSpec, cause: Cause) -> DrillSpec:
     if not is_original:
         general_items = (item for item in drill.action_items if not item.settings)
         action_items = (ActionItem(text=cause.remedy, settings=cause.fix), *(shared.action_items or general_items))
+    served = drill.served
+    if served is not None and cause.served is not None:
+        served = replace(served, fixed_variant_value=cause.served)
     derived = replace(
         drill,
         cause_name=cause.name,
         baseline_variant="cured" if cause.previous else "broken",
         alert_rules=shared.alert_rules or drill.alert_rules,
-        impact=shared.impact or drill.impact,
+        impact=cause.impact or shared.impact or drill.impact,
+        served=served,
         detail=cause.detail or detail,
         diagnoses=tuple(_derive_diagnoses(drill, cause, key_evidence)),
         evidence_rules=(*cause.evidence_rules, *(drill.evidence_rules if is_original else ())),
@@ -168,6 +171,12 @@ def _text_errors(key: str, cause: Cause, drill: DrillSpec, *, is_original: bool)
 def _record_errors(key: str, cause: Cause, drill: DrillSpec, processes: tuple[str, ...]) -> Iterator[str]:
     for i, rule in enumerate(cause.evidence_rules):
         yield from evidence_errors(f"{key}.evidence[{i}]", rule, processes)
+    if cause.impact is not None:
+        yield from impact_errors(f"{key}.impact", cause.impact, processes)
+    if cause.served is not None and drill.served is None:
+        yield f"{key}.served: requires a [drill.served] table"
+    elif cause.served is not None and cause.served <= 0:
+        yield f"{key}.served: expected a positive number, not {cause.served:g}"
     shared = drill.all_causes.detail or drill.detail
     if cause.detail is not None:
         yield from detail_errors(cause.detail, "cured", processes, f"{key}.detail")

@@ -136,6 +136,8 @@ class Cause(SpecTable, frozen=True, kw_only=True):
         innocent: The values before releases that neither cause nor fix the incident. A drill deploys some of them.
         evidence_rules (key `evidence`): The records that show this cause. The original cause adds those of `[drill]`.
         detail: How to find the answer to the detail question, if that differs for this cause.
+        impact: How to count the impact, if that differs for this cause. The trainee sees its unit.
+        served: The value of `[drill.served]` with the fix, if the cause's settings change the workload.
         remedy: The fix in words, as an action item for the post-mortem.
     """
 
@@ -151,6 +153,8 @@ class Cause(SpecTable, frozen=True, kw_only=True):
     key_evidence: str = ""
     evidence_rules: tuple[EvidenceRule, ...] = msgspec.field(default=(), name="evidence")
     detail: DetailQuestion | None = None
+    impact: ImpactUnit | None = None
+    served: float | None = None
     hints: tuple[str, ...] = ()
     lesson: str = ""
     remedy: str = ""
@@ -287,7 +291,7 @@ def drill_errors(
     if drill.service is not None:
         yield from _service_errors(drill.service, processes)
     if drill.impact is not None:
-        yield from _impact_errors("drill.impact", drill.impact, processes)
+        yield from impact_errors("drill.impact", drill.impact, processes)
     yield from _side_effect_errors(drill.side_effects)
     for i, rule in enumerate(drill.evidence_rules):
         yield from evidence_errors(f"drill.evidence[{i}]", rule, processes)
@@ -309,7 +313,7 @@ def shared_table_errors(
     for i, alert in enumerate(shared.alert_rules):
         yield from alert_errors(f"{key}.alert[{i}]", alert, processes)
     if shared.impact is not None:
-        yield from _impact_errors(f"{key}.impact", shared.impact, processes)
+        yield from impact_errors(f"{key}.impact", shared.impact, processes)
     if shared.detail is not None:
         yield from detail_errors(shared.detail, "cured", processes, f"{key}.detail")
     for i, item in enumerate(shared.action_items):
@@ -353,7 +357,8 @@ def _service_errors(service: ServiceOverview, processes: tuple[str, ...]) -> Ite
         yield from expression_errors("drill.service.metric.is", service.metric.expression, processes)
 
 
-def _impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[str]:
+def impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[str]:
+    """Validate the impact table at the path `key`."""
     yield from empty_text_errors(f"{key}.one", impact.one)
     yield from empty_text_errors(f"{key}.many", impact.many)
     if impact.expression:

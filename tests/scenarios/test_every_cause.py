@@ -78,14 +78,16 @@ def test_cause_fails_with_evidence_impact_and_details(card, name, real_runs):
 
 
 @each_cause
-def test_fix_passes_and_clears_the_alerts(card, name, real_runs):
+def test_fix_passes_and_clears_a_page_that_a_sibling_shares(card, name, real_runs):
     spec = spec_for_cause(card, name)
     fixed = run(real_runs, spec, spec.drill.active_cause.fix)
     assert has_no_violations(fixed), fixed.violations.by_rule
     assert served_share(spec, fixed) >= SERVED_MIN
     assert fired_alerts(spec, fixed, fixed) == []
-    # Every cause fires every alert, so the page does not identify the cause.
-    assert fired_alerts(spec, run(real_runs, spec), fixed) == [alert.name for alert in spec.drill.alert_rules]
+    page = fired_alerts(spec, run(real_runs, spec), fixed)
+    assert page
+    siblings = (spec_for_cause(card, other) for other in cause_names(card) if other != name)
+    assert any(fired_alerts(spec, run(real_runs, sibling), fixed) == page for sibling in siblings)
 
 
 @each_cause

@@ -135,6 +135,9 @@ class ServerSession:
             self._process.trace(
                 "text.heard", by=entry.author, keys=entry.keystroke_count, pending=self._client.unacked_keystroke_count
             )
+            if self._client.has_unacked_edits and self._policy.has_local_echo and self._policy.transforms_remote_ops:
+                tie_break = "server_order" if self._policy.uses_server_tie_break else "local_first"
+                self._process.trace("text.transformed", by=entry.author, tie_break=tie_break)
         words_before = Counter(self.text.split())
         operation = self._client.receive(entry, self._policy)
         if removed := words_before - Counter(self.text.split()):

@@ -79,7 +79,8 @@ class BankDatabase:
                 return self._record_no_vote(part, reason)
             self._db.execute("INSERT INTO transfers VALUES (?, ?, ?, 'prepared')", (part.id, part.account, part.cents))
             self._db.execute("INSERT INTO locks VALUES (?, ?)", (self._lock_name(part.account), part.id))
-            return self._append_log_entry("prepared", txn=part.id, account=part.account, cents=part.cents)
+            scope = {"lock": "table"} if self._uses_table_lock else {}
+            return self._append_log_entry("prepared", txn=part.id, account=part.account, cents=part.cents, **scope)
 
     def vote_no(self, part: TransferPart, reason: str, **fields: Any) -> Entry:
         """Vote no, for a reason that the caller supplies."""
