@@ -30,6 +30,7 @@ from scenarios.drill.engine.log import DrillLog, Remark, Rubric
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
 from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, Question, next_question
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
+from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.engine.team import Member, Team
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.trainee.actions import (
@@ -460,6 +461,21 @@ class DrillSession:
     def settings(self) -> dict[str, str]:
         """The service settings, including changes that apply from the next batch."""
         return self._driver.settings
+
+    @property
+    def visible_settings(self) -> dict[str, str]:
+        """The settings as the trainee sees them; a hidden value is "".
+
+        The values would identify the cause, so a drill with a cause shows only those that have been changed.
+        """
+        settings = self.settings
+        if not self._plan.cause:
+            return settings
+        journal = self._journal
+        mitigations = (record.action for record in journal.actions if record.action.verb == Verb.MITIGATE)
+        changed = {setting_name(action.argument) for action in mitigations}
+        changed |= {name for batch in journal.batches for name in settings if batch.settings[name] != settings[name]}
+        return {name: value if name in changed else "" for name, value in settings.items()}
 
     @property
     def changes(self) -> tuple[Change, ...]:

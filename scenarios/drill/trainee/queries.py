@@ -194,7 +194,7 @@ def describe_author(change: Change, plan: Plan) -> str:
 
 def format_settings(settings: Sequence[SettingSpec], current: Mapping[str, str]) -> list[str]:
     return [
-        f"  {setting.name}={current[setting.name]}  ({', '.join(setting.values)})  {setting.help}"
+        f"  {setting.name}={current[setting.name] or '?'}  ({', '.join(setting.values)})  {setting.help}"
         for setting in settings
     ]
 

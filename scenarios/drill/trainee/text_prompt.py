@@ -52,7 +52,7 @@ class TextPrompt:
             "log": self._query_log,
             "find": self._query_find,
             "changes": lambda rest: queries.format_changes(session.changes, plan),
-            "settings": lambda rest: queries.format_settings(plan.ordered_settings(spec), session.settings),
+            "settings": lambda rest: queries.format_settings(plan.ordered_settings(spec), session.visible_settings),
             "causes": lambda rest: [*queries.format_causes(plan), *self._format_detail_question()],
             "pins": lambda rest: queries.format_pins(session.pins),
         }

@@ -79,7 +79,7 @@ class DialogControls:
         if self._console.state.dialog == "mitigate" and settings:
             setting = settings[self._console.state.dialog_index]
             selected = self._console.state.dialog_value or setting.current
-            index = setting.values.index(selected) if selected in setting.values else 0
+            index = setting.values.index(selected) if selected in setting.values else -(offset > 0)
             value = setting.values[(index + offset) % len(setting.values)]
             self._console.update_state(dialog_value="" if value == setting.current else value)
 
@@ -98,6 +98,8 @@ class DialogControls:
                 if state.dialog_value in ("", setting.current):
                     self._dashboard.show_toast(
                         f"{setting.name} is already {setting.current}; select another value with ← →"
+                        if setting.current
+                        else f"select a value for {setting.name} with ← →"
                     )
                     return
                 line = f"mitigate {setting.name} {state.dialog_value}"

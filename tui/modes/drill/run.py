@@ -359,7 +359,7 @@ class DrillRun:
             ),
             settings=tuple(
                 ServiceSetting(
-                    setting.name, setting.help, session.settings[setting.name], setting.values, setting.is_live
+                    setting.name, setting.help, session.visible_settings[setting.name], setting.values, setting.is_live
                 )
                 for setting in self._plan.ordered_settings(spec)
             ),

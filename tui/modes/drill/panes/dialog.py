@@ -137,6 +137,8 @@ def _setting_rows(
         text = f"[{value}]" if value == selected_value else f" {value} "
         style = "key" if value == selected_value else "text" if is_current else "dim"
         parts.append(((text, style), ("● " if is_current else " ", "accent")))
+    if not setting.current:
+        parts.append((("  (current value unknown)", "dim"),))
     is_immediate = setting.is_live and view.is_batch_running
     parts.append((("  applies immediately", "warn") if is_immediate else ("  applies next batch", "dim"),))
     for part in parts:
