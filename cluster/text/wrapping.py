@@ -1,8 +1,31 @@
-"""Word wrapping that keeps paths and hyphenated names whole."""
+"""Word wrapping that keeps paths and hyphenated names whole, and measures lines in terminal cells."""
 
 from __future__ import annotations
 
-from textwrap import wrap
+import re
+from textwrap import TextWrapper
+from typing import Any
+from unicodedata import east_asian_width
+
+_FILLER = "\uffff"  # a noncharacter, which stands for the first cell of a wide character
+
+
+class _WideTextWrapper(TextWrapper):
+    """Breaks lines at spaces and beside wide characters, but never between a filler and its character."""
+
+    wordsep_re = wordsep_simple_re = re.compile(f"({_FILLER}.| +)")
+
+
+def wrap(text: str, width: int, **options: Any) -> list[str]:
+    """Wrap like `textwrap.wrap`, but count a wide character such as 田 as two cells."""
+    padded = text if text.isascii() else "".join(map(_pad_wide_character, text))
+    if len(padded) == len(text):
+        return TextWrapper(width, **options).wrap(text)
+    return [line.replace(_FILLER, "") for line in _WideTextWrapper(width, **options).wrap(padded)]
+
+
+def _pad_wide_character(character: str) -> str:
+    return _FILLER + character if east_asian_width(character) in "WF" else character
 
 
 def wrap_words(

@@ -11,13 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import lru_cache
-from textwrap import wrap
 from typing import NamedTuple
 
+from rich.cells import cell_len
+
+from cluster.text.wrapping import wrap
 from tui.shell.keys import LOWEST_PRIORITY
 from tui.shell.mode_set import ModeSet
 from tui.state import PreviewLine, Prompt, Row, Span, UiState
-from tui.widgets.drawing.spans import clip, width_of
+from tui.widgets.drawing.spans import clip, first_cells, width_of
 
 LAST_COMMAND_LABEL = "   last "
 
@@ -136,7 +138,7 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     if prompt.is_line:
         before, under, after = _split_at_caret(prompt, width - len(label) - 1)
         line += [(before, "prompt"), (under or " ", "prompt+caret"), (after, "prompt")]
-    used = sum(len(text) for text, _ in line)
+    used = width_of(line)
     line.append((" " * max(0, width - used), "prompt"))
     rows: list[Row] = [clip(tuple(line), width)]
     return [*rows, *_preview_rows(prompt.preview, width, height - 1)]
@@ -144,15 +146,12 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
 
 def _split_at_caret(prompt: Prompt, max_width: int) -> tuple[str, str, str]:
     """Return the text before, under and after the caret, scrolled so that the caret is within `max_width` cells."""
-    first = max(0, prompt.caret - max(1, max_width) + 1)
-    before = prompt.value[first : prompt.caret]
-    if first and before:
+    under = prompt.value[prompt.caret :][:1]
+    room = max_width - cell_len(under or " ")
+    before = first_cells(prompt.value[: prompt.caret][::-1], room)[::-1]
+    if before and len(before) < prompt.caret:
         before = "…" + before[1:]
-    return (
-        before,
-        prompt.value[prompt.caret :][:1],
-        prompt.value[prompt.caret + 1 :][: max(0, max_width - len(before) - 1)],
-    )
+    return before, under, first_cells(prompt.value[prompt.caret + 1 :], room - cell_len(before))
 
 
 def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[Row]:
@@ -180,7 +179,7 @@ def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int)
     spare = height - len(lines)
     shown: list[PreviewLine] = []
     for text, tone in lines:
-        parts = _wrap_line(text, max(8, width), spare + 1) if len(text) > width else [text]
+        parts = _wrap_line(text, max(8, width), spare + 1) if cell_len(text) > width else [text]
         spare -= len(parts) - 1
         shown += [PreviewLine(part, tone) for part in parts]
     return shown

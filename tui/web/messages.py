@@ -60,9 +60,14 @@ class Key(_Message, frozen=True):
 
 
 class Text(_Message, frozen=True):
-    """Typed characters: usually one, or several from an input method."""
+    """Typed characters: usually one, or several from an input method.
+
+    Attributes:
+        latin: For one character of a non-Latin layout, the character of the same physical key in the US layout.
+    """
 
     text: Annotated[str, msgspec.Meta(max_length=TEXT_CHARS_MAX, pattern=r"\A[^\x00-\x1f\x7f-\x9f]+\Z")]
+    latin: Annotated[str, msgspec.Meta(pattern=r"\A[!-~]?\Z")] = ""
 
 
 class Paste(_Message, frozen=True):

@@ -107,10 +107,10 @@ class Viewer:
         match message:
             case Key(key):
                 handler.on_key(key, "")
-            case Text(text):
+            case Text(text, latin):
                 for character in text:
                     if self.page.accepts_input and not self.is_closed:  # an earlier character may have changed this
-                        handler.on_key(key_name(character), character)
+                        handler.on_key(key_name(latin or character), character)
             case Paste(text):
                 handler.on_paste(text)
             case Click(column, row, count):

@@ -1,6 +1,6 @@
 """Prepares rows of styled text for a bordered pane: masks control characters, fits their width and draws the border.
 
-Unlike `tui.widgets.drawing.spans`, these functions allow for characters that are two cells wide.
+Widths are in terminal cells.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from rich.cells import cell_len
 from cluster.text.plaintext import mask_controls
 from tui.state import Row
 from tui.widgets.drawing.glyphs import translate_if_ascii
+from tui.widgets.drawing.spans import first_cells, width_of
 
 # ASCII forms of the glyphs in borders and key hints. `translate_if_ascii` handles the others.
 _BORDER_ASCII_TRANSLATION = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
@@ -34,11 +35,6 @@ def make_row_printable(row: Row) -> Row:
     )
 
 
-def width_of(row: Row) -> int:
-    """Return the width of a row in cells, allowing for wide characters."""
-    return sum([len(text) if text.isascii() else cell_len(text) for text, _ in row])
-
-
 def fill_to_width(row: Row, width: int) -> Row:
     """Pad or truncate a row to exactly `width` cells, so that the right border lines up."""
     missing = width - width_of(row)
@@ -49,9 +45,7 @@ def fill_to_width(row: Row, width: int) -> Row:
     kept: list[tuple[str, str]] = []
     left = width
     for text, style in row:
-        prefix = text[:left]
-        while cell_len(prefix) > left:
-            prefix = prefix[:-1]
+        prefix = first_cells(text, left)
         kept.append((prefix, style))
         left -= cell_len(prefix)
         if prefix != text:

@@ -5,7 +5,7 @@ from textual.app import App, ComposeResult
 from textual.geometry import Region
 
 from tui.state import Row
-from tui.widgets.borders import width_of
+from tui.widgets.drawing.spans import width_of
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import THEMES, ThemeStyles
 

@@ -20,13 +20,24 @@ from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext, Drill
 from tui.modes.drill.dialog_controls import DialogControls
 from tui.modes.drill.log_controls import LogControls
-from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
+from tui.modes.drill.panes import (
+    alerts,
+    changes,
+    dialog,
+    log,
+    metrics,
+    mitigations,
+    processes,
+    root_cause,
+    score,
+    timeline,
+)
 from tui.modes.drill.panes.rendering import is_log_filtered, selected_item_index
 from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, sync_with_drill
 from tui.modes.drill.view import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
-from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
+from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.shell.prompts import CommandLine
 from tui.state import UiState, hints
@@ -52,6 +63,14 @@ SCROLLING_PANES = {
     "score": score.rows,
     "root_cause": root_cause.rows,
     "mitigations": mitigations.rows,
+}
+# The panes with selectable items, and the function that finds the item in a clicked row.
+_ITEM_FINDERS = {
+    "console_dialog": dialog.item_at,
+    "log": log.item_at,
+    "batch_metrics": metrics.item_at,
+    "processes": processes.item_at,
+    "changes": changes.item_at,
 }
 
 
@@ -191,6 +210,23 @@ class DrillController(Controller):
                 else selected_item_index(store.ui, names)
             )
             self._console.update_state(selected_item=names[min(max(0, selected + by), len(names) - 1)])
+
+    def click(self, click: Click) -> None:
+        """Select the clicked item, if its pane has the focus."""
+        view = self._console.view
+        ui = self._store.ui
+        if click.pane not in _ITEM_FINDERS or click.pane != self._dashboard.focused_pane() or ui.prompt is not None:
+            return
+        for pane in self._dashboard.visible_panes(click.pane):
+            index = _ITEM_FINDERS[click.pane](view, ui, pane.content_width, pane.content_height, click.line - 1)
+            if index is None:
+                continue
+            if self._console.state.dialog:
+                self._dialogs.select_option(index)
+            elif click.pane == "log":
+                self._log.move(index - log.selected_index(log.matching_entries(view, ui), ui))
+            else:
+                self._console.update_state(selected_item=self._selectable_row_names()[index])
 
     def _scroll(self, by: int) -> None:
         """Scroll the focused pane, stopping at the end so that scrolling back takes effect at once."""

@@ -19,13 +19,14 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from msgspec.structs import replace
+from rich.cells import set_cell_size
 
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.engine.team import Member, Role
-from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell import reducer as r
-from tui.shell.controller import Context
+from tui.shell.controller import Click, Context
 from tui.shell.footer import action_at
 from tui.shell.keyboard import Keyboard
 from tui.shell.line_editor import LINE_CHARS_MAX
@@ -119,7 +120,7 @@ class BrowserConsole:
         if self.store.ui.prompt is None:
             bottom = bottom[-2:] if self._toast else [(), bottom[-1]]
         state = "" if self._shared.count_connections(other.member) else ", who is not connected"
-        banner: Row = ((f" Watching {other.member.name}{state}. Press g to go back.".ljust(width), "prompt"),)
+        banner: Row = ((set_cell_size(f" Watching {other.member.name}{state}. Press g to go back.", width), "prompt"),)
         return [*other.render((width, height - len(bottom) - 1)), banner, *bottom]
 
     # ---- input ------------------------------------------------------------------------------------------------------
@@ -138,16 +139,17 @@ class BrowserConsole:
             self.press("paste", " ".join(text.split())[: max(0, LINE_CHARS_MAX - len(prompt.value))])
 
     def click(self, column: int, line: int) -> None:
-        """Handle a mouse click: in the footer, run the action of the clicked key; elsewhere, focus the pane."""
-        self._begin_input()
+        """Handle a click: in the footer, run the action of the clicked key; elsewhere, select what was clicked."""
+        self._toast = ()  # without `sync`: the click refers to the frame that was rendered last
         ui = self.store.ui
         if ui.prompt is None and line == self.size[1] - 1:
             if name := action_at(self.modes, ui, self.size[0], column):
                 self._keyboard.run_action(name)
-        elif ui.prompt is None and not ui.mode_state(TeamState).overlay and not ui.mode_state(DrillState).dialog:
+        elif ui.prompt is None and not ui.mode_state(TeamState).overlay:
             panes = list_focusable_panes(ui)
-            if (name := self._find_pane_at(column, line)) in panes:
-                self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(name) + 1))
+            if (click := self._locate_click(column, line)) is not None and click.pane in panes:
+                self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(click.pane) + 1))
+                self._controller.click(click)
         self._end_input()
 
     def scroll(self, lines: int) -> None:
@@ -186,16 +188,16 @@ class BrowserConsole:
             reason = f"an {self.member.role} cannot do this"
         self.show_toast(f"{action.label}: {reason}", bad=True)
 
-    def _find_pane_at(self, column: int, line: int) -> str:
+    def _locate_click(self, column: int, line: int) -> Click | None:
         top = TOP_ROWS
         for band in self.screen.arrange(self._view, self.store.ui, self.size):
             left = 0
             for box in band:
                 if left <= column < left + box.width and top <= line < top + box.height:
-                    return box.name
+                    return Click(box.name, "", column - left, line - top, 1)
                 left += box.width
             top += band[0].height
-        return ""
+        return None
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
 

@@ -31,7 +31,7 @@ _INTRODUCTION = (
     "incident begins. The responders are paged, find the root cause in the metrics and logs, and mitigate it."
 )
 _READ_ONLY_KEY_HINTS = (
-    ("tab ↑ ↓", "Switch panes and select rows. You can also click a pane."),
+    ("tab ↑ ↓", "Switch panes and select rows. You can also click a row."),
     ("/", "Search the logs."),
 )
 _RESPONDER_KEY_HINTS = (

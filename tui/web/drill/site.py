@@ -1,7 +1,7 @@
 """`DrillSite`: connects the browser tabs of a team drill to the members' screens.
 
 Each member of the team gets a link and a console. For example, if Ana opens her link in two tabs, both show her
-console. If she closes them and returns later, the console is unchanged.
+console, each at its own size. If she closes them and returns later, the console is unchanged.
 
 Observers are anonymous. They share one link, and each of their tabs gets its own console.
 
@@ -40,44 +40,46 @@ TIMELINE_FILE: Final = "timeline.md"
 REDRAW_GAP_S: Final = 0.01
 
 
-class _Display:
-    """Delivers a console to browser tabs: `channel` broadcasts its frames, and `viewers` are the tabs' connections."""
-
-    def __init__(self, console: BrowserConsole, channel: Channel) -> None:
-        self.console = console
-        self.channel = channel
-        self.viewers: list[Viewer] = []
-
-
 class _Tab(Handler):
-    """Passes the input of one browser tab to its console."""
+    """One browser tab. It shows its console at the tab's own size, and passes its input to the console."""
 
-    def __init__(self, console: BrowserConsole, on_close: Callable[[], None]) -> None:
-        self._console = console
+    def __init__(
+        self,
+        console: BrowserConsole,
+        viewer: Viewer,
+        render: Callable[[BrowserConsole], Frame],
+        on_close: Callable[[_Tab], None],
+        budget: RenderBudget | None,
+    ) -> None:
+        self.console = console
+        self.viewer = viewer
+        self.channel = Channel(lambda: render(self._sized_console()), budget)
         self._on_close = on_close
         self._size = console.size
 
+    def _sized_console(self) -> BrowserConsole:
+        self.console.size = self._size
+        return self.console
+
     def on_key(self, key: str, character: str) -> None:
-        self._console.size = self._size  # of a member's tabs, the one in use decides
-        self._console.press(key, character)
+        self._sized_console().press(key, character)
 
     def on_paste(self, text: str) -> None:
-        self._console.size = self._size
-        self._console.paste(text)
+        self._sized_console().paste(text)
 
     def on_click(self, column: int, row: int, count: int) -> None:
         if count == 1:  # the first click of a double click has already acted
-            self._console.click(column, row)
+            self._sized_console().click(column, row)
 
     def on_wheel(self, column: int, row: int, lines: int) -> None:
-        self._console.scroll(lines)
+        self._sized_console().scroll(lines)
 
     def on_resize(self, columns: int, rows: int) -> None:
-        self._size = self._console.size = columns, rows
-        self._console.request_frame()
+        self._size = columns, rows
+        self.channel.invalidate()
 
     def on_disconnect(self) -> None:
-        self._on_close()
+        self._on_close(self)
 
 
 class DrillSite:
@@ -103,8 +105,8 @@ class DrillSite:
         self._table = table
         self._styles = styles
         self._spawn = spawn
-        self._named: dict[str, _Display] = {}
-        self._observers: list[_Display] = []
+        self._named: dict[str, BrowserConsole] = {}
+        self._tabs: list[_Tab] = []
         self._observers_budget = RenderBudget(OBSERVERS_CORE_SHARE)
         self._changed = asyncio.Event()
         self._was_waiting = not shared.has_started
@@ -116,13 +118,10 @@ class DrillSite:
         shared.listeners.append(self._on_drill_changed)
 
     @property
-    def _displays(self) -> list[_Display]:
-        return [*self._named.values(), *self._observers]
-
-    @property
     def errors(self) -> list[str]:
         """The distinct tracebacks of panes that could not be drawn."""
-        painters = (display.console.screen.painter for display in self._displays)
+        consoles = (*self._named.values(), *(tab.console for tab in self._tabs))
+        painters = (console.screen.painter for console in consoles)
         return list(dict.fromkeys(text for painter in painters for text in painter.tracebacks.values()))
 
     # ---- links ------------------------------------------------------------------------------------------------------
@@ -141,7 +140,7 @@ class DrillSite:
 
     def _add_link(self, member: Member) -> None:
         if member != OBSERVER:
-            self._named[member.name] = self._create_display(member)
+            self._named[member.name] = self._create_console(member)
         self.links[member] = self._table.add(
             OBSERVERS_LABEL if member == OBSERVER else member.name,
             partial(self._connect, member),
@@ -151,36 +150,34 @@ class DrillSite:
 
     # ---- tabs -------------------------------------------------------------------------------------------------------
 
-    def _create_display(self, member: Member) -> _Display:
+    def _create_console(self, member: Member) -> BrowserConsole:
         console = BrowserConsole(self._shared, member, self._spawn)
-        budget = self._observers_budget if member == OBSERVER else None
-        display = _Display(console, Channel(partial(self._render, console), budget))
-        console.on_change = partial(self._invalidate, display)
-        console.on_bell = partial(_ring_bell, display)
-        return display
+        console.on_change = partial(self._invalidate, console)
+        console.on_bell = partial(self._ring_bell, console)
+        return console
 
     def _connect(self, member: Member, viewer: Viewer) -> Handler:
-        if member == OBSERVER:
-            self._observers.append(display := self._create_display(member))
-        else:
-            display = self._named[member.name]
-        display.viewers.append(viewer)
+        console = self._create_console(member) if member == OBSERVER else self._named[member.name]
+        budget = self._observers_budget if member == OBSERVER else None
+        self._tabs.append(tab := _Tab(console, viewer, self._render, self._disconnect, budget))
         viewer.set_page(self._build_web_page(member))
-        viewer.show(display.channel)
+        viewer.show(tab.channel)
         self._shared.add_connections(member, 1)
-        display.channel.invalidate()
         if self._shared.count_connections(member) == 1:
             self.on_presence(member, True)
-        return _Tab(display.console, partial(self._disconnect, display, viewer))
+        return tab
 
-    def _disconnect(self, display: _Display, viewer: Viewer) -> None:
-        member = display.console.member
-        display.viewers.remove(viewer)
-        if member == OBSERVER:
-            self._observers.remove(display)
+    def _disconnect(self, tab: _Tab) -> None:
+        member = tab.console.member
+        self._tabs.remove(tab)
         self._shared.add_connections(member, -1)
         if not self._shared.count_connections(member):
             self.on_presence(member, False)
+
+    def _ring_bell(self, console: BrowserConsole) -> None:
+        for tab in self._tabs:
+            if tab.console is console and console.member.is_responder:
+                tab.viewer.bell()
 
     def _build_web_page(self, member: Member) -> Page:
         """Return the title, banner and download links of the web page around a member's console."""
@@ -199,44 +196,33 @@ class DrillSite:
         self._changed.set()
         if self._was_waiting and self._shared.has_started:
             self._was_waiting = False
-            for display in self._displays:
-                if display.viewers:  # the others see the guide when they connect
-                    display.console.show_home_screen()
+            for console in {tab.console for tab in self._tabs}:  # the others see the guide when they connect
+                console.show_home_screen()
 
     async def redraw_on_change(self) -> None:
         """Redraw the connected consoles after each change of the drill or the team, until cancelled."""
         while True:
             await self._changed.wait()
             self._changed.clear()
-            for display in self._displays:
-                if display.viewers:
-                    for viewer in display.viewers:
-                        viewer.set_page(self._build_web_page(display.console.member))
-                    display.channel.invalidate()
-                    await asyncio.sleep(REDRAW_GAP_S)
+            for tab in [*self._tabs]:
+                tab.viewer.set_page(self._build_web_page(tab.console.member))
+                tab.channel.invalidate()
+                await asyncio.sleep(REDRAW_GAP_S)
 
-    def _invalidate(self, changed: _Display) -> None:
+    def _invalidate(self, changed: BrowserConsole) -> None:
         """Redraw a console, and the consoles of any instructors who are watching its screen."""
         self.activity_token = object()
-        changed.channel.invalidate()
-        for display in self._named.values():
-            if display.console.watched_responder == changed.console.member.name:
-                display.channel.invalidate()
+        for tab in self._tabs:
+            if tab.console is changed or tab.console.watched_responder == changed.member.name:
+                tab.channel.invalidate()
 
     def _render(self, console: BrowserConsole) -> Frame:
         watched = self._named.get(console.watched_responder)
-        rows = console.render() if watched is None else console.render_watching(watched.console)
+        rows = console.render() if watched is None else console.render_watching(watched)
         style_of = self._styles.style_for_span
         base = self._styles.base
         lines = [[(text, style_of(text, name)) for text, name in row] for row in rows]
         return Frame(console.size[0], lines, _to_rgb(base.color), _to_rgb(base.bgcolor))
-
-
-def _ring_bell(display: _Display) -> None:
-    """Sound the bell in each tab that shows a responder's console."""
-    if display.console.member.is_responder:
-        for viewer in display.viewers:
-            viewer.bell()
 
 
 def _to_rgb(colour: Color | None) -> int:

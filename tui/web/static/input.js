@@ -1,5 +1,7 @@
 // Converts keyboard, mouse and resize events to the messages of tui/web/messages.py.
 
+import { confineSelection, copyPaneText } from "./selection.js";
+
 // The same limits as in tui/web/limits.py and tui/web/messages.py.
 const TEXT_CHARS_MAX = 64;
 const PASTE_CHARS_MAX = 2000;
@@ -16,6 +18,11 @@ const KEY_NAMES = {
 };
 // The ctrl keys that edit a line. The browser keeps the others, such as copy, paste, find and reload.
 const EDITING_KEYS = new Set("aekuw");
+// The punctuation keys that have actions, as they are in the US layout without and with shift.
+const US_PUNCTUATION = { Semicolon: ";:", Slash: "/?" };
+const NON_LATIN_CHARACTER = /^(?!\p{Script=Latin})[\p{L}\p{M}]$/u;
+// Safari reports the enter key that confirms a composition after its end, and marks it only with this key code.
+const COMPOSITION_KEY_CODE = 229;
 const CONTROL_CHARACTERS = /[\x00-\x1f\x7f-\x9f]/g;
 const CONTROL_CHARACTERS_IN_PASTE = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]/g;
 const LONE_SURROGATES = /\p{Surrogate}/gu;
@@ -28,6 +35,7 @@ export class Input {
   #keyboard = document.getElementById("keyboard");
   #screen;
   #send;
+  #lastKey = null;
   #wheelPx = 0;
   #wheelTimer = null;
   #resizeTimer = null;
@@ -41,6 +49,8 @@ export class Input {
     document.addEventListener("paste", (event) => this.#onPaste(event));
     this.#keyboard.addEventListener("input", (event) => event.isComposing || this.#sendTypedText());
     this.#keyboard.addEventListener("compositionend", () => this.#sendTypedText());
+    viewport.addEventListener("mousedown", (event) => confineSelection(this.#isEnabled ? event.target : null));
+    document.addEventListener("copy", copyPaneText);
     viewport.addEventListener("click", (event) => this.#onClick(event));
     viewport.addEventListener("wheel", (event) => this.#onWheel(event), { passive: true });
     new ResizeObserver(() => {
@@ -70,7 +80,8 @@ export class Input {
   }
 
   #onKeyDown(event) {
-    if (!this.#isEnabled || event.isComposing || event.metaKey) return;
+    this.#lastKey = event;
+    if (!this.#isEnabled || event.isComposing || event.keyCode === COMPOSITION_KEY_CODE || event.metaKey) return;
     const isOnButton = event.target instanceof HTMLButtonElement;
     if (event.key === "F6") {
       // The console uses the tab key, so the buttons need another key.
@@ -92,7 +103,9 @@ export class Input {
   #sendTypedText() {
     const text = this.#keyboard.value.replace(CONTROL_CHARACTERS, "");
     this.#keyboard.value = "";
-    if (text.length > TEXT_CHARS_MAX) this.#send({ type: "paste", text: truncate(text, PASTE_CHARS_MAX) });
+    const latin = text === this.#lastKey?.key ? latinCharacter(this.#lastKey) : "";
+    if (latin) this.#send({ type: "text", text, latin });
+    else if (text.length > TEXT_CHARS_MAX) this.#send({ type: "paste", text: truncate(text, PASTE_CHARS_MAX) });
     else if (text) this.#send({ type: "text", text: truncate(text, TEXT_CHARS_MAX) });
   }
 
@@ -133,5 +146,14 @@ function keyName(event) {
   if (Object.hasOwn(KEY_NAMES, event.key)) {
     return `${event.ctrlKey ? "ctrl+" : ""}${event.shiftKey ? "shift+" : ""}${KEY_NAMES[event.key]}`;
   }
-  return event.ctrlKey && EDITING_KEYS.has(event.key) ? `ctrl+${event.key}` : null;
+  const key = latinCharacter(event) || event.key;
+  return event.ctrlKey && EDITING_KEYS.has(key) ? `ctrl+${key}` : null;
+}
+
+/** For a letter of a non-Latin layout, return what its key types in the US layout, such as "d" for "в"; else "". */
+function latinCharacter({ key, code, shiftKey }) {
+  if (!NON_LATIN_CHARACTER.test(key)) return "";
+  const letter = /^Key([A-Z])$/.exec(code)?.[1];
+  const characters = letter ? letter.toLowerCase() + letter : US_PUNCTUATION[code];
+  return characters?.[Number(shiftKey)] ?? "";
 }

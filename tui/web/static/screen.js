@@ -4,6 +4,7 @@
 // selected, searched and read by a screen reader. Text from the server is only ever assigned to `textContent`.
 
 import { drawGlyph, isDrawn } from "./glyphs.js";
+import { markPanes } from "./selection.js";
 
 const ATTRIBUTES = ["bold", "dim", "italic", "underline", "strike"];
 const DIM = 1 << 1;
@@ -154,6 +155,7 @@ export class Screen {
       }
       context.globalAlpha = 1;
     }
+    markPanes(spans);
     replaceChangedSpans(this.#rowElements.children[y], spans);
   }
 

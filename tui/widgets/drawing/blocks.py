@@ -23,6 +23,13 @@ def visible_blocks(blocks: Sequence[Sequence[Row]], selected_index: int, height:
     )
 
 
+def block_at(blocks: Sequence[Sequence[Row]], selected_index: int, height: int, line: int) -> int | None:
+    """Return the index of the block that `render_visible_blocks` shows in row `line`, or None."""
+    room = height if sum(map(len, blocks)) <= height else height - 1
+    indexes = [index for index in visible_blocks(blocks, selected_index, room) for _ in blocks[index]] if blocks else []
+    return indexes[line] if 0 <= line < min(room, len(indexes)) else None
+
+
 def render_visible_blocks(
     blocks: Sequence[Sequence[Row]], selected_index: int, height: int, scroll_keys: str = "↑↓"
 ) -> list[Row]:

@@ -1,6 +1,6 @@
 """Clips, pads and wraps rows of styled text, and formats durations, numbers and lists.
 
-Every character is assumed to be one cell wide, so that `len` gives the width.
+Widths are in terminal cells. A wide character, such as 田, takes two.
 """
 
 from __future__ import annotations
@@ -8,9 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
-from textwrap import wrap as wrap_text
+
+from rich.cells import cell_len
 
 from cluster.text.phrases import join_words, pluralize
+from cluster.text.wrapping import wrap as wrap_text
 from tui.state import Row, Span
 
 SECOND_US = 1_000_000
@@ -26,7 +28,15 @@ ASCII_TRANSLATION = str.maketrans(
 
 def width_of(row: Iterable[Span]) -> int:
     """Return the width of the spans in cells."""
-    return sum([len(text) for text, _ in row])
+    return sum([len(text) if text.isascii() else cell_len(text) for text, _ in row])
+
+
+def first_cells(text: str, width: int) -> str:
+    """Return the longest start of `text` that fits in `width` cells."""
+    start = text[: max(0, width)]
+    while start and cell_len(start) > width:
+        start = start[:-1]
+    return start
 
 
 def clip(row: Iterable[Span], width: int) -> Row:
@@ -38,15 +48,16 @@ def clip(row: Iterable[Span], width: int) -> Row:
     for text, style in row:
         if not text:
             continue
-        if len(text) > remaining:
+        cells = len(text) if text.isascii() else cell_len(text)
+        if cells > remaining:
             if remaining > 0:
-                kept.append((text[: remaining - 1] + ELLIPSIS, style))
+                kept.append((first_cells(text, remaining - 1) + ELLIPSIS, style))
             elif kept:
                 last, last_style = kept[-1]
                 kept[-1] = (last[:-1] + ELLIPSIS, last_style)
             break
         kept.append((text, style))
-        remaining -= len(text)
+        remaining -= cells
     return tuple(kept)
 
 
@@ -99,10 +110,10 @@ def wrap_to_rows(
     text: str, width: int, style: str, prefix: str = "", prefix_style: str = "dim", lines_max: int = 3
 ) -> list[Row]:
     """Wrap `text` after `prefix` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
-    available = max(8, width - len(prefix))
+    available = max(8, width - cell_len(prefix))
     lines = _wrap_lines(text, available, lines_max)
     first: Row = ((prefix, prefix_style), (lines[0], style))
-    return [first, *(((" " * len(prefix), ""), (line, style)) for line in lines[1:])]
+    return [first, *(((" " * cell_len(prefix), ""), (line, style)) for line in lines[1:])]
 
 
 @lru_cache(maxsize=512)  # wrapping is slow, and the same text is shown in many frames
@@ -133,7 +144,7 @@ def pack_into_lines(entries: Iterable[str], width: int, separator: str = "  ") -
     """Join entries into lines of at most `width` cells, breaking only between entries."""
     lines: list[str] = []
     for entry in entries:
-        if lines and len(lines[-1]) + len(separator) + len(entry) <= width:
+        if lines and cell_len(lines[-1] + separator + entry) <= width:
             lines[-1] += separator + entry
         else:
             lines.append(entry)

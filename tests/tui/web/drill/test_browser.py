@@ -18,7 +18,17 @@ from playwright.async_api import Page, expect
 from scenarios.drill.report.history import load_all
 from tests.tui.web.browser import TIMEOUT_MS, Browser, screen_lines, wait_for_state, wait_for_text
 from tests.tui.web.drill.host_process import run_host
-from tests.tui.web.drill.stepped import CORRECT_LETTER, FIRST_AFFECTED, LEVEL, SEED, SPEC, SteppedDrill
+from tests.tui.web.drill.stepped import (
+    BOB,
+    CORRECT_LETTER,
+    FIRST_AFFECTED,
+    INSTRUCTOR,
+    LEVEL,
+    PLAN,
+    SEED,
+    SPEC,
+    SteppedDrill,
+)
 
 HINT = "<b>compare</b> the tokens"
 
@@ -106,6 +116,87 @@ async def test_team_completes_drill_and_downloads_post_mortem(
     links = {link.label.capitalize(): link.url for link in drill.site.links.values()}
     _, post_mortem = await complete_drill(browser, links, drill.complete_batches)
     assert str(tmp_path) not in post_mortem
+
+
+async def join_paged_drill(browser: Browser, drill: SteppedDrill, width: int) -> Page:
+    await drill.run_to_page()
+    page = await browser.open(drill.url(BOB), width=width, height=760)
+    await wait_for_text(page, "WELCOME")
+    await press(page, "Enter")
+    await wait_for_text(page, "LOG")
+    return page
+
+
+async def cell_position(page: Page, column: int, row: int) -> tuple[float, float]:
+    """Return the window coordinates of the left edge of a cell."""
+    lines = await screen_lines(page)
+    box = await page.locator("#graphics").bounding_box()
+    columns = max(map(len, lines))
+    return box["x"] + (column + 0.1) * box["width"] / columns, box["y"] + (row + 0.5) * box["height"] / len(lines)
+
+
+@pytest.mark.exhaustive
+async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, drill: SteppedDrill) -> None:
+    page = await join_paged_drill(browser, drill, 1280)
+    hint = (
+        "Compare the fencing tokens of the two workers that charged the same order, " * 2 + "then check the silences."
+    )
+    drill.shared.instruct(INSTRUCTOR, f"hint {hint}", lambda result: None)
+    await wait_for_text(page, "silences.")
+    lines = await screen_lines(page)
+    first = next(y for y, line in enumerate(lines) if line.startswith("│ Instructor: Compare"))
+    last = next(y for y, line in enumerate(lines) if line.startswith("│") and "silences." in line)
+    assert last > first
+    await page.mouse.move(*await cell_position(page, lines[first].index("Compare"), first))
+    await page.mouse.down()
+    await page.mouse.move(*await cell_position(page, lines[last].index("silences.") + len("silences."), last), steps=3)
+    await page.mouse.up()
+    await page.context.grant_permissions(["clipboard-read"])
+    await press(page, "ControlOrMeta+c")
+    assert await page.evaluate("navigator.clipboard.readText()") == hint
+
+    row = next(y for y, line in enumerate(lines) if "─ LOG" in line) + 2
+    await page.evaluate("getSelection().removeAllRanges()")
+    await page.mouse.click(*await cell_position(page, 20, row))
+    await wait_for_text(page, f"▸{lines[row][2:].partition('│')[0]}")
+    await press(page, "d")
+    await page.get_by_text(PLAN.choice_texts[2]).click()
+    await wait_for_text(page, "C is selected")
+
+
+@pytest.mark.exhaustive
+async def test_second_device_keeps_its_own_size(browser: Browser, drill: SteppedDrill) -> None:
+    laptop = await join_paged_drill(browser, drill, 1280)
+    before = len(await screen_lines(laptop))
+    phone = await browser.open(drill.url(BOB), width=390, height=500)
+    await wait_for_text(phone, "tab next pane")
+    await press(phone, "a")
+    await wait_for_text(laptop, "Bob ack")
+    lines = await screen_lines(laptop)
+    assert len(lines) == before > len(await screen_lines(phone))
+    assert "PROCESSES" in "".join(lines)
+
+
+@pytest.mark.exhaustive
+async def test_russian_layout_and_input_method(browser: Browser, drill: SteppedDrill) -> None:
+    page = await join_paged_drill(browser, drill, 1280)
+    devtools = await page.context.new_cdp_session(page)
+
+    async def press_physical(key: str, code: str, **fields: object) -> None:
+        await devtools.send("Input.dispatchKeyEvent", {"type": "keyDown", "key": key, "code": code, **fields})
+
+    await press_physical("в", "KeyD", text="в")
+    await wait_for_text(page, "ROOT CAUSE")
+    await press_physical("ц", "KeyW", text="ц")
+    await press_physical("в", "KeyD", text="в")
+    await wait_for_text(page, "Summary: в")
+    await press_physical("Enter", "Enter", windowsVirtualKeyCode=229)
+    await page.keyboard.type("x")
+    await wait_for_text(page, "Summary: вx")
+    await press_physical("г", "KeyU", modifiers=2)  # ctrl+u clears the line
+    await page.keyboard.type("y")
+    await wait_for_text(page, "Summary: y")
+    assert not drill.session.actions
 
 
 @pytest.mark.processes

@@ -9,7 +9,7 @@ from scenarios.drill.engine.team import Member, Role
 from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
 from tui.modes.drill.screens import ConsoleScreen, DebriefScreen
-from tui.modes.drill.view import LOG_PANE
+from tui.modes.drill.view import LOG_PANE, METRICS_PANE, PROCESSES_PANE
 from tui.state import Row
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.serving import load_styles
@@ -73,6 +73,51 @@ async def test_click_focuses_a_pane(drill: SteppedDrill) -> None:
     console = open_console(drill, BOB)
     console.click(5, next(y for y, line in enumerate(text_of(console).splitlines()) if "LOG" in line))
     assert console.store.ui.pane == LOG_PANE
+
+
+@pytest.mark.parametrize("size", [(80, 24), (141, 37)])
+@pytest.mark.parametrize(
+    ("keys", "text"),
+    [
+        (("d",), "D   "),
+        (("s",), "SEV3"),
+        (("m",), "ttl_ms"),
+        (("tab",) * (LOG_PANE - 1), "order=order-1008"),
+        (("tab",) * (METRICS_PANE - 1), "w2 lock"),
+        (("tab",) * (PROCESSES_PANE - 1), "w2  "),
+    ],
+    ids=["diagnosis", "severity", "setting", "log line", "event", "process"],
+)
+async def test_click_selects_the_row(drill: SteppedDrill, size: tuple[int, int], keys: tuple, text: str) -> None:
+    await drill.run_to_page()
+    console = open_console(drill, ANN)
+    console.size = size
+    press(console, *keys)
+    pane = console.focused_pane()
+    lines = text_of(console).splitlines()
+    column, line = next(
+        (row.index(text), y)
+        for y, row in enumerate(lines)
+        if text in row and (click := console._locate_click(row.index(text), y)) and click.pane == pane
+    )
+    clicked = lines[line][:column].rpartition("│")[2][1:] + text
+    console.click(column, line)
+    assert f"▸{clicked}" in text_of(console)
+
+
+@pytest.mark.parametrize("width", [80, 101, 141])
+async def test_wide_characters_survive_wrapping(drill: SteppedDrill, width: int) -> None:
+    await drill.run_to_page()
+    member = drill.site.add_responder("Zoë 田中")
+    text = "重複した請求を調査しています " * 4 + "w1 charged twice after its lock expired " * 2
+    drill.shared.execute(member, f"note {text}")
+    console = open_console(drill, member)
+    console.size = (width, 30)
+    press(console, "t")
+    assert_fits(console.render(), console.size)
+    assert "".join(text.split()) in "".join(text_of(console).replace("│", "").split())
+    press(console, "escape", ":", *"田" * 90, "x")
+    assert "田田x" in text_of(console)
 
 
 async def test_help_stops_scrolling_at_its_end_and_returns_to_the_previous_page(drill: SteppedDrill) -> None:

@@ -226,7 +226,7 @@ async def test_observers_are_limited_and_released(drill: SteppedDrill) -> None:
         async with join(drill, ANN) as ann:
             assert f"{OBSERVERS_MAX} observers" in ann.text
     await drill.wait_until(lambda: not drill.shared.count_connections(OBSERVER))
-    assert drill.site._observers == []
+    assert all(tab.console.member != OBSERVER for tab in drill.site._tabs)
 
 
 async def test_open_search_is_extended_by_new_batches(drill: SteppedDrill) -> None:

@@ -42,7 +42,7 @@ def _alert_rows(view: DrillView, alert: AlertState, width: int) -> list[Row]:
     )
     text = alert.describe(is_batch_running=view.is_batch_running)
     style = "text" if alert.is_firing else "dim"
-    if width_of(heading) + len(text) + 2 < width:
+    if width_of([*heading, (text, style)]) + 2 < width:
         return [(*heading, (f"  {text}", style))]
     return [heading, *wrap_to_rows(text, width - 4, style, "   ")]
 

@@ -11,7 +11,7 @@ from tui.modes.drill.panes.rendering import is_focused, overflow_key
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.blocks import render_visible_blocks
+from tui.widgets.drawing.blocks import block_at, render_visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
@@ -39,6 +39,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(
         render_visible_blocks(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii
     )
+
+
+def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
+    """Return the index of the change in row `line`, or None."""
+    blocks = [_change_rows(view, change, width, is_selected=False) for change in view.changes]
+    return block_at(blocks, selected_index(view, ui), height, line)
 
 
 def _change_rows(view: DrillView, change: Change, width: int, *, is_selected: bool) -> list[Row]:

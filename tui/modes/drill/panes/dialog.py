@@ -17,7 +17,7 @@ from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.blocks import render_visible_blocks
+from tui.widgets.drawing.blocks import block_at, render_visible_blocks
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 CHOICE_LETTERS = "ABCDEFGH"
@@ -39,39 +39,48 @@ DIALOG_TITLES = {
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the open dialog, or nothing if no dialog is open."""
     state = ui.mode_state(DrillState)
+    above, options, below = _lay_out(view, state, width)
+    listed = render_visible_blocks(options, _focus_index(state, options), height - len(above) - len(below))
+    return fit([*above, *(listed if options else ()), *below], width, height, ascii=ui.ascii)
+
+
+def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
+    """Return the index of the option in row `line`, or None."""
+    state = ui.mode_state(DrillState)
+    above, options, below = _lay_out(view, state, width)
+    return block_at(options, _focus_index(state, options), height - len(above) - len(below), line - len(above))
+
+
+def _focus_index(state: DrillState, options: list[list[Row]]) -> int:
+    return max(0, min(state.dialog_index, len(options) - 1))
+
+
+def _lay_out(view: DrillView, state: DrillState, width: int) -> tuple[list[Row], list[list[Row]], list[Row]]:
+    """Return the rows above the dialog's options, the rows of each option, and the rows below them."""
     match state.dialog:
         case "diagnose":
-            below = _summary_and_evidence_rows(view, width)
             root_causes = [
                 _diagnosis_rows(view, i, width, is_selected=i == state.dialog_index)
                 for i in range(len(view.root_causes))
             ]
-            shown = [*render_visible_blocks(root_causes, max(0, state.dialog_index), height - len(below)), *below]
+            return [], root_causes, _summary_and_evidence_rows(view, width)
         case "mitigate":
-            shown = render_visible_blocks(
-                [
-                    _setting_rows(setting, view, state, width, is_selected=i == state.dialog_index)
-                    for i, setting in enumerate(view.settings)
-                ],
-                state.dialog_index,
-                height,
-            )
+            settings = [
+                _setting_rows(setting, view, state, width, is_selected=i == state.dialog_index)
+                for i, setting in enumerate(view.settings)
+            ]
+            return [], settings, []
         case "hint":
-            shown = [(), *wrap_to_rows(HINT_CONFIRMATION.format(view.hint_cost), width - 2, "text", " ")]
+            return [(), *wrap_to_rows(HINT_CONFIRMATION.format(view.hint_cost), width - 2, "text", " ")], [], []
         case "resolve":
-            shown = _resolve_rows(view, width)
+            return _resolve_rows(view, width), [], []
         case "severity":
-            shown = [(), *_severity_rows(view, state, width)]
+            return [()], _severity_rows(view, state, width), []
         case "service":
-            shown = render_visible_blocks(
-                service.rows_per_paragraph(view, width), min(state.dialog_index, len(view.service.components)), height
-            )
+            return [], service.rows_per_paragraph(view, width), []
         case "pins":
-            selected = min(state.dialog_index, max(0, len(view.pins) - 1))
-            shown = render_visible_blocks(pins.rows_per_pin(view, width, selected), selected, height)
-        case _:
-            shown = []
-    return fit(shown, width, height, ascii=ui.ascii)
+            return [], pins.rows_per_pin(view, width, min(state.dialog_index, max(0, len(view.pins) - 1))), []
+    return [], [], []
 
 
 def _diagnosis_rows(view: DrillView, index: int, width: int, *, is_selected: bool) -> list[Row]:
@@ -109,12 +118,12 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
     return [(), *detail, *summary, ((" Evidence  ", "dim"), (evidence, "text" if view.pins else "dim"))]
 
 
-def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[Row]:
-    lines: list[Row] = []
+def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[list[Row]]:
+    lines = []
     for index, (severity, meaning) in enumerate(SEVERITIES.items()):
         is_selected = index == state.dialog_index
         lead = f"{'▸' if is_selected else ' '}SEV{severity} {'●' if severity == view.severity else ' '} "
-        lines += wrap_to_rows(meaning, width - 2, "title+cursor" if is_selected else "text", lead, "key")
+        lines.append(wrap_to_rows(meaning, width - 2, "title+cursor" if is_selected else "text", lead, "key"))
     return lines
 
 

@@ -13,7 +13,8 @@ import re
 from bisect import bisect
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
-from itertools import chain
+
+from rich.cells import cell_len, chop_cells
 
 from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.log_lines import LogEntry
@@ -169,9 +170,21 @@ def find_correlation_id(view: DrillView, ui: UiState) -> str:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render as many complete log lines around the selection as fit."""
+    lines = [row for _, row in _lay_out(view, ui, width, height)]
+    return fit(lines or [((_explain_empty_log(view, ui), "dim"),)], width, height, ascii=ui.ascii)
+
+
+def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
+    """Return the index in `matching_entries` of the log line in row `line`, or None."""
+    layout = _lay_out(view, ui, width, height)
+    return layout[line][0] if 0 <= line < len(layout) else None
+
+
+def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int, Row]]:
+    """Return the visible rows, each with the index of its log line."""
     shown = matching_entries(view, ui)
     if not shown:
-        return fit([((_explain_empty_log(view, ui), "dim"),)], width, height, ascii=ui.ascii)
+        return []
     selected = selected_index(shown, ui)
     cursor_index = selected if is_focused(ui, "log") else -1
     nearby = window_around(len(shown), selected, max(1, height))
@@ -186,7 +199,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             block if len(block) <= height else [*block[: height - 1], ((" … y copies the whole line", "dim"),)]
         )
     visible = visible_blocks(blocks, selected - nearby.start, height)
-    return fit([*chain(*(blocks[i] for i in visible))], width, height, ascii=ui.ascii)
+    return [(nearby[i], row) for i in visible for row in blocks[i]]
 
 
 def _render_line_prefix(view: DrillView, ui: UiState, entry: LogEntry, origin_width: int, *, is_selected: bool) -> Row:
@@ -224,10 +237,9 @@ def _wrap_fields(message: str, first_width: int, width: int) -> list[str]:
     lines = [""]
     for word in message.split():
         # Split a word only if it is longer than a whole row.
-        for start in range(0, len(word), width):
-            piece = word[start : start + width]
+        for piece in chop_cells(word, width) if cell_len(word) > width else (word,):
             joined = f"{lines[-1]} {piece}".lstrip()
-            if len(joined) <= (first_width if len(lines) == 1 else width):
+            if cell_len(joined) <= (first_width if len(lines) == 1 else width):
                 lines[-1] = joined
             else:
                 lines.append(piece)

@@ -31,6 +31,19 @@ def sorted_event_trends(view: DrillView) -> list[EventTrend]:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the charts, and below them as many event counts as fit."""
+    charts = _chart_rows(view, ui, width, height)
+    return fit([*charts, *_event_rows(view, ui, width, height - len(charts))], width, height, ascii=ui.ascii)
+
+
+def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
+    """Return the index of the event in row `line`, or None."""
+    names = [event.name for event in sorted_event_trends(view)]
+    top = len(_chart_rows(view, ui, width, height)) + 1
+    shown = window_around(len(names), selected_item_index(ui, names), height - top)
+    return shown[line - top] if 0 <= line - top < len(shown) else None
+
+
+def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     trends = signal_trends(view.observed_batches)
     charts: list[Row] = []
     if trends and height >= 1 + len(trends) + EVENT_ROWS_MIN:
@@ -39,7 +52,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         has_unscored = any(batch.state == BatchState.UNSCORED for batch in view.batches)
         if has_unscored and not baseline_observations(view.observed_batches):
             charts.append(((NO_BASELINE, "dim"),))
-    return fit([*charts, *_event_rows(view, ui, width, height - len(charts))], width, height, ascii=ui.ascii)
+    return charts
 
 
 def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:

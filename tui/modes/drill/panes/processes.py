@@ -12,7 +12,7 @@ from tui.modes.drill.panes.rendering import is_focused, overflow_key, selected_i
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.blocks import render_visible_blocks
+from tui.widgets.drawing.blocks import block_at, render_visible_blocks
 from tui.widgets.drawing.spans import fit, pad
 
 # Where each column starts, in cells from the left edge of the pane.
@@ -51,6 +51,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         height,
         ascii=ui.ascii,
     )
+
+
+def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
+    """Return the index of the process in row `line`, or None."""
+    names = [process.name for process in displayed_processes(view, ui)]
+    return block_at([[()] for _ in names], selected_item_index(ui, names), height - 1, line - 1)
 
 
 def _process_row(view: DrillView, process: ObservedProcess, *, is_running: bool, is_selected: bool) -> list[Span]:

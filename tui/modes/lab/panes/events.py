@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from functools import lru_cache
-from textwrap import wrap
 
 from cluster.telemetry.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
+from cluster.text.wrapping import wrap
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, server_label_width
