@@ -82,7 +82,9 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
         one, many: The unit in the singular and in the plural.
         rule: Count only the violations of this rule.
         distinct: Count several violations about the same item, such as one order, as one. The item is the first entry
-            of a violation's `subjects`.
+            of a violation's `subjects`, or with "text" the first word of its text. An item that is affected in several
+            batches counts once. A metric names no items, so its total is that of the worst batch.
+        seconds: The count is a time in seconds at time scale 1, and is converted to real seconds.
         oracle_metric: The name of a number that the oracle reports, to use as the impact.
         expression: A metric expression to use as the impact.
     """
@@ -90,7 +92,8 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
     one: str
     many: str
     rule: str = ""
-    distinct: bool = False
+    distinct: bool | Literal["text"] = False
+    seconds: bool = False
     oracle_metric: str = ""
     expression: str = msgspec.field(default="", name="is")
 
@@ -363,5 +366,5 @@ def impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> I
     yield from empty_text_errors(f"{key}.many", impact.many)
     if impact.expression:
         yield from expression_errors(f"{key}.is", impact.expression, processes)
-    if sum(map(bool, (impact.rule or impact.distinct, impact.oracle_metric, impact.expression))) > 1:
-        yield f"{key}: choose one way to count: `rule` and `distinct`, `oracle_metric`, or `expression`"
+    if sum(map(bool, (impact.rule, impact.oracle_metric, impact.expression))) > 1:
+        yield f"{key}: choose one way to count: `rule`, `oracle_metric`, or `expression`"

@@ -28,6 +28,7 @@ from scenarios.verdict.term_evaluators import (
 )
 
 EVALUATION_INTERVAL_NS = 100_000_000
+DURATION_FUNCTIONS = ("silence", "oldest")
 
 
 class ExpressionEvaluator:
@@ -53,7 +54,7 @@ class ExpressionEvaluator:
             value = evaluator.value(now_ns)
             if value is None:
                 return None
-            values.append(value / self._scale if evaluator.term.function in ("silence", "oldest") else value)
+            values.append(value / self._scale if evaluator.term.function in DURATION_FUNCTIONS else value)
         return values[0] - sum(values[1:])
 
 

@@ -72,9 +72,9 @@ def sample_drill(session: DrillSession, drill_spec: DrillSpec, session_id: Hasha
     # The customer impact of completed batches is the only metric built from ground truth, and the console shows it too.
     # All others come from the trainee's observations, never from the drill's plan or the incident's description.
     meter = ImpactMeter.for_drill(session.log(), drill_spec)
-    yield IMPACT.sample(
-        meter.count(batch for batch in session.batches if not (batch.invalid or batch.clean)), epoch=session_id
-    )
+    # Add up the batches, even if they affected the same items, so that the counter rises while the incident lasts.
+    impacts = (meter.count([batch]) for batch in session.batches if not (batch.invalid or batch.clean))
+    yield IMPACT.sample(sum(impacts), epoch=session_id)
     yield from _sample_alerts_and_actions(session, session_id)
     yield from _sample_events(batches, session_id)
     yield from _sample_latest_batch(batches)

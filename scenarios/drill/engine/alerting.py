@@ -16,9 +16,11 @@ from msgspec.structs import replace
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.trainee.observations import AlertState
 from scenarios.records.outcome import AlertFired
+from scenarios.spec.alerts import Alert
+from scenarios.spec.expressions import parse_terms
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import evaluate_test
-from scenarios.verdict.metrics import AlertEvaluator, format_message
+from scenarios.verdict.metrics import DURATION_FUNCTIONS, AlertEvaluator, format_message
 from scenarios.verdict.term_evaluators import wrap_record
 from scenarios.watch.messages import RecordLines
 
@@ -108,7 +110,7 @@ class AlertMonitor:
             # Never evaluate past the end of the workload: the lack of traffic would fire alerts.
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=is_final)
             if alert is not None:
-                self._unsent.append(alert)
+                self._unsent.append(replace(alert, message=self._format_message(evaluator.alert, alert.value)))
             if not hold:
                 self._update_state(evaluator, is_final=is_final)
         while self._unsent and not hold:
@@ -118,10 +120,19 @@ class AlertMonitor:
         rule = evaluator.alert
         value = evaluator.latest
         if evaluator.fired is not None and value is not None and evaluate_test(rule.when, value):
-            self._states[rule.name] = AlertState(rule.name, is_firing=True, message=format_message(rule, value))
+            self._states[rule.name] = AlertState(rule.name, is_firing=True, message=self._format_message(rule, value))
         elif (state := self._states.get(rule.name)) is not None:
             is_cleared = is_final and evaluator.fired is None
-            self._states[rule.name] = replace(state, is_firing=state.is_firing and not is_cleared, current=value)
+            current = None if value is None else self._to_real_time(rule, value)
+            self._states[rule.name] = replace(state, is_firing=state.is_firing and not is_cleared, current=current)
+
+    def _format_message(self, rule: Alert, value: float) -> str:
+        return format_message(rule, self._to_real_time(rule, value))
+
+    def _to_real_time(self, rule: Alert, value: float) -> float:
+        """Undo the rule's division of a duration by the time scale, so that the value agrees with the logs."""
+        is_duration = all(term.function in DURATION_FUNCTIONS for term in parse_terms(rule.expression))
+        return value * self.scale if is_duration and not rule.compare_to else value
 
     def finish_baseline_batch(self) -> None:
         """Store the metrics of a batch before the incident in `baselines`."""

@@ -65,5 +65,5 @@ class LoadSamples:
 def describe_scale_change(before: float, after: float) -> str:
     """Return the notice that the drill's time scale has changed."""
     if after > before:
-        return f"the host is busy, so the drill slowed down from time scale {before:g} to {after:g}"
-    return f"the host is less busy, so the drill sped up from time scale {before:g} to {after:g}"
+        return f"the drill slowed down from time scale {before:g} to {after:g}, because of the load on the host"
+    return f"the drill sped up from time scale {before:g} to {after:g}, because the load on the host fell"

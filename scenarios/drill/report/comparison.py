@@ -17,6 +17,7 @@ from statistics import fmean, median
 import msgspec
 
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability
+from scenarios.drill.report.debrief.timeline import describe_plan
 from scenarios.drill.report.results import Result, find_spec
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import PART_NAMES, Reason
@@ -107,8 +108,7 @@ def _compare_people(rules_version: int, results: Sequence[Result]) -> Comparison
         drills[names.setdefault(key, result.person)].append(result.drill)
     people = sorted((_summarize(name, own) for name, own in drills.items()), key=lambda person: -person.mean_score)
     exercises = {
-        frozenset((drill.log.plan.slug, drill.log.plan.seed, drill.log.plan.level) for drill in own)
-        for own in drills.values()
+        frozenset((drill.log.plan.slug, describe_plan(drill.log.plan)) for drill in own) for own in drills.values()
     }
     return Comparison(
         rules_version, tuple(people), _summarize("", [result.drill for result in results]), len(exercises) == 1

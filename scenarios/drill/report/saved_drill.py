@@ -62,6 +62,13 @@ class SavedDrill(msgspec.Struct, frozen=True):
         return "ended early" if self.stop_reason in (ENDED_EARLY, QUIT) else "interrupted"
 
     @property
+    def minimal_fix(self) -> tuple[str, ...]:
+        """The fewest setting changes that fix the drill's cause; empty if they are unknown."""
+        if self.spec is not None and (cause := self.spec.drill.active_cause) is not None:
+            return cause.fix
+        return self.effects.minimal_fix if self.effects is not None else ()
+
+    @property
     def has_final_score(self) -> bool:
         """Whether the drill reflects the trainee's performance: it was finished and has a valid score."""
         return self.ended and not self.score.unscored_reason

@@ -8,7 +8,7 @@ Each batch has its own `GroundTruth`. The trainee sees none of it before the deb
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 import msgspec
 
@@ -16,6 +16,7 @@ SIDE_EFFECT_WEIGHT = 1 / 3  # relative to one of the incident's own violations
 # A change that serves less than this share of the requests served before it is an outage, not a mitigation.
 MITIGATION_SERVED_RATIO_MIN = 0.5
 
+IMPACT_ITEMS_MAX = 1_000  # per batch, to bound the size of a saved drill
 # Words that are ignored in an answer, so that "I think it was worker w1" is read as "w1".
 _FILLER_WORDS = frozenset(
     re.findall(
@@ -85,6 +86,7 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
         evidence: Maps a log file, such as "ledger/payd", to the line numbers that show the root cause or the impact.
         details: The correct answers to the drill's question, such as node names or release ids.
         impact: The customer impact in the incident's own unit, such as orders charged twice; None if it has no unit.
+        impact_items: The distinct items that `impact` counts, such as order IDs, up to `IMPACT_ITEMS_MAX`.
     """
 
     evidence: dict[str, tuple[int, ...]] = {}
@@ -93,10 +95,18 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     faults: tuple[InjectedFault, ...] = ()
     examples: tuple[EvidenceExample, ...] = ()
     side_effects: tuple[SideEffect, ...] = ()
+    impact_items: tuple[str, ...] = ()
 
     @property
     def side_effect_count(self) -> int:
         return sum(effect.count for effect in self.side_effects)
+
+
+def total_impact(truths: Sequence[GroundTruth]) -> int:
+    """Add up the impact of several batches. An item that more than one of them names counts once."""
+    items = {item for truth in truths for item in truth.impact_items}
+    worst = max((truth.impact or 0 for truth in truths if truth.impact_items), default=0)  # its list may be cut off
+    return max(len(items), worst) + sum(truth.impact or 0 for truth in truths if not truth.impact_items)
 
 
 def matches_detail(answer: str, details: Iterable[str], question: str = "") -> bool:

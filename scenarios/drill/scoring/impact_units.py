@@ -17,6 +17,7 @@ from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.scoring.ground_truth import total_impact
 from scenarios.spec.drill import DrillSpec
 from scenarios.verdict.metrics import expression_sources
 
@@ -50,12 +51,14 @@ class ImpactMeter(msgspec.Struct, frozen=True):
     Attributes:
         singular, plural: The name of the unit, such as "order charged twice".
         work_noun: What descriptions call the service's completed work, such as "requests served".
+        is_distinct: Whether the unit is an item, such as a key, that several batches can affect.
     """
 
     singular: str = "violation"
     plural: str = "violations"
     source: ImpactSource = ImpactSource.VIOLATIONS
     work_noun: str = _DEFAULT_WORK_NOUN
+    is_distinct: bool = False
 
     @classmethod
     def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
@@ -77,15 +80,26 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         )
         if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
             source = ImpactSource.MEASURED if unit.expression or unit.oracle_metric else ImpactSource.DERIVED
-            return cls(unit.one, unit.many, source, work)
+            return cls(unit.one, unit.many, source, work, bool(unit.distinct))
         if slug == LAB:
             return cls("second with an alert firing", "seconds with an alert firing")
         return cls(work_noun=work)
 
     def count(self, batches: Iterable[BatchResult]) -> int:
+        """Return the total impact. An item that several batches affected counts once."""
         if self.source is ImpactSource.VIOLATIONS:
             return sum(batch.violations for batch in batches)
-        return sum(batch.truth.impact or 0 for batch in batches)
+        truths = [batch.truth for batch in batches]
+        if self.is_distinct and self.source is ImpactSource.MEASURED:
+            return max((truth.impact or 0 for truth in truths), default=0)
+        return total_impact(truths)
+
+    def format_total(self, batches: Sequence[BatchResult]) -> str:
+        """Format `count` with its unit. If the batches may have affected different items, it is a lower bound."""
+        count = self.count(batches)
+        has_unnamed_items = any(len(batch.truth.impact_items) < (batch.truth.impact or 0) for batch in batches)
+        may_differ = has_unnamed_items and count < sum(self.count([batch]) for batch in batches)
+        return f"{'at least ' if may_differ else ''}{self.format(count)}"
 
     def format(self, count: int) -> str:
         return format_count(count, self.singular, self.plural)
@@ -99,7 +113,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         for batch in batches if self.source is not ImpactSource.VIOLATIONS else ():
             side_effects.update({(effect.one, effect.many): effect.count for effect in batch.truth.side_effects})
         shares = [batch.served for batch in batches if batch.served < SERVED_MIN]
-        parts = [self.format(count)] if count or not (other or side_effects or shares) else []
+        parts = [self.format_total(batches)] if count or not (other or side_effects or shares) else []
         parts += [format_count(number, *names) for names, number in side_effects.items()]
         if other:
             parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
@@ -118,8 +132,8 @@ class ImpactMeter(msgspec.Struct, frozen=True):
 
     def describe_clean(self, batches: Sequence[BatchResult]) -> str:
         """Describe clean batches: "no impact", or "passed the correctness checks, with 3 delayed orders"."""
-        if count := self.count(batches):
-            return f"passed the correctness checks, with {self.format(count)}"
+        if self.count(batches):
+            return f"passed the correctness checks, with {self.format_total(batches)}"
         # If the count comes from a metric, do not claim "no impact": 0 may mean that the drill was saved by an earlier
         # version of faultline, which did not measure the impact.
         return "passed the correctness checks" if self.source is ImpactSource.MEASURED else "no impact"

@@ -13,7 +13,13 @@ from itertools import pairwise
 from pathlib import Path
 
 from scenarios.catalog import load_incident
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, SideEffect, distinct_examples
+from scenarios.drill.scoring.ground_truth import (
+    IMPACT_ITEMS_MAX,
+    EvidenceExample,
+    GroundTruth,
+    SideEffect,
+    distinct_examples,
+)
 from scenarios.drill.scoring.injected_faults import INTERRUPTING_FAULTS, describe_faults, read_fault_periods
 from scenarios.drill.trainee.observer import observe_run
 from scenarios.records import Records, RecordsDamaged
@@ -90,6 +96,7 @@ class TruthResolver:
             evidence=_group_by_file(evidence),
             details=() if drill.detail is None else self._add_raft_node_ids(self._answer_detail_question(drill.detail)),
             impact=None if drill.impact is None else self._count_impact(drill.impact),
+            impact_items=() if drill.impact is None else self._list_impact_items(drill.impact)[:IMPACT_ITEMS_MAX],
             faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
             examples=distinct_examples(
                 self._choose_example(rule, lines) for rule, lines in selected if lines and rule.shows
@@ -240,17 +247,24 @@ class TruthResolver:
     def _count_impact(self, unit: ImpactUnit) -> int | None:
         """Count the run's customer impact in `unit`. Return None if the count is unknown."""
         # If the count comes from a metric, even a run without violations can have an impact.
+        factor = self._records.params().scale if unit.seconds else 1
         if unit.expression:
-            return max(0, round(evaluate_metric(unit.expression, self._records)))
+            return max(0, round(factor * evaluate_metric(unit.expression, self._records)))
         if unit.oracle_metric:
             value = self._outcome.metrics.get(unit.oracle_metric)
             if value is None:
                 return None if self._violations else 0
-            return round(value)
+            return round(factor * value)
+        counted = self._list_impact_items(unit) if unit.distinct else self._violations_of_kind(unit.rule)
+        return round(factor * len(counted))
+
+    def _list_impact_items(self, unit: ImpactUnit) -> tuple[str, ...]:
+        if not unit.distinct or unit.expression or unit.oracle_metric:
+            return ()
         violations = self._violations_of_kind(unit.rule)
-        if unit.distinct:
-            return len({(violation.subjects or (violation.text,))[0] for violation in violations})
-        return len(violations)
+        if unit.distinct == "text":
+            return tuple(sorted({violation.text.partition(" ")[0].rstrip(":") for violation in violations}))
+        return tuple(sorted({(violation.subjects or (violation.text,))[0] for violation in violations}))
 
 
 def _parse_citations(violations: Iterable[Violation]) -> Iterator[LinePosition]:

@@ -66,10 +66,12 @@ def format_comparison(result_set: ResultSet) -> str:
     """Format a table for each exercise, the averages and weak areas per person, and notes on what was left out."""
     if not result_set.results:
         return "These files contain no drills."
-    groups: dict[tuple[str, int, int, int], list[Result]] = {}
+    groups: dict[tuple[str, int, int, str, int], list[Result]] = {}
     for result in result_set.results:
         plan = result.drill.log.plan
-        groups.setdefault((plan.slug, plan.seed, plan.level, result.drill.log.rules_version), []).append(result)
+        groups.setdefault((plan.slug, plan.seed, plan.level, plan.cause, result.drill.log.rules_version), []).append(
+            result
+        )
     blocks = [list(_format_exercise_lines(results)) for results in groups.values()]
     for comparison in compare(result_set.results):
         if comparison.overall.drill_count > 1:
@@ -118,8 +120,9 @@ def _align_columns(rows: Sequence[Sequence[str]]) -> list[str]:
 
 def _format_exercise_lines(results: Sequence[Result]) -> Iterator[str]:
     log = results[0].drill.log
+    cause = f", cause {log.plan.cause}" if log.plan.cause else ""
     yield mask_controls(
-        f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}, scoring rules {log.rules_version}"
+        f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}{cause}, scoring rules {log.rules_version}"
     )
     parts = [part for part in PART_NAMES if any(part in result.drill.score.max_points for result in results)]
     rows = []

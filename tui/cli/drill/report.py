@@ -34,6 +34,7 @@ from scenarios.drill.report.debrief.score_breakdown import (
     explain_parts,
     explain_penalties,
 )
+from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
@@ -104,7 +105,9 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
         yield "team" if log.is_team_effort else "trainee", drill.trainee
     for participant in list_participants(log):
         yield participant.role.value, f"{participant.name}: {participant.activity}"
-    yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules_version}"
+    yield "drill", f"{describe_plan(log.plan)}, scoring rules {log.rules_version}"
+    if scales := describe_scales(log):
+        yield "time scale", scales
     if drill.stop_reason not in ("", ENDED_EARLY, QUIT):
         yield "stopped", drill.stop_reason
     yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
@@ -152,8 +155,8 @@ def _list_change_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple
             for record in group.records
         ]
         yield "changed", f"{', '.join(changes)}: {group.describe(meter)}"
-    if drill.effects is not None and drill.effects.minimal_fix:
-        yield "fix", f"{join_names(drill.effects.minimal_fix)} (minimal fix)"
+    if drill.minimal_fix:
+        yield "fix", f"{join_names(drill.minimal_fix)} (minimal fix)"
 
 
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
@@ -173,7 +176,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
                 "why": served_note,
             }
         )
-    report = {**asdict(drill), "changed": changed, "cure": effects.minimal_fix if effects is not None else ()}
+    report = {**asdict(drill), "changed": changed, "cure": with_effects(drill).minimal_fix}
     if drill.log.members:
         report["participants"] = list_participants(drill.log)
     return report

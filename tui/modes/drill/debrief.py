@@ -75,6 +75,7 @@ def build_debrief(
         slug=spec.slug,
         title=spec.scenario.title,
         seed=log.plan.seed,
+        cause=log.plan.cause,
         total=score.total,
         unscored_reason=score.unscored_reason,
         recovered=score.recovered,
@@ -90,7 +91,7 @@ def build_debrief(
         mitigations=_list_mitigations(drill, spec, meter),
         lesson=" ".join(spec.drill.lesson.split()),
         action_items=_list_action_items(IncidentFacts(drill, spec)),
-        effects=None if spec.slug == LAB else _summarize_effects(log, measured_effects, warnings),
+        effects=None if spec.slug == LAB else _summarize_effects(drill, measured_effects, warnings),
         summary=last_note(log),
         penalties=tuple(LostPoints(*penalty) for penalty in explain_penalties(drill)),
         incomparable_reason=explain_incomparability(drill),
@@ -103,10 +104,11 @@ def build_debrief(
     )
 
 
-def _summarize_effects(log: DrillLog, effects: Effects | None, warnings: tuple[str, ...]) -> EffectsSummary:
+def _summarize_effects(drill: SavedDrill, effects: Effects | None, warnings: tuple[str, ...]) -> EffectsSummary:
     """List the measured effect of each setting on its own, marking those that the trainee changed."""
+    log = drill.log
     if effects is None:
-        return EffectsSummary(warnings=warnings)
+        return EffectsSummary(minimal_fix=drill.minimal_fix if log.plan.cause else (), warnings=warnings)
     trainee_settings = {action.action.argument for action in log.actions if action.action.verb == Verb.MITIGATE}
     settings = tuple(
         SettingEffect(

@@ -127,4 +127,5 @@ class Debrief(msgspec.Struct, frozen=True):
     expected_severity: int | None = None
     summary: str = ""  # written by the trainee
     impact_unit: str = "violations"  # a plural noun for `DebriefedBatch.impact`
+    cause: str = ""  # the value of `--cause` that repeats the drill
     command_argument: str = ""  # the slug or path that selects the incident in a suggested command

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from cluster.text.phrases import format_count
 from scenarios.drill.effects import SERVED_TOLERANCE
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
@@ -55,11 +56,15 @@ class ObservedEffect(NamedTuple):
 
 
 class ChangeGroup(NamedTuple):
-    """The trainee's setting changes that first applied to the same batch, and the batches that show their effect."""
+    """The trainee's setting changes that first applied to the same batch, and the batches that show their effect.
+
+    `unscored_runs` is the number of runs without a valid result that started after the changes.
+    """
 
     records: tuple[ActionRecord, ...]
     batch_before: BatchResult | None
     batch_after: BatchResult | None
+    unscored_runs: int = 0
 
     @property
     def effect(self) -> ObservedEffect:
@@ -74,8 +79,10 @@ class ChangeGroup(NamedTuple):
 
     def describe(self, meter: ImpactMeter) -> str:
         """Describe the effect: `10 orders charged twice (batch 3) → clean (batch 4)`."""
+        if self.batch_after is None and self.unscored_runs:
+            return f"effect unknown: {format_count(self.unscored_runs, 'run')} after the change had no valid result"
         if self.batch_after is None:
-            return "effect unknown: no requests ran after the change"
+            return "effect unknown: no complete batch ran after the change"
         after = f"{meter.describe_batch(self.batch_after)} (batch {self.batch_after.number})"
         if self.batch_before is None:
             return after
@@ -98,7 +105,8 @@ def group_changes(log: DrillLog) -> list[ChangeGroup]:
         if len(earlier) > 1 and earlier[-1].ended_s > group[0].effective_s and index - 1 not in records:
             earlier.pop()
         after = affected[index] if index < len(affected) else None
-        groups.append(ChangeGroup(tuple(group), earlier[-1] if earlier else None, after))
+        unscored_runs = sum(run.invalid and run.began_s >= group[0].effective_s for run in log.batches)
+        groups.append(ChangeGroup(tuple(group), earlier[-1] if earlier else None, after, unscored_runs))
     return groups
 
 

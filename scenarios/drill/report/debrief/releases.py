@@ -63,7 +63,9 @@ def format_release(log: DrillLog, release: ReleaseEvent) -> str:
         # Drills under version 1 of the scoring rules have no release IDs.
         return f"release: {', '.join(release.settings)}"
     names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
-    return f"{'release' if len(release.settings) == 1 else 'releases'} {names}"
+    # From version 3 on, the console shows when a release was deployed, which is before the event.
+    verb = " took effect" if log.rules_version >= 3 else ""
+    return f"{'release' if len(release.settings) == 1 else 'releases'} {names}{verb}"
 
 
 def describe_release(log: DrillLog, release: ReleaseEvent) -> str:

@@ -218,7 +218,7 @@ def _items_for_missing_fix(facts: IncidentFacts, applied_or_listed: set[SettingC
 
     Leave out the changes in `applied_or_listed`, which are in effect or belong to another item.
     """
-    fix = facts.drill.effects.minimal_fix if facts.drill.effects is not None else ()
+    fix = facts.drill.minimal_fix
     missing = tuple(change for change in fix if change not in applied_or_listed)
     if missing and facts.impacted_batches and not facts.recovery_batches:
         extent = "the minimal fix" if missing == fix else "part of the minimal fix"
@@ -228,7 +228,7 @@ def _items_for_missing_fix(facts: IncidentFacts, applied_or_listed: set[SettingC
 def _items_for_remediation(facts: IncidentFacts, items: list[PostmortemItem]) -> list[PostmortemItem]:
     if not facts.meter.count(facts.impacted_batches) or any(item.kind == "remediate" for item in items):
         return []
-    impact = facts.meter.format(facts.meter.count(facts.impacted_batches))
+    impact = facts.meter.format_total(facts.impacted_batches)
     return [
         PostmortemItem("remediate", f"Remediate the customer impact: {impact}. Changing a setting does not undo it.")
     ]

@@ -17,7 +17,7 @@ from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, fo
 from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.releases import ReleaseRole, format_release, list_release_events
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
-from scenarios.drill.report.debrief.timeline import list_distinct_alerts
+from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales, list_distinct_alerts
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
 from scenarios.drill.report.postmortem.facts import IncidentFacts
@@ -95,7 +95,8 @@ def _format_header(facts: IncidentFacts) -> str:
         "Severity": _describe_severity(facts),
         capitalize(facts.responder_noun): facts.drill.responder_label or "not named",
         "Status": _describe_status(facts),
-        "Drill": f"{plan.slug}, level {plan.level}, seed {plan.seed}",
+        "Drill": f"{plan.slug}, {describe_plan(plan)}",
+        "Time scale": describe_scales(facts.log),
     }
     return _format_bullets(f"**{label}:** {escape_markdown(value)}" for label, value in fields.items() if value)
 
@@ -122,9 +123,7 @@ def _describe_status(facts: IncidentFacts) -> str:
     elif facts.recovery_batches:
         status = "recovered, but not marked as resolved"
     else:
-        status = (
-            "ongoing" if facts.log.valid_affected_batches[-1] in facts.impacted_batches else "recovery not confirmed"
-        )
+        status = "ongoing" if facts.is_ongoing else "recovery not confirmed"
     return status if facts.drill.ended else f"{status} (the drill was {facts.drill.stop_label})"
 
 
@@ -173,10 +172,12 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
         return ""
     if facts.mitigated_s is None:
         if facts.log.valid_affected_batches[-1].clean:
-            return "The last batch of requests was clean, but one batch does not confirm a recovery."
+            return "The last scored batch of requests was clean, but one batch does not confirm a recovery."
         if facts.log.valid_affected_batches[-1] in facts.host_limited_batches:
             return "A verified fix was in place, but throughput in the last batch was too low to confirm a recovery."
-        return "The service had not recovered when the drill ended."
+        if facts.is_ongoing:
+            return "The service had not recovered when the drill ended."
+        return f"Whether the service recovered after {format_batches(facts.impacted_batches[-1:])} is unknown."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
         return f"The service recovered without any change by the {facts.responder_noun}."
     if facts.page_s is None:
@@ -199,16 +200,18 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
     if impacted := facts.impacted_batches:
         began = facts.format_time(impacted[0].began_s)
         ended = facts.format_time(impacted[-1].ended_s)
-        measured = format_count(len(facts.log.valid_affected_batches), "batch", "batches")
-        ongoing = (
-            ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected_batches[-1] else ""
-        )
+        measured = format_count(len(facts.log.valid_affected_batches), "scored batch", "scored batches")
+        ongoing = ", and still ongoing when the drill ended" if facts.is_ongoing else ""
         at_least = "at least " if facts.unmeasured_batches else ""
         items += [
             f"Total: {facts.meter.describe(impacted)}",
             f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
+        if (summed := sum(facts.meter.count([batch]) for batch in impacted)) > facts.meter.count(impacted):
+            items.append(
+                f"Repeats: the counts of the batches add up to {summed:,}, but an item can be in several batches"
+            )
         if facts.meter.source is ImpactSource.MEASURED:
             items.append("Method: the total covers only the batches that failed the service's correctness checks")
         if facts.meter.source is ImpactSource.VIOLATIONS and not facts.is_lab and facts.meter.count(impacted):
@@ -302,7 +305,7 @@ def _detection_section(facts: IncidentFacts) -> Iterator[str]:
         yield "No alert fired."
         return
     first, *later = list_distinct_alerts(facts.log)
-    items = [describe_alert(first.name, first.message)]
+    items = [describe_alert(facts.log, first)]
     for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
         delay_s = -facts.seconds_from_page(onset.began_s)
         delay = f"{format_duration(abs(delay_s))} {'after' if delay_s >= 0 else 'before'}"

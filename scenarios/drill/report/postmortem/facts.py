@@ -108,6 +108,13 @@ class IncidentFacts:
         return bool(self.unmeasured_batches) and not self.impacted_batches
 
     @property
+    def is_ongoing(self) -> bool:
+        """Whether the last run was impacted, and no setting was changed since it started."""
+        last = self.log.batches[-1]
+        changes = (record for record in self.log.actions if record.action.verb == Verb.MITIGATE)
+        return last in self.impacted_batches and all(record.at_s <= last.began_s for record in changes)
+
+    @property
     def batches_with_injected_faults(self) -> list[BatchResult]:
         """The batches with faults that the incident spec injected, such as a paused process."""
         return [batch for batch in self.log.batches if batch.affected and batch.truth.faults]

@@ -13,13 +13,15 @@ from typing import NamedTuple
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord, last_action
 from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events
-from scenarios.drill.report.debrief.timeline import list_distinct_alerts
+from scenarios.drill.report.debrief.timeline import list_distinct_alerts, list_scale_changes, qualify_alert
 from scenarios.drill.report.postmortem.facts import IncidentFacts
 from scenarios.drill.report.postmortem.phrases import capitalize, format_batches
 from scenarios.drill.scoring.impact_units import format_duration
 from scenarios.drill.trainee.actions import Verb
+from scenarios.records.outcome import AlertFired
 
 _TimedText = tuple[float, str]  # seconds since the drill started, and what happened
 
@@ -52,7 +54,8 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     """Return the events in time order. Pins and the responder's summary are included only with `complete`."""
     log = facts.log
     events = [Event(*entry) for entry in (*_release_events(facts), *_batch_events(facts), *_fault_events(facts))]
-    events += [Event(alert.at_s, describe_alert(alert.name, alert.message)) for alert in list_distinct_alerts(log)]
+    events += [Event(alert.at_s, describe_alert(log, alert)) for alert in list_distinct_alerts(log)]
+    events += [Event(at_s, capitalize(text)) for at_s, text in list_scale_changes(log)]
     events += [event for record in log.actions for event in _action_events(facts, record, complete=complete)]
     events += [
         Event(remark.at_s, f"{_REMARK_TEXTS.get(remark.kind, 'Instructor')}: {remark.text}", remark.actor or "")
@@ -76,8 +79,8 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     return sorted(events, key=lambda event: event.at_s)
 
 
-def describe_alert(name: str, message: str) -> str:
-    return f"Alert {name} fired{f': {message}' if message else ''}"
+def describe_alert(log: DrillLog, alert: AlertFired) -> str:
+    return f"Alert {alert.name} fired{f': {alert.message}' if alert.message else ''}{qualify_alert(log, alert)}"
 
 
 def _release_events(facts: IncidentFacts) -> Iterator[_TimedText]:
@@ -173,6 +176,8 @@ def _describe_resolve(facts: IncidentFacts, request: ActionRecord) -> str:
 
 def describe_change(facts: IncidentFacts, record: ActionRecord) -> str:
     """Describe a mitigation by the responder, such as "Set fencing=on" or "Repair crew dispatched"."""
+    if record.release:
+        return f"Rolled back {record.release} to {record.action.argument}"
     name, _, value = record.action.argument.partition("=")
     # The lab drill (a fault in a Raft cluster) records these one-off operations as if they were setting changes.
     operations = {

@@ -13,6 +13,7 @@ from scenarios.drill.engine.action_records import answers_to
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.questions import Answer, Question, Topic, parse_answer
+from scenarios.drill.scoring.ground_truth import total_impact
 from scenarios.drill.scoring.rules.assessment import mitigation_time_s
 from scenarios.drill.scoring.rules.timeliness import late_deduction, longest_update_gap_s
 from scenarios.drill.scoring.score import COMMUNICATION_PART, Deduction, Reason, ResponseTimes
@@ -147,7 +148,8 @@ def _find_correction(log: DrillLog, question: Question, answer: Answer, at_s: fl
         case Topic.ONGOING:
             return "" if _may_be_over(log, at_s) else "the last batch had customer impact"
         case Topic.AFFECTED:
-            when_asked = sum(batch.truth.impact or 0 for batch in _impacted_batches(log, question.at_s))
+            # The trainee may count distinct items, or add up the counts that the console shows for each batch.
+            when_asked = total_impact([batch.truth for batch in _impacted_batches(log, question.at_s)])
             when_answered = sum(batch.truth.impact or 0 for batch in _impacted_batches(log, at_s))
             if when_asked / COUNT_TOLERANCE_FACTOR <= answer.value <= when_answered * COUNT_TOLERANCE_FACTOR:
                 return ""

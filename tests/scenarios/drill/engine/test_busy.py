@@ -90,7 +90,7 @@ async def run_under_load(needs: list[float], monkeypatch: pytest.MonkeyPatch) ->
     said: list[str] = []
     drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 6), listener=said.append)
     drill.load_probes.measure_required_scale = lambda: needs[min(len(drill.batches), len(needs) - 1)]
-    return await drill.run(), [text for text in said if text.startswith("the host")]
+    return await drill.run(), [text for text in said if "the host" in text]
 
 
 async def test_drill_slows_down_on_a_busy_host_and_stays_scored(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -101,7 +101,7 @@ async def test_drill_slows_down_on_a_busy_host_and_stays_scored(monkeypatch: pyt
         (2, 4, False),
         (3, 4, False),
     ]
-    assert notices == ["the host is busy, so the drill slowed down from time scale 1 to 4"]
+    assert notices == ["the drill slowed down from time scale 1 to 4, because of the load on the host"]
     assert log.target_multiplier == 4
     assert unscored_reason(replace(log, batches=(log.batches[1], log.batches[-1])), log.valid_affected_batches) == ""
 
@@ -109,7 +109,7 @@ async def test_drill_slows_down_on_a_busy_host_and_stays_scored(monkeypatch: pyt
 async def test_drill_speeds_up_again_but_keeps_the_longer_targets(monkeypatch: pytest.MonkeyPatch) -> None:
     log, notices = await run_under_load([4, 1], monkeypatch)
     assert [run.scale for run in log.batches] == [1, 4, 2, 1, 1, 1, 1]
-    assert notices[-1] == "the host is less busy, so the drill sped up from time scale 2 to 1"
+    assert notices[-1] == "the drill sped up from time scale 2 to 1, because the load on the host fell"
     assert log.target_multiplier == 4
 
 

@@ -109,7 +109,7 @@ def test_status_follows_the_last_batches(pattern: str, status: str, is_ongoing: 
 def test_unserved_requests_and_invalid_batches_are_stated() -> None:
     impact = sections(build_drill("..✖!½"))["Impact"]
     assert "Total: 15 orders charged twice, only 50% of requests served in the worst batch" in impact
-    assert "Extent: 2 of 2 batches of requests since the incident began (batches 3, 5)" in impact
+    assert "Extent: 2 of 2 scored batches of requests since the incident began (batches 3, 5)" in impact
     assert "Not counted: 1 run without a valid result (batch 4)" in impact
 
 

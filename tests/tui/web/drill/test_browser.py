@@ -155,7 +155,7 @@ async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, dri
     await press(page, "ControlOrMeta+c")
     assert await page.evaluate("navigator.clipboard.readText()") == hint
 
-    row = next(y for y, line in enumerate(lines) if "─ LOG" in line) + 2
+    row = next(y for y, line in enumerate(lines) if " INFO " in line)
     await page.evaluate("getSelection().removeAllRanges()")
     await page.mouse.click(*await cell_position(page, 20, row))
     await wait_for_text(page, f"▸{lines[row][2:].partition('│')[0]}")

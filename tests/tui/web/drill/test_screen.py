@@ -83,7 +83,7 @@ async def test_click_focuses_a_pane(drill: SteppedDrill) -> None:
         (("s",), "SEV3"),
         (("m",), "ttl_ms"),
         (("tab",) * (LOG_PANE - 1), "order=order-1008"),
-        (("tab",) * (METRICS_PANE - 1), "w2 lock"),
+        (("tab",) * (METRICS_PANE - 1), "w1 "),
         (("tab",) * (PROCESSES_PANE - 1), "w2  "),
     ],
     ids=["diagnosis", "severity", "setting", "log line", "event", "process"],

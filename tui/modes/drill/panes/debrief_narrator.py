@@ -42,7 +42,7 @@ def describe_outcome(debrief: Debrief) -> tuple[str, str]:
     if debrief.recovered:
         return "Service recovered, but your diagnosis was incorrect.", "warn"
     return (
-        "Correct diagnosis, but the service did not recover."
+        "Correct diagnosis, but no recovery was confirmed."
         if debrief.is_diagnosis_correct
-        else "The service did not recover."
+        else "No recovery was confirmed."
     ), "warn"

@@ -55,6 +55,8 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     if effects is None:
         return []
     warnings = [row for text in effects.warnings for row in wrap_to_rows(text, width - 2, "warn", " ")]
+    if debrief.cause:  # `matrix` measures only the incident's original cause
+        return wrap_to_rows(f"Minimal fix: {join_names(effects.minimal_fix)}", width - 2, "good", " ")
     if not effects.settings:
         return [*warnings, *wrap_to_rows(MEASURE_HINT.format(debrief.command_argument), width - 2, "dim", " ")]
     name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in effects.settings))

@@ -34,6 +34,7 @@ def _list_title_fields(view: DrillView) -> list[list[Span]]:
             [(score, "title")],
             [(f"seed {debrief.seed}", "dim")],
             [(f"level {view.level}", "dim")],
+            *([[(f"cause {debrief.cause}", "dim")]] if debrief.cause else []),
         ]
     parts: list[list[Span]] = [[("DRILL", "badge")]]
     if view.failure:
