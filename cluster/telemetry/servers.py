@@ -79,8 +79,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     @property
     def faultable_address(self) -> str:
         """The proxy in front of `client_address`, where faults on clients apply, or that address if it has none."""
-        proxies = (port.proxy_address for port in self.ports if port.address == self.client_address)
-        return next(proxies, "") or self.client_address
+        return self.client_proxy_address or self.client_address
 
     @property
     def proxied(self) -> tuple[str, ...]:

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
+from pathlib import Path
 
 import pytest
 
@@ -124,7 +125,10 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
     python = shutil.which(f"python3.{sys.version_info.minor}", path="/usr/bin:/usr/local/bin") or sys.executable
     with tempfile.TemporaryDirectory(dir="/tmp") as home:
         shutil.chown(home, "nobody")
-        path = os.pathsep.join((str(cli_process.ROOT), sysconfig.get_path("purelib")))
+        subprocess.run([python, "-m", "venv", "--without-pip", home], check=True)
+        (packages,) = Path(home).glob("lib/*/site-packages")
+        (packages / "checkout.pth").write_text(f"{cli_process.ROOT}\n{sysconfig.get_path('purelib')}\n")
+        python = f"{home}/bin/python"
         options = {
             "user": "nobody",
             "group": pwd.getpwnam("nobody").pw_gid,
@@ -132,7 +136,6 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
             "env": {
                 "PATH": os.environ["PATH"],
                 "HOME": home,
-                "PYTHONPATH": path,
                 "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
             },
             "capture_output": True,
