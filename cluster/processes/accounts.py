@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from cluster.processes.cleaner import remove_on_exit
-from cluster.runtime.platform.processes import die_with_parent
+from cluster.runtime.platform.processes import CHECKS_PIPE_OWNER, die_with_parent
 
 
 @contextmanager
@@ -37,7 +37,7 @@ def switch_user(name: str, data_dir: str) -> None:
     parent = os.getppid()
     os.chown(data_dir, account.pw_uid, account.pw_gid)
     for descriptor in (1, 2):  # many servers reopen their output as /dev/stderr
-        if stat.S_ISFIFO(os.fstat(descriptor).st_mode) and os.path.exists("/proc/self/fd"):
+        if stat.S_ISFIFO(os.fstat(descriptor).st_mode) and CHECKS_PIPE_OWNER:
             os.fchown(descriptor, account.pw_uid, account.pw_gid)
     os.initgroups(name, account.pw_gid)
     os.setgid(account.pw_gid)

@@ -32,6 +32,7 @@ import msgspec
 from cluster.clock import lab_clock
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
+from cluster.external.server_file.host import switches_user
 from cluster.processes import ports, rundir
 from cluster.processes.accounts import create_shared_dir
 from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_limit_error
@@ -147,7 +148,7 @@ def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack)
         allocated = ports.allocate(count_ports(spec.user_nodes.servers))
         stack.callback(allocated.close)
         server_ports = allocated.ports
-        if any(program.switches_user for program in spec.user_nodes.servers.programs):
+        if any(switches_user(program) for program in spec.user_nodes.servers.programs):
             nodes_dir = stack.enter_context(create_shared_dir())  # other users cannot enter the run directory
     return LabResources(
         run=run_dir.name,

@@ -49,6 +49,7 @@ POLLS = {
     "tests/cluster/node/lab.py": "callbacks of another connection change the state without a notification",
     "tests/e2e/terminal.py": "a terminal does not signal that its contents changed",
     "tests/e2e/cli_process.py": "another process creates its run directory without a notification",
+    "tests/cluster/external/sim/planted_node.py": "a node program, which sleeps in virtual time",
 }
 
 # Banned builtin -> advice

@@ -63,13 +63,13 @@ def _parse(words: list[str]) -> None:
 
 
 @every_page
-def test_commands_and_options_exist(page):
+def test_commands_and_options_exist(page: Path) -> None:
     for words in _invocations(page.read_text(encoding="utf-8")):
         _parse(words)
 
 
 @pytest.mark.parametrize("text", ["`./faultline simm`", "```sh\nfaultline sim --nod 3\n```", "`faultline --nodez 3`"])
-def test_misspelled_command_is_found(text):
+def test_misspelled_command_is_found(text: str) -> None:
     (words,) = _invocations(text)
     with pytest.raises(click.UsageError):
         _parse(words)
@@ -135,11 +135,11 @@ def _run_page(text: str, folder: Path) -> None:
         if _runnable(page)
     ],
 )
-def test_guide_runs_from_top_to_bottom(page, tmp_path):
+def test_guide_runs_from_top_to_bottom(page: Path, tmp_path: Path) -> None:
     _run_page(page.read_text(encoding="utf-8"), tmp_path)
 
 
-def test_unexpected_exit_code_is_found(tmp_path):
+def test_unexpected_exit_code_is_found(tmp_path: Path) -> None:
     _run_page("```sh\ncat > a <<'END'\nfalse\nEND\nsh a  # exits with 1\n```", tmp_path)
     with pytest.raises(AssertionError):
         _run_page("```console\n$ sh a\n```", tmp_path)

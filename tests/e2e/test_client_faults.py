@@ -15,6 +15,7 @@ from cluster.runtime.platform.packet_drops import supports_packet_drops
 from cluster.telemetry.events import NodeWarning
 from tests.api.projects import EXAMPLES
 from tests.cluster.external.proxy.network import is_refused
+from tests.cluster.node.lab import poll_until
 from tests.cluster.supervisor.labs import DEADLINE_S
 from tests.e2e.test_servers import describe_server, finish, request, start_text
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
@@ -110,9 +111,8 @@ async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
             connections = observer.info("stats")["total_connections_received"]
             async with lab.fault("partition db > client"):
                 increment = asyncio.create_task(asyncio.to_thread(client.incr, "n"))
-                async with asyncio.timeout(DEADLINE_S):  # the client reconnects after its timeout
-                    while observer.info("stats")["total_connections_received"] == connections:  # noqa: ASYNC110
-                        await asyncio.sleep(0.01)
+                # The client reconnects after its timeout.
+                await poll_until(lambda: observer.info("stats")["total_connections_received"] > connections)
             assert await increment == int(observer.get("n")) >= 2
 
 

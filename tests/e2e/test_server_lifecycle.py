@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import pwd
@@ -16,7 +15,7 @@ from cluster.processes import ports
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.traffic import PHASE_FAILED, PHASE_RUNNING
 from tests.cluster.external.servers.mock_server import responding
-from tests.cluster.supervisor.labs import DEADLINE_S
+from tests.cluster.node.lab import poll_until
 from tests.e2e.test_servers import PROGRAM, describe_server, finish, list_failed_checks, request, start, start_text
 
 pytestmark = pytest.mark.processes
@@ -99,9 +98,7 @@ async def test_user_owns_the_process_and_a_data_directory_that_is_removed(labs):
     assert (words, os.stat(data_dir).st_uid) == ([str(uid), "nobody", "read"], uid)
     await lab.session.close(end=True)
     await lab.over()
-    async with asyncio.timeout(DEADLINE_S):
-        while Path(data_dir).parent.exists():  # noqa: ASYNC110 - the supervisor removes it after its last event
-            await asyncio.sleep(0.05)
+    await poll_until(lambda: not Path(data_dir).parent.exists())  # the supervisor removes it after its last event
 
 
 async def test_password_reaches_the_server_but_no_event_or_log(labs):

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import os
 import shlex
+import signal
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from cluster.external.maelstrom.control import ProblemKind, ServerSetup, adapter_process_name
+from cluster.external.server_file.host import switches_user, with_search_path
 from cluster.external.server_file.model import Allocation, Server, ServerFile
 from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.server_file.placeholders import expand_servers
@@ -89,12 +91,14 @@ def describe_target(options: UserNodeOptions, nodes: Sequence[NodeId], resources
 def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
     free_ports = iter(resources.server_ports)
     allocations = {server.node: _allocate(server, resources.nodes_dir, free_ports) for server in file.programs}
-    expanded = expand_servers(file, allocations, resources.run)
+    expanded = [with_search_path(server, file.constants) for server in expand_servers(file, allocations, resources.run)]
     servers = tuple(server for server in expanded if not server.is_setup)
     programs = {}
     for server in expanded:
         node = server.node
-        setup = ServerSetup(server.env, server.files, _encode(server.init), server.user if server.switches_user else "")
+        setup = ServerSetup(
+            server.env, server.files, _encode(server.init), server.user if switches_user(server) else ""
+        )
         programs[node] = Program(
             node,
             server.name,
@@ -102,7 +106,7 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
             setup,
             server.depends_on,
             is_setup_step=server.is_setup,
-            stop_signal=server.stop_signal,
+            stop_signal=signal.Signals[server.stop_signal] if server.stop_signal else 0,
         )
         if server.client and server.client.command:
             name = adapter_process_name(server.name)

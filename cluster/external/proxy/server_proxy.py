@@ -187,7 +187,7 @@ class ServerProxy:
 
     # ---- new connections --------------------------------------------------------------------------------------------
 
-    def _accept(self, accepted: socket.socket, source: TcpAddress, listener: Listener) -> None:
+    def _accept(self, accepted: socket.socket, source: TcpAddress | None, listener: Listener) -> None:
         self.open_ready_ports()  # a server that joins a cluster expects its peers to connect back at once
         if not source:  # macOS has no peer address for a connection that was reset before it was accepted
             self._refuse(accepted, Refusal.UNKNOWN_OWNER)

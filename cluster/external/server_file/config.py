@@ -14,7 +14,6 @@ Invariants of a parsed file:
 from __future__ import annotations
 
 import re
-import signal
 import warnings
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
@@ -77,11 +76,16 @@ class _Group(NamedTuple):
 
 
 def parse_server_file(
-    text: str, path: str, workloads: Collection[str], params: Mapping[str, object] | None = None
+    text: str,
+    path: str,
+    workloads: Collection[str],
+    params: Mapping[str, object] | None = None,
+    host: Mapping[str, str] | None = None,
 ) -> ServerFile:
     """Parse the text of a server file. Raise `UsageError` if it is invalid.
 
-    `workloads` lists the valid workloads, and `params` overrides values of the file's `[param]` table.
+    `workloads` lists the valid workloads, and `params` overrides values of the file's `[param]` table. `host`
+    has the placeholder values that depend on the machine.
     """
     try:
         document = parse_toml(text)
@@ -94,7 +98,7 @@ def parse_server_file(
     groups = _resolve_inheritance(path, root.server, document["server"])
     workload = _parse_choice(root.workload, workloads, path, "workload")
     _add_setup_steps(path, groups, root)
-    constants = build_constants(path, text, _resolve_params(path, root.param, params or {}))
+    constants = build_constants(text, _resolve_params(path, root.param, params or {}), host or {})
     programs = _create_instances(groups, constants)
     file = ServerFile(
         path=path,
@@ -333,13 +337,13 @@ def _parse_command(group: _Group, key: str, words: Iterable[Word]) -> tuple[str,
     return command
 
 
-def _parse_stop_signal(group: _Group) -> int:
+def _parse_stop_signal(group: _Group) -> str:
     if not group.table.stop:
-        return 0
+        return ""
     name = f"SIG{group.table.stop.strip().upper().removeprefix('SIG')}"
     if name not in _STOP_SIGNALS:
         raise group.error("stop", f"expected one of {', '.join(_STOP_SIGNALS)}, got {quote(group.table.stop)}")
-    return signal.Signals[name].value
+    return name
 
 
 def _parse_choice(text: str, choices: Collection[str], path: str, key: str) -> str:

@@ -11,8 +11,9 @@ from collections.abc import Collection, Mapping
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.external.server_file.config import parse_server_file
+from cluster.external.server_file.host import build_search_path, read_host_values, switches_user
 from cluster.external.server_file.model import Server, ServerFile
-from cluster.external.server_file.placeholders import build_search_path, expand_constants
+from cluster.external.server_file.placeholders import expand_constants
 from cluster.text.escaping import escape_line
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
@@ -41,7 +42,7 @@ def load_server_file(path: str, workloads: Collection[str], params: Mapping[str,
         text = f'ready_timeout = "3s"\nserver.{found["name"] or "db"}.address = "{found["address"]}"'
     else:
         text = read_text(path, SERVER_FILE_BYTES_MAX)
-    return parse_server_file(text, path, workloads, params)
+    return parse_server_file(text, path, workloads, params, read_host_values(path))
 
 
 def require_programs(file: ServerFile) -> None:
@@ -58,7 +59,7 @@ def require_programs(file: ServerFile) -> None:
             if command:
                 program = expand_constants(command[0], file.constants)
                 _require_program(file, server, key, program, "" if key == "client" else server.install)
-        if server.switches_user:
+        if switches_user(server):
             _require_account(file, server)
 
 

@@ -8,7 +8,6 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 
 from __future__ import annotations
 
-import os
 from typing import Literal
 
 import msgspec
@@ -114,7 +113,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         init: The command that prepares an empty data directory, before `command` runs.
         path: Glob patterns for the directories to append to PATH.
         user: The account that runs `init` and `command` if faultline runs as root.
-        stop_signal: The signal that shuts the server down gracefully, or 0 if the file names none.
+        stop_signal: The name of the signal that shuts the server down gracefully, or "" if the file names none.
         depends_on: The IDs of the servers that must be ready, and the setup steps that must have succeeded, before
             this one starts.
         ports: The names of the ports to allocate.
@@ -147,7 +146,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     init: tuple[str, ...] = ()
     path: tuple[str, ...] = ()
     user: str = ""
-    stop_signal: int = 0
+    stop_signal: str = ""
     is_setup: bool = False
     host: str = LOOPBACK
     attached_port: int = 0
@@ -163,10 +162,6 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     def client_port(self) -> str:
         """The name of the port for applications: "client", or else the first port, or "" if there is none."""
         return "client" if "client" in self.ports else next(iter(self.ports), "")
-
-    @property
-    def switches_user(self) -> bool:
-        return bool(self.user) and os.geteuid() == 0
 
     @property
     def table(self) -> str:

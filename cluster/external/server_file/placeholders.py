@@ -10,10 +10,7 @@ Invariant: substituted values are never expanded again.
 from __future__ import annotations
 
 import difflib
-import glob
-import os
 import re
-import sys
 from collections.abc import Mapping
 
 from msgspec.structs import replace
@@ -28,33 +25,16 @@ _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
 _PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME})\}}")
 
 
-def build_constants(path: str, text: str, params: Mapping[str, str]) -> dict[str, str]:
-    """Return the placeholders that are known before the run, for the file at `path` whose contents are `text`."""
+def build_constants(text: str, params: Mapping[str, str], host: Mapping[str, str]) -> dict[str, str]:
+    """Return the placeholders that are known before the run. Of `host`, keep only those that `text` uses."""
     names = {found["name"] for found in _PLACEHOLDER.finditer(text)}
-    return (
-        {"dir": os.path.dirname(os.path.abspath(path)), "python": sys.executable}
-        | {f"param.{name}": value for name, value in params.items()}
-        | {f"env.{name}": value for name, value in os.environ.items() if f"env.{name}" in names}
-    )
+    used = {name: value for name, value in host.items() if name in names}
+    return used | {f"param.{name}": value for name, value in params.items()}
 
 
 def expand_constants(template: str, constants: Mapping[str, str]) -> str:
     """Replace the placeholders that are in `constants`, and keep all others."""
     return _PLACEHOLDER.sub(lambda found: constants.get(found["name"], found[0]), template)
-
-
-def build_search_path(server: Server, constants: Mapping[str, str]) -> str:
-    """Return the server's PATH. Of the directories that match one `path` pattern, the highest version comes first."""
-    directories = [server.env.get("PATH", os.environ.get("PATH", os.defpath))]
-    literals = {name: glob.escape(value) for name, value in constants.items()}
-    for pattern in server.path:
-        matches = glob.glob(os.path.expanduser(expand_constants(pattern, literals)))
-        directories += sorted(matches, key=_list_numbers, reverse=True)
-    return os.pathsep.join(directories)
-
-
-def _list_numbers(text: str) -> list[int]:
-    return [int(digits) for digits in re.findall(r"[0-9]+", text)]
 
 
 def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> tuple[Server, ...]:
@@ -121,7 +101,7 @@ class _Expander:
         for pattern in server.path:
             if found := _PLACEHOLDER.search(expand_constants(pattern, dict.fromkeys(self._file.constants, ""))):
                 raise self._error(server, "path", f"{found[0]} is not known before the run; use {{dir}} or a parameter")
-        expanded = replace(
+        return replace(
             server,
             command=self._expand_words(server, "command", server.command),
             init=self._expand_words(server, "init", server.init),
@@ -134,9 +114,6 @@ class _Expander:
             client=server.client and self._expand_client(server, server.client),
             address=self._expand(server, "client", server.address),
         )
-        if server.path:
-            return replace(expanded, env=expanded.env | {"PATH": build_search_path(expanded, self._file.constants)})
-        return expanded
 
     def _expand_words(self, server: Server, key: str, words: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(self._expand(server, key, word) for word in words)

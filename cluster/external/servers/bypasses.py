@@ -53,6 +53,11 @@ class Sockets(NamedTuple):
     udp: list[UdpSocket]
 
 
+def _read_port(address: tuple[str, int] | tuple[()]) -> int:
+    """Return the port, or 0 for the empty address of an unbound or unconnected socket."""
+    return address[1] if address else 0
+
+
 def sample_sockets(groups: Mapping[int, NodeId]) -> Sockets:
     """Return the TCP connections between different servers, and all UDP sockets. `groups` maps PGIDs to servers."""
     listening: set[tuple[NodeId, int]] = set()
@@ -63,8 +68,8 @@ def sample_sockets(groups: Mapping[int, NodeId]) -> Sockets:
             with suppress(psutil.Error), access_descriptors(process.pid):
                 for each in process.net_connections("inet"):
                     if each.type == socket.SOCK_DGRAM:
-                        if each.laddr:
-                            udp.add(UdpSocket(groups[group], each.laddr.port, each.raddr.port if each.raddr else 0))
+                        if port := _read_port(each.laddr):
+                            udp.add(UdpSocket(groups[group], port, _read_port(each.raddr)))
                     elif each.status == psutil.CONN_LISTEN:
                         listening.add((groups[group], each.laddr.port))
                     elif each.raddr:
@@ -159,7 +164,7 @@ class BypassDetector:
 
     def _report_direct_connection(self, pair: _FaultyPair, connections: list[DirectConnection]) -> bool:
         for caller, target, port in connections:
-            if pair.endpoints in ({caller, target}, {caller, self._endpoint_by_port.get(port)}):
+            if any(pair.endpoints == {caller, other} for other in (target, self._endpoint_by_port.get(port))):
                 text = (
                     f"{self._names[caller]} bypasses the {pair.noun}: it is connected directly to port {port} of "
                     f"{self._names[target]}; {self._advise(caller, target, port)}"

@@ -359,13 +359,14 @@ class _Run:
         view = self._events.view
         verdict = derive_user_node_verdict(view, ())  # the sweep merges the script's results over all seeds
         findings = self._list_findings(result)
+        vacuous_reason = view.traffic.result.vacuous_reason if view.traffic.result else ""
         times_us = [operation.at_us for operation in self._started]
         cited_us = (self._invoked_us.get(each.request_id) for each in (result.cited if result else ()))
         cited = {bisect_right(times_us, at_us) - 1 for at_us in cited_us if at_us is not None}
         return ProgramOutcome(
             setup=self._setup,
             verdict=verdict_name(view, verdict.code),
-            reason="" if findings else stop_reason or verdict.reason.removeprefix("vacuous run: "),
+            reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,
             trace_hash=self._hasher.digest(),
             virtual_us=self.clock.lab_us,

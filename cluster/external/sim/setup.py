@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 
 from cluster.commands import model
+from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
 from cluster.commands.verbs import display_command, user_nodes
@@ -77,7 +78,7 @@ def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script")
     return parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload) if lines else []
 
 
-def explain_unsupported(command: model.Command, workload: str) -> str:
+def explain_unsupported(command: BaseCommand, workload: str) -> str:
     """Return why a command cannot be simulated, or "" if it can."""
     if not isinstance(command, _SCRIPT_COMMANDS):
         return f"{display_command(command.verb)} cannot be simulated with a program; use it with `faultline own`"

@@ -18,6 +18,8 @@ SIGCHLD_ON_CONTINUE: Final = IS_LINUX
 # Linux reports the state and context switches of each thread, under its thread ID. macOS reports only process totals,
 # and shows a sleeping process as running.
 REPORTS_THREAD_STATES: Final = IS_LINUX
+# On Linux, opening /dev/stderr opens its pipe anew, which only the owner may do. macOS copies the descriptor.
+CHECKS_PIPE_OWNER: Final = IS_LINUX
 
 # The Linux file that holds the `oom_kill` counter. Other systems have no such file.
 VM_COUNTERS_FILE: Final = Path("/proc/vmstat")

@@ -7,6 +7,8 @@ import msgspec
 from cluster.text.phrases import format_count
 from scenarios.drill.scoring.ground_truth import GroundTruth
 
+CANNOT_SLOW_DOWN = "the host is busy, and the drill cannot slow down; stop other programs"
+
 SERVED_MIN = 0.9  # a batch is `clean` only if it completes at least this share of the expected work
 
 
@@ -70,3 +72,10 @@ def describe_batch(batch: BatchResult) -> str:
     if batch.violations or batch.clean:
         return format_count(batch.violations, "violation") if batch.violations else "clean"
     return f"no violations, but only {batch.served:.0%} of requests served"
+
+
+def describe_scale_change(before: float, after: float) -> str:
+    """Return the notice that the drill's time scale has changed."""
+    if after > before:
+        return f"the drill slowed down from time scale {before:g} to {after:g}, because of the load on the host"
+    return f"the drill sped up from time scale {before:g} to {after:g}, because the load on the host fell"

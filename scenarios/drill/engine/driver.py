@@ -28,6 +28,10 @@ APPLIES_NEXT_BATCH = "applies from the next request batch"
 ResultCallback = Callable[[str], None]
 
 
+class DeferredEffect(str):
+    """An `EffectText` for a command that takes effect when the next batch starts."""
+
+
 class Driver(Protocol):
     """Runs the batches of a drill and applies the trainee's changes to the service."""
 

@@ -12,7 +12,6 @@ from scenarios.run.time_scale import SCALE_MAX
 
 LOAD_SAMPLE_INTERVAL_S = 1.5
 BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
-CANNOT_SLOW_DOWN = "the host is busy, and the drill cannot slow down; stop other programs"
 
 
 class LoadProbes(msgspec.Struct):
@@ -60,10 +59,3 @@ class LoadSamples:
         """Return whether the host was fast enough for half of `scale` in every sample, and had CPU time to spare."""
         needed = max(self._required_scales, default=float("inf"))
         return needed <= max(1.0, scale / 2) and not self.was_cpu_busy()
-
-
-def describe_scale_change(before: float, after: float) -> str:
-    """Return the notice that the drill's time scale has changed."""
-    if after > before:
-        return f"the drill slowed down from time scale {before:g} to {after:g}, because of the load on the host"
-    return f"the drill sped up from time scale {before:g} to {after:g}, because the load on the host fell"

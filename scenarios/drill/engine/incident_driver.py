@@ -22,7 +22,13 @@ from scenarios.catalog import pack_directory
 from scenarios.drill.effects import served_share
 from scenarios.drill.engine.alerting import AlertMonitor
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, APPLIES_NEXT_BATCH, EffectText, ResultCallback
+from scenarios.drill.engine.driver import (
+    APPLIED_IMMEDIATELY,
+    APPLIES_NEXT_BATCH,
+    DeferredEffect,
+    EffectText,
+    ResultCallback,
+)
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch, Plan
 from scenarios.drill.engine.releases import baseline_uses_fixed_variant, planned_settings
@@ -341,7 +347,7 @@ class IncidentDriver:
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return APPLIED_IMMEDIATELY
-        return f"{APPLIES_NEXT_BATCH}, because no batch is running" if is_live else APPLIES_NEXT_BATCH
+        return DeferredEffect(f"{APPLIES_NEXT_BATCH}, because no batch is running" if is_live else APPLIES_NEXT_BATCH)
 
     def _reject_hidden_conflict(self, change: SettingChange, settings: Mapping[str, str]) -> None:
         """Raise `UsageError` if `change` conflicts with a setting that the trainee cannot see."""
@@ -355,7 +361,7 @@ class IncidentDriver:
         """Restart a process and describe the effect. Between batches there is nothing to kill."""
         is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
-            return f"{APPLIES_NEXT_BATCH}: {name} is not running now, and starts as a new process"
+            return DeferredEffect(f"{APPLIES_NEXT_BATCH}: {name} is not running now, and starts as a new process")
         if is_up[name]:
             self._session.submit(f"crash {name}")
             self._awaiting_restart.add(name)

@@ -22,9 +22,9 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.action_records import ActionRecord, answers_to, current_pins, last_action
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult, describe_scale_change
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
-from scenarios.drill.engine.host_load import CANNOT_SLOW_DOWN, LoadProbes, LoadSamples, describe_scale_change
+from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.log import DrillLog, Remark, Rubric
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan

@@ -19,7 +19,7 @@ from cluster.core.errors import UsageError
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_action
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.changes import hide_original_values, list_changes
-from scenarios.drill.engine.driver import APPLIES_NEXT_BATCH, Driver
+from scenarios.drill.engine.driver import DeferredEffect, Driver
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.questions import parse_answer
@@ -102,8 +102,8 @@ class Console:
             return reply
         if action.verb in (Verb.MITIGATE, Verb.ROLLBACK, Verb.RESTART):
             record = self._restart(action) if action.verb == Verb.RESTART else self._change_setting(action)
-            if record.result.startswith(APPLIES_NEXT_BATCH):
-                record = replace(record, outcome=ActionOutcome.DEFERRED)
+            if isinstance(record.result, DeferredEffect):
+                record = replace(record, result=str(record.result), outcome=ActionOutcome.DEFERRED)
             self._journal.add_action(replace(record, actor=actor or UNSET))
             return record.result
         effect = ""

@@ -183,6 +183,7 @@ class _SimCommand(click.Command):
 @click.pass_context
 def command(
     ctx: click.Context,
+    /,
     program: tuple[str, ...],
     nodes: int,
     seeds: tuple[int, int],

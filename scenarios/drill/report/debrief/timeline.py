@@ -6,8 +6,7 @@ from collections.abc import Iterator
 from itertools import groupby, pairwise
 from pathlib import Path
 
-from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.host_load import describe_scale_change
+from scenarios.drill.engine.batch_result import BatchResult, describe_scale_change
 from scenarios.drill.engine.log import DrillLog, is_repeat_alert
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events

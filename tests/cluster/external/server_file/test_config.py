@@ -13,6 +13,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.server_file.config import parse_server_file
 from cluster.external.server_file.errors import ServerFileError
+from cluster.external.server_file.host import read_host_values, with_search_path
 from cluster.external.server_file.loading import load_server_file, require_programs
 from cluster.external.server_file.model import Allocation, Probe, ServerFile
 from cluster.external.server_file.placeholders import expand_servers
@@ -23,7 +24,7 @@ DB = '[server.db]\ncommand = ["db"]\nports = ["client", "peer"]\nproxied = ["pee
 
 
 def parse(text):
-    return parse_server_file(text, "lab.toml", WORKLOADS)
+    return parse_server_file(text, "lab.toml", WORKLOADS, host=read_host_values("lab.toml"))
 
 
 def expand(file):
@@ -235,7 +236,9 @@ def test_parameters_and_constants_are_expanded_once(monkeypatch, tmp_path):
     text = (
         '[param]\nsync = false\nsize = 1\n[server.db]\ncommand = ["{dir}/db", "{param.sync}{param.size}{env.REGION}"]'
     )
-    file = parse_server_file(text, str(tmp_path / "lab.toml"), WORKLOADS, {"sync": True})
+    file = parse_server_file(
+        text, str(tmp_path / "lab.toml"), WORKLOADS, {"sync": True}, read_host_values(str(tmp_path / "lab.toml"))
+    )
     assert expand_servers(file, {"n1": Allocation(data_dir="/d")}, "run")[0].command == (
         f"{tmp_path}/db",
         "true1{data}",
@@ -261,9 +264,13 @@ def test_path_finds_the_highest_version_after_the_users_own_path(tmp_path, monke
     for version in ("9.6", "17"):
         (tmp_path / f"[x]/db@{version}").mkdir(parents=True)
         (tmp_path / f"[x]/db@{version}/db").touch(mode=0o755)
-    file = parse_server_file(DB + 'path = ["{dir}/db*", "/absent/*"]', str(tmp_path / "[x]/lab.toml"), WORKLOADS)
+    host = read_host_values(str(tmp_path / "[x]/lab.toml"))
+    file = parse_server_file(DB + 'path = ["{dir}/db*", "/absent/*"]', "lab.toml", WORKLOADS, host=host)
     require_programs(file)
-    assert expand(file)[0].env["PATH"] == f"/own:{tmp_path}/[x]/db@17:{tmp_path}/[x]/db@9.6"
+    assert (
+        with_search_path(expand(file)[0], file.constants).env["PATH"]
+        == f"/own:{tmp_path}/[x]/db@17:{tmp_path}/[x]/db@9.6"
+    )
 
 
 @pytest.mark.parametrize(

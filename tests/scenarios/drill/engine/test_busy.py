@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident
 from scenarios.drill.engine import host_load
 from scenarios.drill.engine.alerting import AlertMonitor
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult
 from scenarios.drill.engine.factory import create_session, plan_drill
 from scenarios.drill.engine.log import DrillLog, unscored_reason
 from scenarios.drill.engine.plan import Batch
@@ -116,7 +116,7 @@ async def test_drill_speeds_up_again_but_keeps_the_longer_targets(monkeypatch: p
 async def test_drill_says_when_it_cannot_slow_down_any_further(monkeypatch: pytest.MonkeyPatch) -> None:
     log, notices = await run_under_load([16], monkeypatch)
     assert {run.scale for run in log.batches[1:]} == {8}
-    assert set(notices[1:]) == {host_load.CANNOT_SLOW_DOWN}
+    assert set(notices[1:]) == {CANNOT_SLOW_DOWN}
     assert unscored_reason(log, []) == "the host was overloaded (12 of 12 runs had no valid result)"
 
 

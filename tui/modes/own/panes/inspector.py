@@ -19,10 +19,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     name = ui.mode_state(LabState).selected_node
     if view.lab is None or name not in view.nodes:
         return []
-    log = f"{view.name_of(name)}.log"
-    facts = [*_list_facts(view, ui, name), ("full log", log if ui.presenting else f"{view.lab.log_dir}/{log}")]
-    if (server := find_server(view, name)) and server.is_attached:
-        facts = [fact for fact in facts if fact[0] not in ("process", "resources", "full log")]
+    facts = _list_facts(view, ui, name)
+    if not ((server := find_server(view, name)) and server.is_attached):
+        log = f"{view.name_of(name)}.log"
+        facts.append(("full log", log if ui.presenting else f"{view.lab.log_dir}/{log}"))
     label_width = max(len(label) for label, _ in facts) + 2
     lines = [
         row
@@ -49,8 +49,7 @@ def _list_facts(view: ClusterView, ui: UiState, name: str) -> list[tuple[str, st
                 ("port", f"{port.name} {port.address}" + (f", proxy {port.proxy_address}" if port.proxy_port else ""))
                 for port in server.ports
             ),
-            ("process", f"{name}, {process}"),
-            ("resources", resources),
+            *(() if server.is_attached else (("process", f"{name}, {process}"), ("resources", resources))),
             ("command", redact_paths(server.command) if ui.presenting else server.command),
         ]
     oldest = f", the oldest for {duration(traffic.unread_age_us)}" if traffic.unread else ""
