@@ -70,7 +70,8 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
         verb = _find_user_node_verb(name, rest)
     else:
         verb = BY_SPELLING.get(name) or (INCIDENT_VERBS_BY_NAME.get(name) if dialect.is_incident else None)
-    if verb is None or (name in _SUGGESTED_VERBS and dialect.lab_kind not in verb.labs):
+    # A verb for servers, such as `stop`, can elsewhere be a common word for another fault.
+    if verb is None or (name in _SUGGESTED_VERBS and not dialect.is_servers and dialect.lab_kind not in verb.labs):
         raise UnknownVerb(first, _suggest_verb(name, dialect))
     if dialect.lab_kind not in verb.labs:
         raise UsageError(_describe_unsupported(verb, dialect.lab_kind))

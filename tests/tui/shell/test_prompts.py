@@ -64,7 +64,7 @@ def test_escape_closes_every_prompt_without_side_effects(keys: tuple[str, ...]) 
     assert dashboard.sent == []
 
 
-@pytest.mark.parametrize("menu", MENUS)
+@pytest.mark.parametrize("menu", [menu for menu in MENUS if menu != "clients"])  # only servers have that menu
 def test_menu_ignores_unknown_keys(menu: str) -> None:
     bench = Bench()
     bench.keyboard.run_action(menu)

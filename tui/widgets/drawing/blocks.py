@@ -37,7 +37,7 @@ def render_visible_blocks(
 
     If blocks are hidden, the last row counts them and shows `scroll_keys`, the label of the keys that scroll the list.
     """
-    if sum(map(len, blocks)) <= height:
+    if sum(map(len, blocks)) <= max(0, height):
         return [*chain(*blocks)]
     shown = visible_blocks(blocks, selected_index, height - 1)
     hidden_counts = [

@@ -5,4 +5,4 @@ A test of the listener check therefore needs no server that is really reachable 
 
 from cluster.external.servers import monitor
 
-monitor._is_loopback = lambda _host: False
+monitor.is_loopback = lambda _host: False

@@ -18,7 +18,8 @@ async def test_ending_early_shows_the_debrief_and_saves_the_drill(tmp_path: Path
         assert debrief.root_cause == PLAN.root_cause
         assert debrief.incomparable_reason == "the drill was ended early"
         assert not drill.shared.view.is_batch_running
-        assert b"ongoing (the drill was ended early)" in drill.shared.post_mortem()
+        # No batch ran after the change, so its effect is unknown.
+        assert b"recovery not confirmed (the drill was ended early)" in drill.shared.post_mortem()
     await drill.shared.run.close()
     (saved,), errors = load_all(tmp_path / "drills")
     assert (saved.has_final_score, len(saved.log.actions), errors) == (False, 1, [])

@@ -41,7 +41,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     state = ui.mode_state(DrillState)
     above, options, below = _lay_out(view, state, width)
     listed = render_visible_blocks(options, _focus_index(state, options), height - len(above) - len(below))
-    return fit([*above, *(listed if options else ()), *below], width, height, ascii=ui.ascii)
+    return fit([*above, *listed, *below], width, height, ascii=ui.ascii)
 
 
 def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
