@@ -17,10 +17,11 @@ from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.screen import DemoScreen
 from tui.modes.demo.state import DemoState
+from tui.modes.demo.watchdog import LiveRunWatchdog
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.processes
 
 
 async def test_next_step_key_only_dismisses_an_overlay() -> None:
@@ -65,12 +66,15 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
 
 
 @pytest.mark.exhaustive
-async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
-    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", has_lab=False)
+async def test_next_step_key_presents_a_real_pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # On a busy machine the watchdog would replace the live runs with a recording. This incident has no race to lose.
+    monkeypatch.setattr(LiveRunWatchdog, "find_problem", lambda *_: "")
+    card = load_incident("idempotency-key-collision").spec
+    assert card.demo is not None
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui,
+        ui_state(DemoState((card.slug,)), screen="demo", has_lab=False),
         dashboard_options=DashboardOptions(
             [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller_for_class(DemoMode).enter()
         ),
@@ -79,24 +83,23 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
     app.store.listen(changed.set)
 
     async def until(seen: Callable[[IncidentView], object]) -> None:
-        while not seen(app.store.mode_view(IncidentView)):
+        while not seen(view := app.store.mode_view(IncidentView)):
+            assert not [run.lost_reason for run in view.runs.values() if run.lost_reason]
             changed.clear()
             await changed.wait()
 
     async with app.run_test(size=(80, 24)) as pilot:
         await until(lambda known: len(known.runs) == 2 and all(run.phase == "waiting" for run in known.runs.values()))
         await painted(pilot)
-        card = load_incident("stale-lock-holder").spec
-        assert card.demo is not None
         assert card.demo.question in text_of(app, "stage")
         await pilot.press("n")
         await until(lambda known: known.runs["broken"].outcome)
         assert app.store.mode_view(IncidentView).runs["canonical"].phase == "waiting"
         await painted(pilot)
-        harm = next(sentence.text for sentence in card.demo.captions if sentence.trigger == "counter > 0")
-        assert harm.format(number=10) in " ".join(text_of(app, "narrator").split())
+        harm = next(sentence.text for sentence in card.demo.captions if sentence.trigger == "verdict:FAIL")
+        assert harm.format(number=20) in " ".join(text_of(app, "narrator").split())
         await pilot.press("n", "n")
-        await until(lambda known: known.differences)
+        await until(lambda known: known.runs["canonical"].outcome)
         await pilot.press("n")
         await painted(pilot)
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
