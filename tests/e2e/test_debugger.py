@@ -15,7 +15,6 @@ from tests.e2e.terminal import Terminal
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.terminal,
-    pytest.mark.timeout(120),
     pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
 ]
 

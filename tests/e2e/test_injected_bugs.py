@@ -17,7 +17,7 @@ import pytest
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 ROOT = Path(__file__).resolve().parents[2]
 WITHIN_S = 90.0

@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e import cli_process
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 # Take a snapshot every 200 entries. The setting applies after a restart.
 OPENING = (

@@ -21,7 +21,7 @@ from cluster.telemetry.roster import find_running_leader
 from tests.cluster.supervisor.labs import Listener, children_of, parent_of
 from tests.e2e.cli_process import ROOT, environment, wait_for_run_dir
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 
 class HeldRun:

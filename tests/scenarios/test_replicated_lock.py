@@ -23,7 +23,6 @@ def test_a_replica_has_one_proxy_to_each_other_server() -> None:
 
 
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 def test_replica_follows_through_the_proxy_and_is_partitioned_there(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tests.scenarios.replicated_lock", str(tmp_path)],

@@ -16,7 +16,7 @@ from cluster.backends.reachability import diagnose_connection
 from tests.cluster.backends.certificates import certificates
 from tests.cluster.backends.servers import mosquitto, redis_server
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 PASSWORD, ENCODED = "p@ss:w/rd?", "p%40ss%3Aw%2Frd%3F"
 

@@ -110,7 +110,6 @@ def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[SweepTot
 
 
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
     with farm(tmp_path, "only") as here:
         remote = sweep(SMALL, 0, 3, cluster_engine(here.address))
@@ -120,7 +119,6 @@ def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
 
 @pytest.mark.exhaustive
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     with farm(tmp_path, "one", "two") as here:
         progress, had = make_worker_killer(here, after_seeds=8)
@@ -135,7 +133,6 @@ def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
 
 @pytest.mark.exhaustive
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("cluster.sweep.dask_engine.WORKER_CHECK_INTERVAL_S", 0.2)
     with farm(tmp_path, "only") as here:

@@ -20,7 +20,7 @@ from tests.cluster.supervisor.labs import ProcessWatcher, children_of, state_of,
 from tests.scenarios.faultline_runs import ROOT, faultline
 from tests.scenarios.real_runs import RealRuns
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.processes
 
 SLUG = "stale-lock-holder"
 

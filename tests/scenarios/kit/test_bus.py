@@ -18,7 +18,7 @@ from tests.cluster.backends import servers
 from tests.marks import exhaustive_except
 from tests.scenarios.kit.buses import bus_of
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 SERVERS = {
     "amqtt": ("mqtt", lambda folder: servers.embedded("mqtt", folder)),

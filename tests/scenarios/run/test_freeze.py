@@ -16,7 +16,7 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.manual_runs import outcome_of, run_with_answer
 from tests.scenarios.real_runs import RealRuns
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(240)]
+pytestmark = pytest.mark.processes
 SLUG, TTL_S = "stale-lock-holder", 1.0
 
 

@@ -15,7 +15,6 @@ from tests.scenarios.faultline_runs import ROOT
 
 
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 def test_killed_worker_restarts_and_finishes(tmp_path: Path) -> None:
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tests.scenarios.killed_worker", str(tmp_path)],

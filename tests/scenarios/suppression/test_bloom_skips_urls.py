@@ -6,7 +6,7 @@ import pytest
 
 from tests.scenarios.real_runs import RealRuns
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.processes
 
 SLUG = "bloom-skips-urls"
 

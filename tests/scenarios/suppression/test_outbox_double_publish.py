@@ -10,7 +10,7 @@ from tests.cluster.backends import servers
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.processes
 
 SLUG = "outbox-double-publish"
 

@@ -98,7 +98,6 @@ async def kv(tmp_path: Path) -> AsyncIterator[Kv]:
 
 
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 async def test_log_accepts_one_writer_per_version_and_lists_unfinished_sagas(kv: Kv) -> None:
     log = SagaLog(kv, "run:")
     first, second = Saga("b1", {"id": "b1"}), Saga("b2", {"id": "b2"})

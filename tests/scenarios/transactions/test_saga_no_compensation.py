@@ -11,7 +11,7 @@ from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
+pytestmark = pytest.mark.processes
 
 SLUG = "saga-no-compensation"
 

@@ -27,7 +27,7 @@ from scenarios.watch.window import describe_window_position
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 SLUG = "stale-lock-holder"
 

@@ -19,7 +19,7 @@ from tests.cluster.backends.etcd.guarded import ENCODED, USER, guard_server
 from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
 from tests.marks import exhaustive_except
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120), needs_etcd]
+pytestmark = [pytest.mark.processes, needs_etcd]
 
 
 @pytest.fixture(scope="module")

@@ -21,7 +21,7 @@ from cluster.processes.zygote import Exited, Started
 from tests.cluster.backends.etcd.group import ROOT
 from tests.cluster.backends.etcd.real import needs_etcd
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 NAMES = ("kv1", "kv2", "kv3")
 

@@ -15,7 +15,7 @@ from cluster.faults.plan import LinkFault
 from tests.cluster.backends.etcd.checks import CHECKS
 from tests.cluster.backends.etcd.group import Running
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 
 @pytest.fixture

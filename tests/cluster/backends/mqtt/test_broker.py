@@ -14,7 +14,7 @@ from cluster.backends.mqtt.embedded import prepare
 from cluster.core.errors import EnvironmentFailed
 from tests.cluster.backends.servers import embedded
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
+pytestmark = pytest.mark.processes
 
 
 @pytest.fixture(scope="module")

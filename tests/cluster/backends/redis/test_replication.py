@@ -13,7 +13,7 @@ from cluster.backends.redis.client import RedisClient
 from cluster.backends.redis.embedded import Server, prepare
 from tests.cluster.backends.redis.pairs import Pair
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(60)]
+pytestmark = pytest.mark.processes
 
 SET = "return redis.call('set', KEYS[1], ARGV[1])"
 

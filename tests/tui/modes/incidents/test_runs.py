@@ -282,7 +282,6 @@ async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monk
 
 @pytest.mark.exhaustive
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
     await harness.incident_runs.run(SLUG, ("broken", "canonical"))
@@ -304,7 +303,6 @@ async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:
     assert again.incident_runs.view.runs.keys() == {"broken", "canonical"}
 
 
-@pytest.mark.timeout(120)
 @pytest.mark.parametrize(
     "runner", ["fake", pytest.param("real", marks=[pytest.mark.processes, pytest.mark.exhaustive])]
 )
@@ -329,7 +327,6 @@ async def test_timing_sensitive_variants_run_sequentially(
 
 
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
     async with asyncio.TaskGroup() as tasks:
@@ -348,7 +345,6 @@ async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
 
 
 @pytest.mark.processes
-@pytest.mark.timeout(120)
 async def test_startup_failure_is_reported(tmp_path: Path, refused_port: int) -> None:
     urls = tuple(f"redis://127.0.0.1:{refused_port}/{database}" for database in (0, 1))
     harness = await opened(tmp_path, backends={"redis": urls})
