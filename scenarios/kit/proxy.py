@@ -24,13 +24,16 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-from typing import cast
+import socket
+from pathlib import Path
 
 from cluster.core.errors import ProtocolError
 from cluster.external.proxy.delay_queue import DelayQueue
+from cluster.external.proxy.front_end import HOST, Address, FrontEnd, Refusal
 from cluster.external.proxy.relay import Relay, RelayEnd
 from cluster.faults.plan import LinkFault, compose_links
 from cluster.net.framing import HEADER_BYTES, FrameSplitter
+from cluster.runtime.platform.socket_owners import TcpAddress
 from cluster.workload.run_clock import now_us
 from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
@@ -47,12 +50,12 @@ CONNECTIONS_MAX = 256
 async def main(process: Process) -> None:
     proxy = Proxy(process)
     process.on_link_rules = proxy.replace_rules
-    await proxy.open()
+    proxy.open()
     process.trace(PROXY_STARTED_EVENT, src=process.args["src"], dst=process.args["dst"])
     try:
         await process.serve_forever()
     finally:
-        proxy.close()  # stop accepting connections that could no longer be served
+        proxy.front_end.close()  # stop accepting connections that could no longer be served
 
 
 class Proxy:
@@ -62,48 +65,34 @@ class Proxy:
         args = process.args
         self.process = process
         self.relays_rpc_frames: bool = args["calls"]
-        self.pid_file_by_caller: dict[str, str] = args.get("callers", {})
+        self.target = _parse_address(args["target"])
+        self.front_end = FrontEnd[_Connection](process.tasks, CONNECTIONS_MAX, self._trace_refusal)
         self.response_faults = ResponseFaults()
         self._rules: dict[DirectedLink, LinkRule] = {}
-        self._connections: set[_Connection] = set()
-        self._server: asyncio.Server | None = None
 
-    async def open(self) -> None:
-        loop = asyncio.get_running_loop()
-        listen = self.process.args["listen"]
-        if isinstance(listen, int):
-            self._server = await loop.create_server(self._create_protocol, "127.0.0.1", listen)
-        else:
-            self._server = await loop.create_unix_server(self._create_protocol, listen)
+    def open(self) -> None:
+        address = _parse_address(str(self.process.args["listen"]))
+        if isinstance(address, str):
+            Path(address).unlink(missing_ok=True)  # left by a previous process of this proxy
+        self.front_end.listen(address, self._admit)
 
-    def close(self) -> None:
-        if self._server is not None:
-            self._server.close()
-        for connection in tuple(self._connections):
-            connection.reset()
+    async def _admit(self, _accepted: socket.socket, source: TcpAddress) -> _Connection | None:
+        caller = self.process.args["src"]
+        if pid_files := self.process.args.get("callers"):
+            # Use a thread: the lookup takes milliseconds, and would block all other links.
+            caller = await asyncio.to_thread(identify_caller, source[1], pid_files)
+        # An unidentified caller has already disconnected, or is not a member of the group.
+        return _Connection(self, caller) if caller else None
 
-    def _create_protocol(self) -> asyncio.Protocol:
-        return (
-            _UnidentifiedConnection(self)
-            if self.pid_file_by_caller
-            else _Connection(self, self.process.args["src"]).caller_end
-        )
-
-    async def dial(self, target_end: asyncio.Protocol) -> None:
-        """Connect the protocol `target_end` to the target. Raise `OSError` on failure."""
-        loop = asyncio.get_running_loop()
-        target = self.process.args["target"]
-        if "/" in target:
-            await loop.create_unix_connection(lambda: target_end, target)
-        else:
-            host, _, port = target.rpartition(":")
-            await loop.create_connection(lambda: target_end, host or "127.0.0.1", int(port))
+    def _trace_refusal(self, reason: Refusal) -> None:
+        if reason is Refusal.CONNECTION_LIMIT:
+            self.process.trace("proxy.full")
 
     # ---- rules --------------------------------------------------------------------------------------------------
 
     def replace_rules(self, update: SetLinkRules) -> None:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
-        resets_before = {connection: self._reset_count(connection.caller) for connection in self._connections}
+        resets_before = {connection: self._reset_count(connection.caller) for connection in self.front_end.connections}
         self._rules = {(rule.impairment.source, rule.impairment.target): rule for rule in update.rules}
         self.response_faults.set_faults(fault for rule in update.rules for fault in rule.response_faults)
         for connection, resets in resets_before.items():
@@ -127,11 +116,7 @@ class Proxy:
         return sum(rule.resets for rule in self._rules_both_ways(caller))
 
     def should_reject(self, caller: str) -> bool:
-        """Return whether to reject a new connection, because of a rule or the connection limit."""
-        if len(self._connections) < CONNECTIONS_MAX:
-            return any(rule.rejects_connections for rule in self._rules_both_ways(caller))
-        self.process.trace("proxy.full")
-        return True
+        return any(rule.rejects_connections for rule in self._rules_both_ways(caller))
 
     def link_faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
         """Return the faults from the caller to the target and back, each with the healthy link's latency added."""
@@ -146,41 +131,12 @@ class Proxy:
         delay_us, jitter_us = (round(args[name] * 1_000) for name in ("delay_ms", "jitter_ms"))
         return LinkFault(direction.source, direction.target, delay_us=delay_us, jitter_us=jitter_us)
 
-    def add_connection(self, connection: _Connection) -> None:
-        self._connections.add(connection)
 
-    def remove_connection(self, connection: _Connection) -> None:
-        self._connections.discard(connection)
-
-
-class _UnidentifiedConnection(asyncio.Protocol):
-    """An accepted connection whose calling process is not identified yet. Reading is paused until it is."""
-
-    def __init__(self, proxy: Proxy) -> None:
-        self._proxy = proxy
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        stream = cast(asyncio.Transport, transport)
-        stream.pause_reading()
-        self._proxy.process.tasks.create_task(self._identify_caller(stream))
-
-    async def _identify_caller(self, transport: asyncio.Transport) -> None:
-        peer = transport.get_extra_info("peername")
-        if not peer:  # macOS has no peer address for a connection that was reset before it was accepted
-            transport.abort()
-            return
-        # Use a thread: the lookup takes milliseconds, and would block all other links.
-        try:
-            caller = await asyncio.to_thread(identify_caller, peer[1], self._proxy.pid_file_by_caller)
-        except asyncio.CancelledError:  # the proxy is shutting down, and does not track this connection yet
-            transport.abort()
-            raise
-        if not caller:  # already disconnected, or not a member of the group
-            transport.abort()
-        elif not transport.is_closing():
-            caller_end = _Connection(self._proxy, caller).caller_end
-            transport.set_protocol(caller_end)
-            caller_end.connection_made(transport)
+def _parse_address(text: str) -> Address:
+    if "/" in text:
+        return text
+    host, _, port = text.rpartition(":")
+    return host or HOST, int(port)
 
 
 class _Connection(Relay):
@@ -196,12 +152,10 @@ class _Connection(Relay):
         self._is_dialing = False
 
     def on_connected(self, end: RelayEnd) -> None:
-        if end is self.caller_end:
-            if self.proxy.should_reject(self.caller):
-                self.reset()
-                return
-            self.proxy.add_connection(self)
-        self.apply_rules()
+        if end is self.caller_end and self.proxy.should_reject(self.caller):
+            self.reset()
+        else:
+            self.apply_rules()
 
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and connect to the target once neither is partitioned."""
@@ -211,14 +165,8 @@ class _Connection(Relay):
         # A connection handshake needs both directions.
         if not (forward.cut or backward.cut or self._is_dialing):
             self._is_dialing = True
-            self.proxy.process.tasks.create_task(self._dial())
+            self.proxy.front_end.dial(self.target_end, self.proxy.target, lambda _error: self.reset())
         self.pump()
-
-    async def _dial(self) -> None:
-        try:
-            await self.proxy.dial(self.target_end)
-        except OSError:
-            self.reset()
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
         if not self.proxy.relays_rpc_frames:
@@ -264,4 +212,4 @@ class _Connection(Relay):
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
     def on_closed(self) -> None:
-        self.proxy.remove_connection(self)
+        self.proxy.front_end.connections.discard(self)

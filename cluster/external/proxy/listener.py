@@ -10,17 +10,15 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import NodeId
-from cluster.runtime.platform.packet_drops import PacketDropper, set_dropping, supports_packet_drops
-from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, supports_socket_lookup
+from cluster.external.proxy.front_end import HOST, Admit, FrontEnd
+from cluster.external.proxy.server_connection import ServerConnection
+from cluster.runtime.platform.packet_drops import PacketDropper, supports_packet_drops
+from cluster.runtime.platform.socket_owners import find_tcp_socket, supports_socket_lookup
 
-HOST: Final = "127.0.0.1"
-
-_BACKLOG: Final = 256
 _STARTING_POLL_S: Final = 0.01
 _POLL_S: Final = 0.1
 _PROBE_TIMEOUT_S: Final = 0.1
@@ -46,16 +44,17 @@ class Route(NamedTuple):
 
 
 class Listener:
-    """Passes each accepted socket and its peer address to `on_accept`. Raises `EnvironmentFailed` if the port is taken.
+    """Opens and closes one port of the front end. Raises `EnvironmentFailed` if the port is taken.
 
     Attributes:
         is_port_taken: Another program has bound the proxy port while it was closed.
     """
 
-    def __init__(self, route: Route, on_accept: Callable[[socket.socket, TcpAddress, Listener], None]) -> None:
+    def __init__(self, route: Route, front_end: FrontEnd[ServerConnection], admit: Admit[ServerConnection]) -> None:
         self.route = route
         self.is_port_taken = False
-        self._on_accept = on_accept
+        self._front_end = front_end
+        self._admit = admit
         self._socket: socket.socket | None = None
         self._dropper: PacketDropper | None = None
         self._is_dropping = False
@@ -102,16 +101,12 @@ class Listener:
     def take_drop_count(self) -> int:
         return 0 if self._dropper is None else self._dropper.take_count()
 
-    def close(self) -> None:
-        if self._socket is not None:
-            asyncio.get_running_loop().remove_reader(self._socket)
-            self._socket.close()
-            self._socket = self._dropper = None
-
     def _update(self) -> None:
-        if not (self._is_target_up or self._is_dropping):
-            self.close()
-        elif self._socket is None:
+        should_listen = self._is_target_up or self._is_dropping
+        if self._socket is not None and not should_listen:
+            self._front_end.stop_listening(self._socket)
+            self._socket = self._dropper = None
+        elif self._socket is None and should_listen:
             try:
                 self._open()
             except OSError:
@@ -121,28 +116,8 @@ class Listener:
             self._dropper.set_active(self._is_dropping)
 
     def _open(self) -> None:
-        self._socket = socket.create_server((HOST, self.route.port), backlog=_BACKLOG)
-        self._socket.setblocking(False)
+        self._socket = self._front_end.listen((HOST, self.route.port), self._admit)
         self._dropper = PacketDropper(self._socket, is_connection=False)
-        self._start_accepting(self._socket)
-
-    def _start_accepting(self, listening: socket.socket) -> None:
-        if listening is self._socket:
-            asyncio.get_running_loop().add_reader(listening, self._accept, listening)
-
-    def _accept(self, listening: socket.socket) -> None:
-        try:
-            accepted, source = listening.accept()
-        except (BlockingIOError, ConnectionAbortedError):
-            return
-        except OSError:  # out of descriptors; the socket stays readable, so retrying at once would spin
-            loop = asyncio.get_running_loop()
-            loop.remove_reader(listening)
-            loop.call_later(_POLL_S, self._start_accepting, listening)
-            return
-        if supports_packet_drops():
-            set_dropping(accepted, False)  # a connection inherits the option if a blackhole began during its handshake
-        self._on_accept(accepted, source, self)
 
     def _find_target(self) -> bool:
         """Return whether the kernel lists the server's listening socket. Unlike a probe, the server cannot see this."""

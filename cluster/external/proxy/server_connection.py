@@ -19,6 +19,7 @@ from cluster.external.proxy.delay_queue import DelayQueue
 from cluster.external.proxy.links import Link
 from cluster.external.proxy.relay import Relay, RelayEnd
 from cluster.runtime.platform.packet_drops import PacketDropper
+from cluster.runtime.platform.socket_owners import TcpAddress
 
 
 class ServerConnection(Relay):
@@ -26,23 +27,26 @@ class ServerConnection(Relay):
 
     Args:
         links: The link from the caller to the server, and the link back.
-        dial: Starts a task that connects the given end to the server. The task's result is whether it succeeded.
+        source: The caller's address.
+        dial: Starts a task that connects `target_end` to the server, or else calls `fail_dial`.
         on_closed: Called once, after the connection has closed.
     """
 
     def __init__(
         self,
         links: tuple[Link, Link],
+        source: TcpAddress,
         rng: Rng,
         now_us: Callable[[], Micros],
-        dial: Callable[[RelayEnd], asyncio.Task[bool]],
+        dial: Callable[[ServerConnection], asyncio.Task[None]],
         on_closed: Callable[[ServerConnection], object],
     ) -> None:
         super().__init__(DelayQueue(rng, lossy=False), DelayQueue(rng, lossy=False), now_us)
         self.forward, self.backward = links
+        self.source = source
         self._dial = dial
         self._notify_closed = on_closed
-        self._dialing: asyncio.Task[bool] | None = None
+        self._dialing: asyncio.Task[None] | None = None
         self._is_closed = False
         self._droppers: dict[RelayEnd, PacketDropper] = {}
         self._limited_bytes: Counter[RelayEnd] = Counter()  # read from each end since a `truncate` fault began
@@ -86,8 +90,7 @@ class ServerConnection(Relay):
             queue.set_fault(link.fault, link.throttle)
             queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
         if self._dialing is None and not self.forward.fault.cut:
-            self._dialing = self._dial(self.target_end)
-            self._dialing.add_done_callback(self._handle_dial_result)
+            self._dialing = self._dial(self)
         self.pump()
 
     def _set_dropping(self, end: RelayEnd, is_dropping: bool) -> None:
@@ -99,10 +102,9 @@ class ServerConnection(Relay):
             if end.connection is not None and (count := dropper.take_count()):
                 self._link_from(end).count_blocked(dropped_packets=count)
 
-    def _handle_dial_result(self, dialing: asyncio.Task[bool]) -> None:
-        if not dialing.cancelled() and not dialing.result():
-            self.target_end.has_failed = True
-            self.on_lost(self.target_end)
+    def fail_dial(self) -> None:
+        self.target_end.has_failed = True
+        self.on_lost(self.target_end)
 
     def on_connected(self, end: RelayEnd) -> None:
         self.apply_faults()

@@ -14,23 +14,22 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections import Counter
-from collections.abc import Callable, Coroutine, Iterable
-from enum import StrEnum
+from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Final
 
 from cluster.clock import monotonic
 from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
+from cluster.external.proxy.front_end import HOST, FrontEnd, Refusal
 from cluster.external.proxy.links import Link, LinkCounters, LinkTable
-from cluster.external.proxy.listener import HOST, Listener, Route
+from cluster.external.proxy.listener import Listener, Route
 from cluster.external.proxy.owners import NonNodeOwner, find_owner
-from cluster.external.proxy.relay import RelayEnd, reset_on_close
 from cluster.external.proxy.server_connection import ServerConnection
 from cluster.faults.plan import LinkFault
+from cluster.runtime.platform.packet_drops import set_dropping, supports_packet_drops
 from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, supports_socket_lookup
-from cluster.runtime.platform.sockets import set_connection_option
 
 CONNECTIONS_MAX = 2_048
 # The limit on connections from one caller to one port, so that no caller can use up `CONNECTIONS_MAX`. All clients
@@ -38,18 +37,6 @@ CONNECTIONS_MAX = 2_048
 LINK_CONNECTIONS_MAX = 256
 
 _UNIDENTIFIED_EOF_TIMEOUT_S: Final = 1.0
-
-_Result = TypeVar("_Result")
-
-
-class Refusal(StrEnum):
-    """Why the proxy reset or refused a new connection, other than for a fault."""
-
-    OTHER_USER = "other_user"
-    UNKNOWN_OWNER = "unknown_owner"  # the caller could not be identified
-    CONNECTION_LIMIT = "connection_limit"
-    TARGET_DOWN = "target_down"
-    PORT_TAKEN = "port_taken"
 
 
 class ServerProxy:
@@ -65,23 +52,20 @@ class ServerProxy:
 
     def __init__(self, tasks: asyncio.TaskGroup, rng: Rng, now_us: Callable[[], Micros] = monotonic.now_us) -> None:
         self.refusals: Counter[Refusal] = Counter()
-        self._task_group = tasks
+        self._front_end = FrontEnd[ServerConnection](tasks, CONNECTIONS_MAX, self._count_refusal)
         self._rng = rng
         self._now_us = now_us
         self._links = LinkTable()
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
-        self._listeners: list[Listener] = []
+        self._listeners: dict[str, Listener] = {}  # by endpoint
         self._following: dict[Listener, asyncio.Task[None]] = {}  # the listeners whose servers are running
-        self._unidentified: set[socket.socket] = set()
-        self._connections: dict[ServerConnection, tuple[TcpAddress, Route]] = {}
-        self._tasks: set[asyncio.Task[Any]] = set()
 
     def listen(self, route: Route) -> None:
         """Forward the connections to a proxy port. Raise `EnvironmentFailed` if binding fails."""
-        listener = Listener(route, self._accept)
-        self._listeners.append(listener)
+        listener = Listener(route, self._front_end, partial(self._admit, route))
+        self._listeners[route.endpoint] = listener
         if route.is_attached:
-            self._following[listener] = self._start(listener.follow_target())
+            self._following[listener] = self._front_end.start(listener.follow_target())
 
     def set_process_group(self, server: NodeId, group: int | None) -> None:
         """Record the process group of a server that has started, or None for one that has exited.
@@ -91,22 +75,22 @@ class ServerProxy:
         self._groups = {known: name for known, name in self._groups.items() if name != server}
         if group is not None:
             self._groups[group] = server
-        for listener in self._listeners:
+        for listener in self._listeners.values():
             if listener.route.server == server and not listener.route.is_attached:
                 self._set_running(listener, group is not None)
         self._update_listeners()
         if group is None:
             return
         # A connection that the server opened before this call was attributed to a client, so look up its caller again.
-        for connection in self._connections:
+        for connection in self._front_end.connections:
             if connection.forward.counters.source == CLIENT:
-                self._start(self._identify_again(connection))
+                self._front_end.start(self._identify_again(connection))
 
     def _set_running(self, listener: Listener, is_running: bool) -> None:
         if listener in self._following:
             self._following.pop(listener).cancel()
         if is_running:
-            self._following[listener] = self._start(listener.follow_target())
+            self._following[listener] = self._front_end.start(listener.follow_target())
         else:
             listener.set_target_up(False)
 
@@ -120,7 +104,7 @@ class ServerProxy:
         self.poll()
         self._links.set_faults(faults)
         self._update_listeners()
-        for connection in tuple(self._connections):
+        for connection in tuple(self._front_end.connections):
             connection.apply_faults()
 
     def _update_listeners(self) -> None:
@@ -128,7 +112,7 @@ class ServerProxy:
 
         The caller of a connection is unknown until it has been accepted, so the other ports must accept all of them.
         """
-        for listener in self._listeners:
+        for listener in self._listeners.values():
             route = listener.route
             callers = {CLIENT, *self._groups.values()} - {route.server}
             faults = (self._links.find_fault(caller, route.endpoint) for caller in callers)
@@ -136,17 +120,17 @@ class ServerProxy:
 
     def poll(self) -> None:
         """Update what produces no event: the counts of dropped packets, and `refusals`. Call this periodically."""
-        for listener in self._listeners:
+        for listener in self._listeners.values():
             if listener.is_port_taken:
                 listener.is_port_taken = False
                 self.refusals[Refusal.PORT_TAKEN] += 1
             if count := listener.take_drop_count():
                 self._links.get(CLIENT, listener.route.endpoint).count_blocked(dropped_packets=count)
-        for connection, (source, route) in list(self._connections.items()):
+        for connection in tuple(self._front_end.connections):
             if connection.forward.fault.blackhole:
                 connection.count_dropped_packets()
                 # A blackhole hides the EOF of a caller that has given up. The server must never see that connection.
-                if not connection.has_dialed and _has_closed(source, route):
+                if not connection.has_dialed and _has_closed(connection.source, self._route_of(connection)):
                     connection.reset()
 
     def counters(self) -> tuple[LinkCounters, ...]:
@@ -169,69 +153,43 @@ class ServerProxy:
     def close(self) -> None:
         """Stop listening, reset all connections and cancel the proxy's tasks."""
         self._following.clear()
-        while self._listeners:
-            self._listeners.pop().close()
-        for connection in tuple(self._connections):
-            connection.reset()
-        for task in self._tasks:
-            task.cancel()
-        while self._unidentified:
-            self._unidentified.pop().close()
+        self._listeners.clear()
+        self._front_end.close()
 
-    def _start(self, work: Coroutine[None, None, _Result]) -> asyncio.Task[_Result]:
-        """Run `work` as a task that `close` cancels."""
-        task = self._task_group.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return task
+    def _count_refusal(self, reason: Refusal) -> None:
+        self.refusals[reason] += 1
+
+    def _route_of(self, connection: ServerConnection) -> Route:
+        return self._listeners[connection.forward.fault.target].route
 
     # ---- new connections --------------------------------------------------------------------------------------------
 
-    def _accept(self, accepted: socket.socket, source: TcpAddress | None, listener: Listener) -> None:
+    async def _admit(
+        self, route: Route, accepted: socket.socket, source: TcpAddress
+    ) -> ServerConnection | Refusal | None:
+        """Identify the caller of an accepted connection, and create a relay on its links."""
+        if supports_packet_drops():
+            set_dropping(accepted, False)  # a connection inherits the option if a blackhole began during its handshake
         self.open_ready_ports()  # a server that joins a cluster expects its peers to connect back at once
-        if not source:  # macOS has no peer address for a connection that was reset before it was accepted
-            self._refuse(accepted, Refusal.UNKNOWN_OWNER)
-        elif len(self._connections) + len(self._unidentified) >= CONNECTIONS_MAX:
-            self._refuse(accepted, Refusal.CONNECTION_LIMIT)
-        else:
-            self._unidentified.add(accepted)
-            self._start(self._admit(accepted, source, listener))
-
-    async def _admit(self, accepted: socket.socket, source: TcpAddress, listener: Listener) -> None:
-        """Identify the caller of an accepted connection, and then relay or refuse the connection."""
-        route = listener.route
         owner = await self._find_owner(source, route)
         if owner is NonNodeOwner.UNKNOWN:
-            await self._deliver_unidentified(accepted, route)
-            return
-        self._unidentified.remove(accepted)
+            return await self._deliver_unidentified(accepted, route)
         if owner is NonNodeOwner.OTHER_USER:
-            self._refuse(accepted, Refusal.OTHER_USER)
-            return
+            return Refusal.OTHER_USER
         links = self._links_between(CLIENT if owner is NonNodeOwner.CLIENT else owner, route)
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
-            self._refuse(accepted, Refusal.CONNECTION_LIMIT)
-            return
-        set_connection_option(accepted, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        dial = partial(self._start_dialing, listener)
-        connection = ServerConnection(links, self._rng, self._now_us, dial, self._connections.pop)
-        self._connections[connection] = (source, route)
-        try:
-            await asyncio.get_running_loop().connect_accepted_socket(lambda: connection.caller_end, accepted)
-        except OSError:
-            accepted.close()
-            connection.reset()
+            return Refusal.CONNECTION_LIMIT
+        return ServerConnection(links, source, self._rng, self._now_us, self._dial, self._front_end.connections.remove)
 
-    async def _deliver_unidentified(self, accepted: socket.socket, route: Route) -> None:
+    async def _deliver_unidentified(self, accepted: socket.socket, route: Route) -> Refusal | None:
         """Forward the data of a caller that closed its socket before it could be identified. It gets no response."""
         data = await _read_until_eof(accepted)
         # If anything is partitioned from the destination, drop the data, because that could be the caller.
         if data is None or (data and self._links.has_partition_to(route.endpoint)):
-            self._refuse(accepted, Refusal.UNKNOWN_OWNER)
-        elif data:
+            return Refusal.UNKNOWN_OWNER
+        if data:
             await self._send_once(route, data)
-        accepted.close()
-        self._unidentified.remove(accepted)  # only now, so that the buffered data counts towards `CONNECTIONS_MAX`
+        return None
 
     async def _send_once(self, route: Route, data: bytes) -> None:
         """Deliver `data` to the server on a new connection, and close that connection."""
@@ -247,11 +205,6 @@ class ServerProxy:
         counters.connections += 1
         counters.reads += 1
         counters.sent_bytes += len(data)
-
-    def _refuse(self, accepted: socket.socket, reason: Refusal) -> None:
-        self.refusals[reason] += 1
-        with accepted:
-            reset_on_close(accepted)
 
     async def _find_owner(self, source: TcpAddress, route: Route) -> NodeId | NonNodeOwner:
         """Identify the caller of a connection, in a thread.
@@ -269,30 +222,24 @@ class ServerProxy:
 
     async def _identify_again(self, connection: ServerConnection) -> None:
         """Check again whether a caller that was classified as a client is really a server that has just started."""
-        if connection not in self._connections:
-            return
-        source, route = self._connections[connection]
-        owner = await self._find_owner(source, route)
-        if not isinstance(owner, NonNodeOwner) and connection in self._connections:
+        route = self._route_of(connection)
+        owner = await self._find_owner(connection.source, route)
+        if not isinstance(owner, NonNodeOwner) and connection in self._front_end.connections:
             connection.reassign_links(self._links_between(owner, route))
 
     def _links_between(self, caller: NodeId, route: Route) -> tuple[Link, Link]:
         return self._links.get(caller, route.endpoint), self._links.get(route.endpoint, caller)
 
-    def _start_dialing(self, listener: Listener, target_end: RelayEnd) -> asyncio.Task[bool]:
-        return self._start(self._dial(listener, target_end))
+    def _dial(self, connection: ServerConnection) -> asyncio.Task[None]:
+        route = self._route_of(connection)
 
-    async def _dial(self, listener: Listener, target_end: RelayEnd) -> bool:
-        """Connect the server side of a relay, `target_end`, to the server. Return whether it succeeded."""
-        route = listener.route
-        try:
-            await asyncio.get_running_loop().create_connection(lambda: target_end, route.target_host, route.target_port)
-        except OSError as error:
+        def handle_failure(error: OSError) -> None:
             self.refusals[Refusal.TARGET_DOWN] += 1
             if isinstance(error, ConnectionRefusedError):
-                listener.set_target_up(False)
-            return False
-        return True
+                self._listeners[route.endpoint].set_target_up(False)
+            connection.fail_dial()
+
+        return self._front_end.dial(connection.target_end, (route.target_host, route.target_port), handle_failure)
 
 
 def _has_closed(source: TcpAddress, route: Route) -> bool:

@@ -17,8 +17,9 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom import control
+from cluster.external.proxy.front_end import Refusal
 from cluster.external.proxy.listener import Route
-from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, Refusal, ServerProxy
+from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, ServerProxy
 from cluster.external.router.loop import TICK_US, Router, run_router
 from cluster.external.router.pipes import NodePipes
 from cluster.external.servers.bypasses import BypassDetector

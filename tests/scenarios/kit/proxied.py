@@ -75,9 +75,9 @@ async def running(args: dict[str, Any]) -> AsyncIterator[tuple[RunningProxy, asy
     try:
         async with asyncio.TaskGroup() as tasks:
             made = RunningProxy(args, tasks)
-            await made.proxy.open()
+            made.proxy.open()
             yield made, tasks
-            made.proxy.close()
+            made.proxy.front_end.close()
             for _ in range(4):  # let both ends of every connection close
                 await asyncio.sleep(0)
             raise Over

@@ -8,7 +8,6 @@ import struct
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -18,7 +17,7 @@ from cluster.backends.redis import embedded
 from cluster.backends.redis.client import RedisClient
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
-from scenarios.kit.proxy import CONNECTIONS_MAX, _UnidentifiedConnection
+from scenarios.kit.proxy import CONNECTIONS_MAX
 from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient, serve
 from scenarios.spec.link_rules import LinkRule
 from tests.scenarios.kit.proxied import CUT, HEALTHY, RunningProxy, between, response_fault_rule, running
@@ -321,22 +320,6 @@ async def test_reset_reaches_the_server_when_the_client_has_already_reset() -> N
                 with pytest.raises(ConnectionResetError):
                     await loop.sock_recv(upstream, 1)
     allocated.close()
-
-
-async def test_connection_without_a_peer_address_is_aborted() -> None:
-    aborted = asyncio.Event()
-
-    class ResetBeforeAccept(asyncio.Transport):
-        def pause_reading(self):
-            pass
-
-        def abort(self):
-            aborted.set()
-
-    async with asyncio.TaskGroup() as tasks:
-        proxy = SimpleNamespace(process=SimpleNamespace(tasks=tasks), callers={})
-        _UnidentifiedConnection(proxy).connection_made(ResetBeforeAccept({"peername": None}))
-    assert aborted.is_set()
 
 
 @pytest.mark.processes

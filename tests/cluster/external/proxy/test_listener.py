@@ -8,7 +8,7 @@ import socket
 import pytest
 
 from cluster.external.proxy import listener
-from cluster.external.proxy.server_proxy import Refusal
+from cluster.external.proxy.front_end import Refusal
 from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.external.proxy.network import TARGET, is_refused, receive, running_network, until
 

@@ -15,9 +15,9 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.external.proxy import owners, server_proxy
 from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
+from cluster.external.proxy.front_end import Refusal
 from cluster.external.proxy.listener import Route
 from cluster.external.proxy.relay import reset_on_close
-from cluster.external.proxy.server_proxy import Refusal
 from cluster.faults.plan import LinkFault
 from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.external.proxy.network import is_silent, process_group_holding, receive, running_network, send, until
@@ -252,8 +252,8 @@ async def test_partition_buffers_a_bounded_amount() -> None:
 
 @pytest.mark.parametrize("limit", ["CONNECTIONS_MAX", "LINK_CONNECTIONS_MAX"])
 async def test_connections_are_bounded(monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
+    monkeypatch.setattr(server_proxy, limit, 2)
     async with running_network() as network:
-        monkeypatch.setattr(server_proxy, limit, 2)
         for _ in range(2):
             await network.connect("n1")
         with pytest.raises(ConnectionResetError):
@@ -261,6 +261,15 @@ async def test_connections_are_bounded(monkeypatch: pytest.MonkeyPatch, limit: s
         assert network.proxy.refusals == {Refusal.CONNECTION_LIMIT: 1}
         if limit == "LINK_CONNECTIONS_MAX":
             await network.connect("n3")
+
+
+async def test_connection_without_a_peer_address_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    accept = socket.socket.accept
+    monkeypatch.setattr(socket.socket, "accept", lambda listening: (accept(listening)[0], None))  # as on macOS
+    async with running_network() as network:
+        with pytest.raises(ConnectionResetError):
+            await receive(await network.dial())
+        assert network.proxy.refusals == {Refusal.UNKNOWN_OWNER: 1}
 
 
 async def test_connection_made_before_its_server_was_registered_is_partitioned() -> None:
