@@ -177,6 +177,7 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.verdicts import last_good_pair, last_runs
     from tui.modes.demo.panes.impact import recording_label
+    from tui.modes.demo.recordings import find_shipped_pair
 
     slugs = tuple(slugs)
     missing = 0
@@ -185,8 +186,11 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
         last = last_runs(runs_dir, slug)
         verdicts = ", ".join(f"{variant_name(side)} {outcome.verdict}" for side, outcome in last.items())
         status = recording_label(str(recorded_pair[0])) if recorded_pair is not None else verdicts or "not run yet"
+        if recorded_pair is None and find_shipped_pair(slug) is not None:
+            status += "; ships with a recording"
+        elif recorded_pair is None:
+            missing += 1
         print(f"{format_minutes(index * incident_duration_s):>6}  {slug:<22} {status}\n        {headline}")
-        missing += recorded_pair is None
     if missing:
         print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")
 

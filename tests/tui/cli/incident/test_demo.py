@@ -23,13 +23,19 @@ from tui.cli.incident.rehearsal import RehearsalResult, format_rehearsal
 
 def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--list", "--only", "2,election storm", "--minutes", "9", "--runs", str(tmp_path)]) == GOOD
-    *lines, hint = capsys.readouterr().out.splitlines()
-    assert hint.startswith("Incidents not recorded: 2 of 2. Use --rehearse")
+    lines = capsys.readouterr().out.splitlines()
     assert [line.split()[:2] for line in lines[::2]] == [["0:00", "stale-lock-holder"], ["4:30", "election-storm"]]
-    assert all(line.endswith("not run yet") for line in lines[::2])
+    assert all(line.endswith("not run yet; ships with a recording") for line in lines[::2])
     demo = load_incident("stale-lock-holder").spec.demo
     assert demo is not None
     assert lines[1].strip() == demo.summary
+
+
+def test_playlist_counts_the_incidents_without_any_recording(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(["demo", "--list", "--only", "stale-lock-holder,retry-double-charge", "--runs", str(tmp_path)]) == GOOD
+    assert capsys.readouterr().out.splitlines()[-1].startswith("Incidents not recorded: 1 of 2. Use --rehearse")
 
 
 @pytest.mark.parametrize("minutes", [1, 4, 20, 23, 24, 39, 40, 500])
