@@ -20,6 +20,7 @@ from cluster.commands import VERBS
 from cluster.commands.script import SCRIPT_LINES_MAX
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import INCIDENT_VERBS
+from cluster.commands.verbs.user_node_tables import SERVER_VERBS
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.sim import flight_recorder
@@ -36,6 +37,7 @@ from tui.cli import run as command_line
 from tui.modes.debugger.panes import diagram
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
+from tui.modes.own.keys import SERVER_ACTIONS
 from tui.modes.registry import load_modes
 from tui.shell.action import Action
 from tui.state import UiState
@@ -64,6 +66,11 @@ def _keys() -> Iterator[str]:
         rows = ((f"`{action.key_label}`", action.help) for action in listed_actions(group))
         yield from _table(("Key", "Action"), rows)
     yield ""
+
+
+def _server_keys() -> Iterator[str]:
+    added = (action for action in SERVER_ACTIONS if action.name not in MODES.by_name)
+    yield from _table(("Key", "Action"), ((f"`{action.key_label}`", action.help) for action in added))
 
 
 def listed_actions(group: str) -> list[Action]:
@@ -217,6 +224,8 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "keys": _keys,
     "commands": lambda: _verbs(VERBS),
     "run commands": lambda: _verbs(INCIDENT_VERBS),
+    "server keys": _server_keys,
+    "server commands": lambda: _verbs([verb for verb in SERVER_VERBS if verb not in VERBS]),
     "signs": _signs,
     "check names": _check_names,
     "incidents": _incidents,

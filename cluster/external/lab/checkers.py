@@ -36,6 +36,7 @@ from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.phrases import join_words
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
 NO_CRASHES: Final = "no crashes"  # violated if a server crashes
@@ -154,7 +155,7 @@ class UserNodeCheckers(Checkers):
     def _describe_leaders(self, overlap: Overlap) -> str:
         count = "two" if len(overlap.nodes) == 2 else len(overlap.nodes)
         term = f" in term {overlap.term}" if overlap.term else ""
-        return f"{count} leaders{term}: {' and '.join(self._server_names[node] for node in overlap.nodes)}"
+        return f"{count} leaders{term}: {join_words([self._server_names[node] for node in overlap.nodes])}"
 
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""

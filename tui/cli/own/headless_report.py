@@ -59,6 +59,8 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
     reason = f": {cause}" if report["exit_code"] == ExitCode.UNKNOWN else ""
     if report["exit_code"] == ExitCode.PASS and report["warnings"]:
         reason = " (with warnings; --strict makes them failures)"
+    elif report["exit_code"] == ExitCode.PASS and not report["checks"]:
+        reason = " (no checker ran)"
     return [
         (
             "started",

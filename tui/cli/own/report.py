@@ -23,8 +23,10 @@ def format_own_exit_summary(view: ClusterView) -> str:
     verdict = derive_user_node_verdict(view, (), is_interactive=True)
     if verdict.reason:
         parts.append(verdict.reason)
+    elif view.traffic.result:
+        parts.append("all checks passed" if view.checks else "nothing was checked")
     else:
-        parts.append("all checks passed" if view.traffic.result else "final checks not run (use :finish or --for)")
+        parts.append("final checks not run (use :finish or --for)")
     if view.traffic.interventions:
         parts[-1] += " (manual)"
     return " · ".join([*parts, f"logs in {view.lab.log_dir}"])

@@ -26,9 +26,10 @@ from tui.modes.lab.panes.fault_preview import preview_command, target_nodes
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.reducer import LogGroupSelected
 from tui.modes.lab.state import LabState
+from tui.modes.own.keys import list_hidden_actions
 from tui.modes.own.panes import checker, inspector, links, stderr
 from tui.modes.own.server_names import with_server_names
-from tui.modes.own.state import ScrollState
+from tui.modes.own.state import ScrollState, ServerKeysState
 from tui.modes.own.view import describe_verdict
 from tui.shell import reducer as r
 from tui.shell.action import Action
@@ -221,7 +222,8 @@ class ServersController(UserNodeController):
         super().click(click)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Adapt the open prompt, if any, to servers. Called after each change of the UI state from `before` to `ui`."""
+        """Adapt the footer and any open prompt to the servers. Called after each change of the UI state."""
+        ui = ui.with_mode_fields(ServerKeysState, hidden_actions=list_hidden_actions(self._store.view.servers))
         if ui.prompt is not None and (prompt := self._adapt_prompt_to_servers(ui.prompt)) != ui.prompt:
             ui = replace(ui, prompt=prompt)
         return super().reconcile(before, ui)

@@ -6,13 +6,15 @@ They are the keys of the built-in lab that work with any program, and one that r
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec.structs import replace
 
 from cluster.commands.dialect import LabKind
+from cluster.telemetry.servers import ServerInfo
 from tui.modes.lab import keys as lab_keys
 from tui.modes.lab.fault_menus import menu_choices
+from tui.modes.own.state import ServerKeysState
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
@@ -122,6 +124,16 @@ SERVER_ACTIONS = (
 )
 
 
+def list_hidden_actions(servers: Sequence[ServerInfo]) -> tuple[str, ...]:
+    """Return the actions that need several servers, or a process that faultline started, if the lab has none."""
+    hidden = ["isolate", "degrade"] if len(servers) == 1 else []
+    if any(server.is_attached for server in servers):
+        hidden.append("freeze")
+    if all(server.is_attached for server in servers):
+        hidden += ["pause", "crash", "restart"]
+    return tuple(hidden)
+
+
 def footer(ui: UiState, kind: LabKind) -> Footer:
-    hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
+    hidden = ("mark", "command") if ui.mode == "REPLAY" else ui.mode_state(ServerKeysState).hidden_actions
     return Footer(_SERVER_FOOTER_GROUPS if kind is LabKind.SERVERS else _FOOTER_GROUPS, hidden, always_separated=True)

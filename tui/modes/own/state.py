@@ -21,6 +21,12 @@ class ScrollState(ModeState, frozen=True):
     checker_scroll: int = 0
 
 
+class ServerKeysState(ModeState, frozen=True):
+    """The names of the actions that the footer omits, because they never apply to this lab's servers."""
+
+    hidden_actions: tuple[str, ...] = ()
+
+
 class InterceptionState(ModeState, frozen=True):
     """Whether the keys that deliver, drop or edit a message apply to the message selected on the Timeline screen.
 

@@ -14,16 +14,17 @@ from cluster.telemetry.events import ProcessChanged, RoleReported
 from cluster.telemetry.outline import Chapter, Outline, PlaybackProgress
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import LEADER, ServerInfo, ServerPort
-from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
+from cluster.telemetry.traffic import ALL_CLIENTS, NodeTraffic, RunChecked, TrafficCounted
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import SampleLab
 from tests.tui.fake_session import FakeSession
-from tests.tui.modes.own.sample_servers import sample_servers, split_brain
+from tests.tui.modes.own.sample_servers import link, sample_servers, split_brain
 from tests.tui.modes.own.test_app import User
 from tests.tui.row_text import joined_text, line_with, lines
 from tests.tui.running_app import painted, toasts
 from tui.app import FaultlineApp
 from tui.cli.lab.announcer import Announcer
+from tui.cli.own.report import format_own_exit_summary
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.faults import journal
 from tui.modes.own.mode import ServersMode, UserNodeTimelineMode
@@ -206,11 +207,33 @@ async def test_events_and_faults_name_the_servers():
         assert "partition etcd1 |" in user.text("faultlist")
 
 
-def test_running_server_shows_its_proxy_and_no_process():
+def attached_server():
     lab = SampleLab(("n1",))
     server = ServerInfo("n1", "db", "db", (ServerPort("client", 5432, 6432),), client_address="127.0.0.1:6432")
     lab.events[0] = replace(lab.events[0], servers=(server,), workload="")
     lab.add(ProcessChanged(lab.tick(), "n1", "up", 0, 0, "already running"))
+    return lab
+
+
+async def test_running_server_at_80x24_shows_its_links_and_offers_only_keys_that_work():
+    lab = attached_server()
+    lab.add(TrafficCounted(lab.tick(), (), (link(ALL_CLIENTS, "n1"),)))
+    async with dashboard(lab.view, (80, 24)) as user:
+        assert "clients 1.2k" in user.text("links")
+        assert "127.0.0.1:6432" in user.text("nodes")
+        footer = user.text("keys")
+    assert [label for label in ("Clients", "Pause", "Crash") if label in footer] == ["Clients"]
+
+
+def test_run_without_checks_does_not_claim_that_they_passed():
+    lab = attached_server()
+    lab.add(RunChecked(lab.tick()))
+    assert narrator.narrate(lab.view).text == "PASS: nothing was checked"
+    assert "nothing was checked" in format_own_exit_summary(lab.view)
+
+
+def test_running_server_shows_its_proxy_and_no_process():
+    lab = attached_server()
     assert line_with(nodes.rows(lab.view, UI, 78, 10), "db").split()[4:8] == ["127.0.0.1:6432", "n1", "–", "–"]
     assert "Connect your application to 127.0.0.1:6432" in joined_text(narrator.rows(lab.view, UI, 78, 2))
     assert "PID" not in joined_text(inspector.rows(lab.view, UI, 78, 20))
@@ -243,12 +266,22 @@ def test_links_show_faults_on_clients_and_on_one_port():
     assert (rows["etcd1"][1][0], rows["etcd1"][3]) == ("~", "·")
 
 
-async def test_clients_menu_fits_80_columns_and_builds_a_command():
+async def test_clients_menu_fits_80_columns_and_each_key_builds_its_command():
     async with dashboard(sample_servers().view, size=(80, 24)) as user:
         await user.press("c")
         assert "x truncate" in user.text("narrator")
-        await user.press("o", "enter")
-    assert user.session.submitted == ["partition etcd1 > client"]
+        await user.press("z", "escape")
+        for key in "podtrbx":
+            await user.press("c", key, "enter")
+    assert user.session.submitted == [
+        "partition client | etcd1",
+        "partition etcd1 > client",
+        "latency client > etcd1 500ms",
+        "throttle etcd1 > client 64kB/s",
+        "reject client | etcd1",
+        "blackhole client | etcd1",
+        "truncate etcd1 > client 0B",
+    ]
 
 
 async def test_fault_keys_of_a_single_server_apply_to_its_clients():

@@ -59,7 +59,10 @@ def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
 def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:
     counts = view.traffic.counts
     facts = {}
-    if (ops := view.ops) is not None:
+    ops = view.ops
+    if view.lab is not None and not view.lab.workload:
+        facts["workload"] = "none"
+    elif ops is not None:
         facts["operations"] = f"{format_number(ops.ok)} ok, {ops.failed} failed, {ops.unknown} unknown"
         if ops.p99_us:
             facts["latency"] = f"p50 {format_latency(ops.p50_us)}, p99 {format_latency(ops.p99_us)}"

@@ -15,7 +15,7 @@ from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
 
-_TABLE_FRAME_LINES = 3  # the borders and the heading of the node table
+TABLE_FRAME_LINES = 3  # the borders and the heading of the node table
 _LINKS_LINES_MIN = 6
 
 
@@ -57,12 +57,12 @@ class UserNodeLiveScreen(LabScreen):
 
         The events are shown below the node table if they fit. `item_count` is the number of nodes.
         """
-        free_lines = self.size.height - BARS_HEIGHT - item_count - _TABLE_FRAME_LINES
+        free_lines = self.size.height - BARS_HEIGHT - item_count - TABLE_FRAME_LINES
         return ("events",) if focused == "nodes" and free_lines >= EVENTS_HEIGHT_MIN else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Give the node table one line per node, but leave room for the LINKS pane below it."""
-        table_lines = item_count + _TABLE_FRAME_LINES
+        table_lines = item_count + TABLE_FRAME_LINES
         upper_lines = (self.size.height - BARS_HEIGHT) * 3 // 5
         table = self.query_one("#nodes").styles
         table.height = "1fr" if self.single else min(table_lines, upper_lines - _LINKS_LINES_MIN)

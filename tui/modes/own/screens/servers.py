@@ -14,13 +14,16 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
+from tui.modes.lab.screens.live import BARS_HEIGHT, EVENTS_HEIGHT_MIN
 from tui.modes.lab.state import LabState
-from tui.modes.own.screens.live import UserNodeLiveScreen
+from tui.modes.own.screens.live import TABLE_FRAME_LINES, UserNodeLiveScreen
 from tui.modes.own.server_names import with_server_names, with_server_names_in_chapters
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip
+
+_SINGLE_SERVER_LINES = 3 + 2 * TABLE_FRAME_LINES  # one row in SERVERS, and the server and its clients in LINKS
 
 
 class _ServerNamesScreen(LabScreen):
@@ -53,6 +56,20 @@ class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
         Pane("stderr", "LOG"),
         Pane("events", "EVENTS"),
     )
+    _shows_links = False
+
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Also show the links of a single server: they show whether the application uses the proxy."""
+        panes = super().secondary_panes(focused, item_count)
+        has_room = self.size.height - BARS_HEIGHT >= _SINGLE_SERVER_LINES + EVENTS_HEIGHT_MIN
+        self._shows_links = bool(panes) and item_count == 1 and has_room
+        return ("links", *panes) if self._shows_links else panes
+
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
+        super().fit_panes(item_count, stacked=stacked)
+        if stacked and self._shows_links:
+            self.query_one("#nodes").styles.height = item_count + TABLE_FRAME_LINES
+            self.query_one("#above").styles.height = _SINGLE_SERVER_LINES
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         if pane == "links":
