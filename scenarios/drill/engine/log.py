@@ -101,8 +101,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         team: The participants, if several people shared the drill.
         skipped_script_lines: Each line of the script that was rejected or never ran, with the reason.
         questions: The stakeholder's questions.
-        is_v2_script: Whether version 3 of the rules scores a script that could have been written for version 2. Such
-            a script is asked no questions, and need not tell SEV1 from SEV2.
+        is_v2_script: Whether a script runs under version 2 of the rules, although the log has all that version 3 needs.
     """
 
     plan: Plan

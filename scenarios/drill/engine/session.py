@@ -66,7 +66,8 @@ class DrillSession:
         scale: The present time scale. It is never below the one that the drill started with.
         is_rerunning_unmitigated: Whether the unmitigated rerun has started.
         was_ended_early: Whether `end_early` cut the drill short.
-        rules_version: The version of the scoring rules. Set it before the drill runs.
+        rules_version: The version of the scoring rules: 2 if an earlier release could have run this drill and script,
+            so that the script keeps its score, and otherwise the latest. Change it only before the drill runs.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -90,7 +91,7 @@ class DrillSession:
         self._driver = driver
         self._console = console
         self._rubric = rubric
-        self.rules_version = CURRENT_RULES_VERSION
+        self.rules_version = 2 if is_v2_script(script) and not plan.cause else CURRENT_RULES_VERSION
         self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
         self._may_start_batch.set()
         self.interactive = False
@@ -153,6 +154,7 @@ class DrillSession:
         journal = self._journal
         if unmitigated_violations is None:
             unmitigated_violations = max((batch.violations for batch in journal.valid_affected_batches), default=0)
+        is_earlier_script = self.rules_version == 2 and not self.interactive and is_v2_script(self._script)
         return DrillLog(
             self._plan,
             tuple(journal.batches),
@@ -164,17 +166,12 @@ class DrillSession:
             self.rules_version,
             self._rubric,
             journal.pauses,
-            self._is_earlier_script and is_v1_script(self._script),
+            is_earlier_script and is_v1_script(self._script),
             self.team.members or UNSET,
             self._list_skipped_script_lines(),
             questions=tuple(journal.questions),
-            is_v2_script=self.rules_version >= 3 and self._is_earlier_script,
+            is_v2_script=is_earlier_script,
         )
-
-    @property
-    def _is_earlier_script(self) -> bool:
-        """Whether a script plays the trainee, and an earlier release of faultline could have run it."""
-        return not self.interactive and not self._plan.cause and is_v2_script(self._script)
 
     def _list_skipped_script_lines(self) -> tuple[str, ...]:
         never_ran = (
@@ -220,7 +217,7 @@ class DrillSession:
     def _ask_question(self) -> None:
         """Let the stakeholder ask a question, if the batch that has just ended prompts one."""
         journal = self._journal
-        if self.rules_version < 3 or self._plan.level < QUESTION_LEVEL_MIN or self._is_earlier_script:
+        if self.rules_version < 3 or self._plan.level < QUESTION_LEVEL_MIN:
             return
         if journal.alerts and not journal.batches[-1].invalid:
             batches = [batch for batch in journal.valid_affected_batches if batch.ended_s >= journal.alerts[0].at_s]

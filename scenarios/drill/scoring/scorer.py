@@ -8,12 +8,12 @@ Invariants:
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.scoring.rules import assessment, impact, v1, v2, v3
-from scenarios.drill.scoring.score import (
-    Score,
-)
+from scenarios.drill.scoring.score import Assessment, Score
 from scenarios.spec.drill import DrillSpec
 
 CURRENT_RULES_VERSION = 3  # for new drills
@@ -23,7 +23,25 @@ def score_drill(log: DrillLog, drill_spec: DrillSpec) -> Score:
     """Score a drill. Only version 1 of the rules reads `drill_spec`."""
     if log.rules_version == 1:
         return v1.score_drill(log, drill_spec)
-    return v2.score_drill(log) if log.rules_version == 2 else v3.score_drill(log)
+    if log.rules_version == 2:
+        score = v2.score_drill(log)
+        return _name_stopgaps(score, score_under_current_rules(log)) if log.is_v2_script else score
+    return v3.score_drill(log)
+
+
+def score_under_current_rules(log: DrillLog) -> Score:
+    """Score a log with `is_v2_script` under the latest rules. No stakeholder has asked a question in it."""
+    return v3.score_drill(replace(log, rules_version=CURRENT_RULES_VERSION, is_v1_script=False))
+
+
+def _name_stopgaps(score: Score, current: Score) -> Score:
+    """Reassess the helpful changes that were only partial mitigations. The points stay the same."""
+    partial = {change.action: change for change in current.changes if change.assessment == Assessment.PARTIAL}
+    changes = (
+        partial.get(change.action, change) if change.assessment == Assessment.HELPFUL else change
+        for change in score.changes
+    )
+    return replace(score, changes=tuple(changes))
 
 
 def list_late_batches(log: DrillLog, drill_spec: DrillSpec) -> list[BatchResult]:

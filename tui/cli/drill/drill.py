@@ -65,6 +65,10 @@ _JOIN_HELP = (
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
     "disconnected in the last ten minutes. To resume a drill of your own incident, use `drill PATH --join`."
 )
+_RULES_HELP = (
+    "Version of the scoring rules.  [default: 3; 2 for a script without `answer` and `rollback` on the original cause, "
+    "so that it keeps its score]"
+)
 _OUT_HELP = (
     "Also write the result to FILE as JSON, for `faultline drills FILE`. If FILE exists, its content is kept in a "
     "numbered backup file."
@@ -128,12 +132,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 )
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
-@click.option(
-    "--rules",
-    type=int,
-    metavar="VERSION",
-    help="Version of the scoring rules. Use 2 to compare with earlier results.  [default: the latest]",
-)
+@click.option("--rules", type=int, metavar="VERSION", help=_RULES_HELP)
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
 @METRICS_OPTION
@@ -178,7 +177,7 @@ def command(
     from tui.modes.drill.run import DrillOptions
 
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
-    rules_version = _choose_rules(rules, role)
+    _check_rules(rules, role)
     resumed = None
     trainee = _normalize_name(name)
     sink = ResultSink(out)
@@ -247,7 +246,7 @@ def command(
         theme=theme,
         ascii_only=ascii_only,
         session_context=partial(export_drill_metrics, spec),
-        rules_version=rules_version,
+        rules_version=rules,
     )
     if share is not None:
         return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
@@ -266,17 +265,16 @@ def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
         raise UsageError("--cause cannot be combined with --join, except in `--join instructor SLUG`")
 
 
-def _choose_rules(requested: int | None, role: JoinRole | None) -> int:
-    """Return the version of the scoring rules. Raise `UsageError` if `--rules` cannot be followed."""
+def _check_rules(requested: int | None, role: JoinRole | None) -> None:
+    """Raise `UsageError` if `--rules` cannot be followed."""
     from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 
     if requested is None:
-        return CURRENT_RULES_VERSION
+        return
     if not 2 <= requested <= CURRENT_RULES_VERSION:
         raise UsageError(f"--rules: expected a version from 2 to {CURRENT_RULES_VERSION}, not {requested}")
     if role is not None:
         raise UsageError("--rules cannot be combined with --join: the drill that you join has its own rules")
-    return requested
 
 
 def _check_share_options(

@@ -44,7 +44,6 @@ from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
-from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.trainee.actions import Verb, parse_action
 from scenarios.drill.trainee.completion import complete_line, explain_line
@@ -82,7 +81,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         theme: The console's color theme; "" for the configured one.
         session_context: Returns a context manager to enter while the given session runs, such as a metrics exporter.
         team: The participants of a team drill; None for a solo drill.
-        rules_version: The version of the scoring rules.
+        rules_version: The version of the scoring rules, or None for the session's default.
     """
 
     spec: IncidentSpec
@@ -103,7 +102,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     ascii_only: bool = False
     session_context: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
     team: Team | None = None
-    rules_version: int = CURRENT_RULES_VERSION
+    rules_version: int | None = None
 
     def save_result(self, log: DrillLog, stop_reason: str = "") -> SavedDrill:
         """Score a drill, pass it to `on_finished`, and add it to the history."""
@@ -169,7 +168,7 @@ class DrillRun:
             options.blind,
         )
         session.interactive = True
-        session.rules_version = options.rules_version
+        session.rules_version = options.rules_version or session.rules_version
         if options.team is not None:
             session.team = options.team
         session.load_probes = LoadProbes(

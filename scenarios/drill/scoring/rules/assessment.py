@@ -39,7 +39,12 @@ _ASSESSMENTS_OF_POSSIBLE_FIXES = (Assessment.HELPFUL, Assessment.ROLLBACK, Asses
 
 def is_change(record: ActionRecord) -> bool:
     """Return whether an action changed a setting or restarted a process, and took effect before the drill ended."""
-    return record.action.verb in (Verb.MITIGATE, Verb.RESTART) and not record.is_unfinished
+    return record.action.verb in (Verb.MITIGATE, Verb.RESTART) and not (record.is_unfinished or is_idle_restart(record))
+
+
+def is_idle_restart(record: ActionRecord) -> bool:
+    """Return whether an action restarted a process between two batches, which would have started it anyway."""
+    return record.action.verb == Verb.RESTART and record.outcome == ActionOutcome.DEFERRED
 
 
 def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:

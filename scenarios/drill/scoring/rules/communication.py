@@ -39,7 +39,7 @@ _ALL_CLEAR = re.compile(
 
 def communication_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> Iterator[Deduction]:
     """Yield the deductions for a missing, late or wrong severity, status update or answer."""
-    if log.is_v1_script or not log.alerts:
+    if not log.alerts:
         return
     # A question is scored if it was answered, or if the drill went on for another batch.
     questions = [
@@ -62,7 +62,7 @@ def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> 
     # Lowering the severity after the recovery is not a mistake, so the one in force at that time counts too.
     mitigated_s = mitigation_time_s(log) or log.duration_s
     candidates = [*[entry for entry in declared if entry[1].at_s <= mitigated_s][-1:], declared[-1]]
-    error, index = min((_severity_error(log, int(record.action.argument)), index) for index, record in candidates)
+    error, index = min((abs(int(record.action.argument) - log.rubric.severity), index) for index, record in candidates)
     lost = points * error / 2
     text = f"declared SEV{log.actions[index].action.argument}, but the policy makes this SEV{log.rubric.severity}"
     yield Deduction(Reason.WRONG_SEVERITY, lost, text, COMMUNICATION_PART, index)
@@ -74,14 +74,6 @@ def _severity_deductions(log: DrillLog, points: float, times: ResponseTimes) -> 
         times.severity_s,
         target_times(log).severity_s,
     )
-
-
-def _severity_error(log: DrillLog, declared: int) -> int:
-    """Return by how many levels a severity differs from the policy."""
-    # Version 2 accepted any severity. Its scripts only have to tell a minor incident from a major one.
-    if log.is_v2_script and {declared, log.rubric.severity} == {1, 2}:
-        return 0
-    return abs(declared - log.rubric.severity)
 
 
 def _update_deduction(log: DrillLog, points: float, times: ResponseTimes) -> Deduction:

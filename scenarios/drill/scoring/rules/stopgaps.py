@@ -13,12 +13,11 @@ from typing import NamedTuple
 
 from cluster.text.phrases import format_count
 from scenarios.drill.effects import SERVED_TOLERANCE
-from scenarios.drill.engine.action_records import ActionOutcome
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.scoring.ground_truth import MITIGATION_SERVED_RATIO_MIN
 from scenarios.drill.scoring.rules import impact, timeliness
-from scenarios.drill.scoring.rules.assessment import IMPROVED_IMPACT_RATIO_MAX, assess_changes
+from scenarios.drill.scoring.rules.assessment import IMPROVED_IMPACT_RATIO_MAX, assess_changes, is_idle_restart
 from scenarios.drill.scoring.rules.impact import RELATIVE_IMPACT_MIN, relative_impact, response_start_s
 from scenarios.drill.scoring.score import (
     IMPACT_PART,
@@ -57,9 +56,7 @@ def assess_with_stopgaps(log: DrillLog) -> tuple[AssessedChange, ...]:
     for change in changes.values():
         record = log.actions[change.action]
         is_new_value = change.assessment != Assessment.REPEATED or record.previous
-        if record.action.verb == Verb.RESTART and record.outcome == ActionOutcome.DEFERRED:
-            changes[change.action] = AssessedChange(change.action, Assessment.NEEDLESS)  # it would have started anyway
-        elif record.action.verb == Verb.MITIGATE and is_new_value and not record.delayed_until_s:
+        if record.action.verb == Verb.MITIGATE and is_new_value and not record.delayed_until_s:
             groups.setdefault(sum(batch.began_s < log.effective_s(record) for batch in batches), []).append(change)
     for position, group in groups.items():
         if not 0 < position < len(batches):
@@ -72,7 +69,10 @@ def assess_with_stopgaps(log: DrillLog) -> tuple[AssessedChange, ...]:
         if not after.clean and not is_settling and _is_reduced(log, after, before):
             for change in _pick_stopgaps(log, group):
                 changes[change.action] = AssessedChange(change.action, Assessment.PARTIAL, _name_cost(before, after))
-    return tuple(changes.values())
+    for index, record in enumerate(log.actions):
+        if is_idle_restart(record):
+            changes[index] = AssessedChange(index, Assessment.NEEDLESS)
+    return tuple(changes[index] for index in sorted(changes))
 
 
 def _is_reduced(log: DrillLog, batch: BatchResult, before: BatchResult) -> bool:

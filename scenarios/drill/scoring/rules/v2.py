@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import last_diagnosis
 from scenarios.drill.engine.log import DrillLog, unscored_reason
-from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN
 from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.scoring.rules.assessment import assess_changes
 from scenarios.drill.scoring.rules.diagnosis import (
@@ -148,8 +147,6 @@ def _explain_incomparability(log: DrillLog) -> str:
         )
     if log.has_injected_fault:
         return "an instructor injected a fault"
-    if log.is_v2_script and log.plan.level >= QUESTION_LEVEL_MIN:
-        return "no stakeholder questions were asked, because the script has no `answer` command"
     return ""
 
 

@@ -42,22 +42,19 @@ MAX_POINTS = {
     ACK_PART: 5,
     COMMUNICATION_PART: 10,
 }
-# For a script that uses only the commands of version 1, and so cannot communicate.
-V1_SCRIPT_MAX_POINTS = {IMPACT_PART: 30, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 10, ACK_PART: 5}
 
 
 def score_drill(log: DrillLog) -> Score:
-    max_points = V1_SCRIPT_MAX_POINTS if log.is_v1_script else MAX_POINTS
     times = measure_response_times(log)
     pins = assess_pins(log)
     changes = stopgaps.assess_with_stopgaps(log)
     relief = stopgaps.find_relief(log, changes)
     deductions = [
-        *stopgaps.impact_deductions(log, max_points[IMPACT_PART], relief),
-        stopgaps.recovery_deduction(log, max_points[RECOVERY_PART], times, relief),
-        *diagnosis_deductions(log, max_points[DIAGNOSIS_PART], pins),
-        *evidence_deductions(log, max_points[EVIDENCE_PART], pins),
-        *ack_deductions(log, max_points[ACK_PART], times),
+        *stopgaps.impact_deductions(log, MAX_POINTS[IMPACT_PART], relief),
+        stopgaps.recovery_deduction(log, MAX_POINTS[RECOVERY_PART], times, relief),
+        *diagnosis_deductions(log, MAX_POINTS[DIAGNOSIS_PART], pins),
+        *evidence_deductions(log, MAX_POINTS[EVIDENCE_PART], pins),
+        *ack_deductions(log, MAX_POINTS[ACK_PART], times),
         *communication_deductions(log, MAX_POINTS[COMMUNICATION_PART], times),
     ]
 
@@ -72,4 +69,4 @@ def score_drill(log: DrillLog) -> Score:
                 Reason.UNMITIGATED, lost, "diagnosis and evidence points halved: the impact was not reduced"
             )
 
-    return build_score(log, max_points, deductions, reduce_parts, times, pins, changes)
+    return build_score(log, MAX_POINTS, deductions, reduce_parts, times, pins, changes)

@@ -91,10 +91,10 @@ def test_restart_between_batches_is_accepted():
     assert "starts as a new process" in record.result
 
 
-async def run_script(text, level=2, cause="", rules=3):
+async def run_script(text, level=2, cause="", rules=None):
     plan = replace(plan_drill(SPEC, 7, level, batches=10), cause=cause)
     session = FakeSession(SPEC, plan, parse_drill_script(text, "script", SPEC, plan.choices))
-    session.rules_version = rules
+    session.rules_version = rules or session.rules_version
     session.journal.page(AlertFired("Alert", 0, 1, ""))
     return await session.run()
 
@@ -109,16 +109,20 @@ async def test_stakeholder_asks_two_questions_and_accepts_only_answers_that_fit(
 
 
 @pytest.mark.parametrize(
-    ("text", "options", "is_asked"),
+    ("text", "options", "rules", "is_asked"),
     [
-        ("batch 9 answer yes", {"level": 1}, False),
-        ("batch 9 answer yes", {"rules": 2}, False),
-        ("batch 9 severity 2", {}, False),
-        ("batch 9 severity 2", {"cause": "expired_lock"}, True),
+        ("batch 9 answer yes", {"level": 1}, 3, False),
+        ("batch 9 answer yes", {"rules": 2}, 2, False),
+        ("batch 9 severity 2", {}, 2, False),
+        ("batch 9 ack", {}, 2, False),
+        ("batch 9 ack", {"rules": 3}, 3, True),
+        ("batch 9 severity 2", {"cause": "expired_lock"}, 3, True),
     ],
 )
-async def test_questions_are_asked_from_level_2_except_of_earlier_scripts(text, options, is_asked):
-    assert bool((await run_script(text, **options)).questions) is is_asked
+async def test_earlier_script_keeps_its_rules_and_is_asked_no_questions(text, options, rules, is_asked):
+    log = await run_script(text, **options)
+    assert (log.rules_version, bool(log.questions)) == (rules, is_asked)
+    assert log.is_v1_script is (rules == 2 and "ack" in text)
 
 
 @pytest.mark.parametrize("line", ["answer maybe", "answer 1:99", "answer", "rollback", "rollback clock"])

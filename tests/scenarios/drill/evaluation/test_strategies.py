@@ -33,11 +33,10 @@ def test_blind_strategy_scores_poorly_with_each_seed(name: str, seed: int) -> No
     drills = [*((slug, seed) for slug in SEEDED_SLUGS), *((LAB, lab_seed) for lab_seed in LAB_SEEDS)]
     trainees = [simulate(BLIND_STRATEGIES[name], slug, drill_seed) for slug, drill_seed in drills]
     assert len(trainees) == 34
-    for is_basic in (False, True):
-        # Version 3 of the rules gives more for stopping the impact without a diagnosis.
-        for rules, mean_max in ((2, 40), (3, 50)):
-            logs = [(replace(one.log(), is_v1_script=is_basic, rules_version=rules), one.spec) for one in trainees]
-            assert fmean(score_drill(log, spec.drill).total for log, spec in logs) <= mean_max
+    # Version 3 of the rules gives more for stopping the impact without a diagnosis.
+    for rules, is_basic, mean_max in ((2, False, 40), (2, True, 40), (3, False, 50)):
+        logs = [(replace(one.log(), is_v1_script=is_basic, rules_version=rules), one.spec) for one in trainees]
+        assert fmean(score_drill(log, spec.drill).total for log, spec in logs) <= mean_max
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([range(1, 2), range(2, 6)], [range(1, 2)]), ids=str)

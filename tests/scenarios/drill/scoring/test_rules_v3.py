@@ -10,7 +10,7 @@ from scenarios.drill.engine.questions import Question, Topic
 from scenarios.drill.scoring.ground_truth import SideEffect
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment, Reason
-from scenarios.drill.scoring.scorer import score_drill
+from scenarios.drill.scoring.scorer import score_drill, score_under_current_rules
 from scenarios.drill.trainee.actions import Verb
 from tests.scenarios.drill.scoring import test_rules_v2 as v2
 
@@ -123,18 +123,41 @@ def test_unconfirmed_fix_earns_partial_credit():
 
 
 @pytest.mark.parametrize(
-    ("severities", "lost", "lost_by_earlier_script"),
+    ("severities", "lost"),
     [
-        ("at 11 sev2", 2.5, 0),
-        ("at 11 sev3", 5, 5),
-        ("at 9 sev3", 0, 0),  # corrected
-        ("at 60 sev3", 0, 0),  # lowered after the recovery
+        ("at 11 sev2", 2.5),
+        ("at 11 sev3", 5),
+        ("at 9 sev3", 0),  # corrected
+        ("at 60 sev3", 0),  # lowered after the recovery
     ],
 )
-def test_severity_is_scored_against_the_policy(severities, lost, lost_by_earlier_script):
+def test_severity_is_scored_against_the_policy(severities, lost):
     log = build_log("xx..", f"{GOOD}; {severities}")
     assert losses(log).get(Reason.WRONG_SEVERITY, 0) == lost
-    assert losses(replace(log, is_v2_script=True)).get(Reason.WRONG_SEVERITY, 0) == lost_by_earlier_script
+
+
+@pytest.mark.parametrize(
+    ("affected", "script", "released_total"),
+    [
+        ("xx..", f"{GOOD}; at 11 sev3; at 16 update all fine", 100),
+        ("xx..", f"{GOOD}; at 12 restart payd", 100),  # a restart between batches was rejected
+        ("xx..", f"{RESPONSE}; {WRONG}; {FIX}", 40),
+        ("xxxx", f"{RESPONSE}; {RIGHT}", 55),
+    ],
+)
+def test_earlier_script_keeps_its_released_score(affected, script, released_total):
+    log = build_log(affected, script)
+    earlier = replace(log, rules_version=2, is_v2_script=True)
+    assert score(earlier).total == released_total != score(log).total
+    assert score_under_current_rules(earlier) == score(log)
+
+
+def test_stopgap_of_an_earlier_script_is_named_without_earning_points():
+    log = replace(build_log("xxss", f"{RESPONSE}; {RIGHT}; {STOPGAP}"), rules_version=2)
+    log = replace(log, rubric=replace(log.rubric, helpful=("ttl_ms=2000",), harmful=(), neutral=()))
+    earlier = score(replace(log, is_v2_script=True))
+    assert [(change.assessment, change.cost) for change in earlier.changes] == [(Assessment.PARTIAL, "10 delays")]
+    assert earlier.total == score(log).total == 55
 
 
 @pytest.mark.parametrize(
