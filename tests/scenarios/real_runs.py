@@ -40,7 +40,8 @@ class RealRuns:
         options = [part for setting in settings for part in ("--set", setting)] + [
             part for what in without for part in ("--without", what)
         ]
-        command = ("run", slug, "--variant", variant, *options, "--seed", str(seed), "--runs", str(self._root / "runs"))
+        runs = self._root / f"runs-{slug}"  # a shared directory would exceed its limit, and lose runs that tests need
+        command = ("run", slug, "--variant", variant, *options, "--seed", str(seed), "--runs", str(runs))
         said = self._root / f"{slug}-{hashlib.sha256(' '.join(command).encode()).hexdigest()[:12]}.json"
         with _locked(said.with_suffix(".lock"), fcntl.LOCK_EX):
             if not said.exists():
