@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.modes.drill.view import CHANGES_PANE
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
@@ -257,8 +258,8 @@ ACTIONS = (
         group="drill",
         label="Cmd",
         description=(
-            "Type a drill command: ack, severity, update, log, find, pin, diagnose, detail, mitigate, resolve. "
-            "Press tab to complete a command, or ↑ for command history."
+            "Type a drill command: ack, severity, update, answer, log, find, pin, diagnose, detail, mitigate, "
+            "rollback, resolve. Press tab to complete a command, or ↑ for command history."
         ),
         keywords="type a drill command",
     ),
@@ -385,4 +386,7 @@ def scopes(ui: UiState) -> frozenset[str]:
 def footer(ui: UiState) -> Footer:
     state = ui.mode_state(DrillState)
     labels = {"submit-dialog": (ENTER_KEY_LABELS[state.dialog],)} if state.dialog in ENTER_KEY_LABELS else {}
-    return Footer(_FOOTER_GROUPS, state.disabled_actions, labels)
+    response_keys, *other_groups = _FOOTER_GROUPS
+    if ui.pane == CHANGES_PANE:
+        response_keys = {**response_keys, "roll-back": 0}
+    return Footer((response_keys, *other_groups), state.disabled_actions, labels)

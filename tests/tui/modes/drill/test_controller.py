@@ -119,6 +119,17 @@ def test_footer_offers_hint_at_80_columns(view: DrillView) -> None:
     assert "h Hint" in keys_of(Driver(view), 80)
 
 
+def test_roll_back_key_focuses_changes_and_then_rolls_back_the_selected_release() -> None:
+    driver = Driver(MITIGATED)
+    driver.press("b")
+    assert driver.ui.pane == CHANGES_PANE
+    assert "b Roll back" in keys_of(driver, 80)
+    driver.press("b")  # the trainee's own change is selected
+    assert driver.drill.commands == []
+    driver.press("up", "b")
+    assert driver.drill.commands == [f"rollback {MITIGATED.release_ids['ttl_ms=2000']}"]
+
+
 def test_new_pages_ring_bell_until_acknowledged() -> None:
     driver = Driver(QUIET)
     assert driver.opened == []
