@@ -82,7 +82,6 @@ def test_fix_passes_and_clears_a_page_that_a_sibling_shares(card, name, real_run
     spec = spec_for_cause(card, name)
     fixed = run(real_runs, spec, spec.drill.active_cause.fix)
     assert has_no_violations(fixed), fixed.violations.by_rule
-    assert served_share(spec, fixed) >= SERVED_MIN
     assert fired_alerts(spec, fixed, fixed) == []
     page = fired_alerts(spec, run(real_runs, spec), fixed)
     assert page
@@ -101,8 +100,14 @@ def test_evidence_differs_from_every_sibling(card, name, real_runs):
         assert only_here or only_there, sibling.drill.cause_name
 
 
-# Without a parameter named `card`, these run only with `--all`: no other test shares their runs.
+# Without a parameter named `card`, these run only with `--all`. They need runs of their own, or an idle machine.
 each_cause_outside_the_rotation = pytest.mark.parametrize(("original", "name"), CAUSES)
+
+
+@each_cause_outside_the_rotation
+def test_fix_serves_enough_requests_for_a_clean_batch(original, name, real_runs):
+    spec = spec_for_cause(original, name)
+    assert served_share(spec, run(real_runs, spec, spec.drill.active_cause.fix)) >= SERVED_MIN
 
 
 @each_cause_outside_the_rotation
