@@ -25,10 +25,8 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import build_plan, choose_setup
-from cluster.external.sim.process import stop_fork_servers
-from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.sweep import open_program
 from cluster.session.live import LiveSession
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
@@ -119,15 +117,13 @@ def measure_simulation(report_progress: Progress, for_us: Micros) -> Report:
     report_progress("simulation")
     nodes = tuple(f"n{number}" for number in range(5))
     plan = build_plan(UserNodeOptions(command=(), workload="broadcast"), nodes, len(nodes), rate=10)
-    launcher = Launcher(resolve_runtime([sys.executable, str(_BROADCAST_NODE)]))
     began_cpu_s = sum(os.times()[:4])
     deadline_s = time.monotonic() + for_us / SECOND
     simulated_us: list[Micros] = []
-    try:
+    # The nodes' CPU time is counted only once they are reaped, at the end of this block.
+    with open_program([sys.executable, str(_BROADCAST_NODE)]) as program:
         while len(simulated_us) < _SEEDS_MIN or time.monotonic() < deadline_s:
-            simulated_us.append(run_program(launcher, choose_setup(plan, len(simulated_us))).virtual_us)
-    finally:
-        stop_fork_servers()  # the nodes' CPU time is counted only once they are reaped
+            simulated_us.append(run_program(program.launcher, choose_setup(plan, len(simulated_us))).virtual_us)
     speed = sum(simulated_us) / SECOND / (sum(os.times()[:4]) - began_cpu_s)
     rows = [("Seeds", f"{len(simulated_us):,}"), ("Simulated seconds per CPU second", f"{speed:.1f}")]
     return Report(
