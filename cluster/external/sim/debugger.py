@@ -165,6 +165,7 @@ def _describe_final_state(branch: ProgramBranch) -> str:
     outcome = branch.outcome
     verdicts = [format_violation(finding.check, finding.evidence) for finding in outcome.findings]
     if not verdicts:
-        verdicts = [f"{outcome.verdict}: {outcome.reason}" if outcome.reason else "no violation"]
+        # A shrunk run has too few operations for a pass, so it is vacuous as soon as its violation is gone.
+        verdicts = [f"unknown: {outcome.reason}" if outcome.verdict == "unknown" else "no violation"]
     counts = f"{format_count(outcome.succeeded, 'operation')} succeeded, {format_count(outcome.messages, 'message')}"
     return "; ".join([counts, *verdicts])

@@ -153,8 +153,10 @@ def sweep_program(
     totals = ProgramTotals(script_results=[LineResult(line) for line in script])
 
     def add(outcome: ProgramOutcome) -> None:
-        if not totals.seed_count and (divergence := find_divergence(program.launcher, outcome)):
-            raise _Diverged(divergence)
+        if not totals.seed_count:
+            progress(totals)  # the repetitions take a while
+            if divergence := find_divergence(program.launcher, outcome):
+                raise _Diverged(divergence)
         totals.add(outcome)
 
     chunks = split_into_chunks(partial(_run_seed, program.launcher, plan), seeds[0], seeds[-1], 1)

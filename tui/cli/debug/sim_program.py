@@ -158,7 +158,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         "same": not difference,
         "difference": difference,
         "reproduced": outcome.find(repro.finding.kind) is not None,
-        "swept": not outcome.findings and totals.divergence is None,
+        "swept": outcome.verdict in ("pass", "vacuous") and totals.divergence is None,
         "stored": {"monitor": repro.finding.check, "code": repro.finding.code, "evidence": repro.finding.evidence},
     }
     if not replay["swept"]:

@@ -27,7 +27,7 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
     )
     replay = report.get("replay")
     is_sweep = replay is None or replay["swept"]
-    rows = _replay_rows(replay) if replay else []
+    rows = _replay_rows(replay, is_checked=is_sweep or bool(report["violations"])) if replay else []
     if is_sweep and report["seeds"]:
         rows += _summary_rows(report)
     rows += [*script_rows(report["script"] if report["seeds"] else ()), *warning_rows(report)]
@@ -41,10 +41,10 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
     return "\n".join([mask_controls(heading), *format_rows(rows)])
 
 
-def _replay_rows(replay: Mapping[str, Any]) -> list[Row]:
+def _replay_rows(replay: Mapping[str, Any], *, is_checked: bool) -> list[Row]:
     run = "the same run as" if replay["same"] else "a different run from"
     rows = [("replay", f"{run} {replay['file']}" + ("" if replay["same"] else f": {replay['difference']}"))]
-    if not replay["reproduced"]:
+    if is_checked and not replay["reproduced"]:
         stored = replay["stored"]
         rows.append(
             ("", f"it no longer shows the stored failure ({display_check(stored['monitor'])}: {stored['evidence']})")

@@ -12,6 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from cluster.external.sim import driver
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tests.cluster.external.sim import planted_node
 from tests.cluster.external.sim.programs import PYTHON
@@ -39,7 +40,7 @@ def sim(capsys):
     return run_sim
 
 
-def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim):
+def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypatch):
     code, out, _ = sim(*NODE, "no retry", *SMALL, "--seeds", "0..2", "--json")
     (failure,) = json.loads(out)["violations"]
     assert (code, failure["monitor"], failure["seeds"]) == (1, "g-counter", [0, 1, 2])
@@ -53,6 +54,12 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim):
     code, out, _ = sim("--repro", repro, *NODE)
     assert code == 0
     assert out.endswith("the failure is gone from the stored run and from 3 seeds\n")
+
+    with monkeypatch.context() as patch:  # a run that was stopped does not show that the failure is gone
+        patch.setattr(driver, "_MESSAGES_PER_NODE_S_MAX", 0)
+        patch.setattr(driver, "_MESSAGES_PER_NODE_OPERATION_MAX", 0)
+        code, out, _ = sim("--repro", repro, *NODE)
+    assert (code, "message storm" in out, "no longer" in out) == (3, True, False)
 
     # With a setup that misses the bug, only the new sweep can find it.
     document = json.loads(Path(repro).read_text(encoding="utf-8"))
