@@ -27,7 +27,7 @@ import msgspec
 import psutil
 
 from cluster.core.errors import UNDECODABLE, FaultlineError
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
@@ -40,6 +40,8 @@ _TURN_BYTES_MAX: Final = 64 * 1024 * 1024
 _READ_BYTES: Final = 64 * 1024
 _POLL_MS: Final = 250
 _STACK_POLLS_MAX: Final = 40
+_EPOCH_S: Final = 1_700_000_000
+_EPOCH_STEP_NS: Final = 1_001  # so that both the microseconds and the nanoseconds differ
 # The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
 _REPORT_START: Final = b'{"dest":"clock",'
 
@@ -125,6 +127,7 @@ class NodeProcess:
         settings = {
             "FAULTLINE_SEED": str(int.from_bytes(hashlib.sha256(f"{seed} {node} {now_us}".encode()).digest()[:8])),
             "FAULTLINE_NOW": str(now_us),
+            "FAULTLINE_EPOCH_NS": str(_choose_epoch_ns(seed, node)),
             "FAULTLINE_STALL_THREADS": str(int(stall_threads)),
             "FAULTLINE_DATA": data_dir,
         }
@@ -322,6 +325,16 @@ class _BusyTime:
             self._cpu_us = cpu_us
             self._measured_s = now_s
         return self._total_s
+
+
+def _choose_epoch_ns(seed: int, node: str) -> int:
+    """Return the node's wall-clock time at virtual time 0.
+
+    Many programs seed their random numbers with the time, so it differs between seeds and between nodes. Two nodes'
+    clocks differ by less than any message takes, which keeps timestamps in causal order.
+    """
+    number = int(re.sub(r"\D", "", node) or 0) % NODES_MAX
+    return (_EPOCH_S + seed % 1_000_000) * 10**9 + number * _EPOCH_STEP_NS
 
 
 def _list_tree(pid: int) -> list[psutil.Process]:

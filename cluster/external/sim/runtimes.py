@@ -20,11 +20,12 @@ import platformdirs
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.lab.options import resolve_command, user_python_path
 from cluster.external.sim.children import GuardedProcess
+from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.rundir import base_dir
 from cluster.processes.state_dir import user_dir
 
 SHIMS_DIR: Final = Path(__file__).with_name("shims")
-SHIM_VERSION: Final = 1  # increase it when a change to a shim can change a trace
+SHIM_VERSION: Final = 2  # increase it when a change to a shim can change a trace
 USE_OWN: Final = "run it in real time with faultline own"
 
 _PYTHON_NAME: Final = re.compile(r"python[0-9.]*")
@@ -34,6 +35,12 @@ _JAVASCRIPT_SUFFIXES: Final = (".js", ".mjs", ".cjs")
 _OTHER_LANGUAGES: Final = {"ruby": "Ruby", "java": "Java", "bb": "Babashka", "deno": "Deno", "bun": "Bun"}
 # Under WASI, these Go packages compile but do not work.
 _REFUSED_GO_IMPORTS: Final = {"net": "sockets", "net/http": "sockets", "net/rpc": "sockets", "os/exec": "subprocesses"}
+# A template for `go list`: the imports and the source files of the user's own packages, one per line
+_GO_LISTING: Final = (
+    "{{if or (not .DepOnly) (and .Module .Module.Main)}}"
+    "{{range .Imports}}{{.}}\n{{end}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}"
+    "{{end}}"
+)
 _CACHED_BUILDS_MAX: Final = 32
 
 
@@ -173,17 +180,13 @@ def _resolve_go(words: list[str]) -> Runtime:
 def _build_go(go: str, directory: str, sources: list[str]) -> str:
     """Build a program for WASI, and return the path of the module in the cache."""
     wasi = {"GOOS": "wasip1", "GOARCH": "wasm"}
-    own_imports = '{{if or (not .DepOnly) (and .Module .Module.Main)}}{{join .Imports " "}}{{end}}'
-    for name in _run_tool([go, "list", "-e", "-deps", "-f", own_imports, *sources], directory, wasi).split():
-        if name in _REFUSED_GO_IMPORTS:
-            raise UsageError(
-                f"the program imports {name}, but {_REFUSED_GO_IMPORTS[name]} cannot be simulated; {USE_OWN}"
-            )
+    _check_go_sources(_run_tool([go, "list", "-e", "-deps", "-f", _GO_LISTING, *sources], directory, wasi))
     cache = _create_build_cache()
-    with tempfile.TemporaryDirectory(dir=cache) as build_dir:
+    build_dir = tempfile.mkdtemp(dir=cache)
+    with remove_on_exit(Path(build_dir)):
         built = Path(build_dir, "node.wasm")
         try:
-            _run_tool([go, "build", "-trimpath", "-buildvcs=false", "-o", str(built), *sources], directory, wasi)
+            _compile_go(go, ["-o", str(built), *sources], directory, wasi | {"GOTMPDIR": build_dir})
         except EnvironmentFailed as error:
             raise UsageError(f"{error}; the program must build with GOOS=wasip1, or else {USE_OWN}") from None
         content = built.read_bytes()
@@ -194,6 +197,31 @@ def _build_go(go: str, directory: str, sources: list[str]) -> str:
     for old in sorted(cache.glob("*.wasm"), key=os.path.getmtime)[:-_CACHED_BUILDS_MAX]:
         old.unlink(missing_ok=True)
     return str(module)
+
+
+def _check_go_sources(listing: str) -> None:
+    """Raise `UsageError` if the program uses a feature that builds for WASI, but does not work there."""
+    for line in listing.splitlines():
+        if line in _REFUSED_GO_IMPORTS:
+            raise UsageError(
+                f"the program imports {line}, but {_REFUSED_GO_IMPORTS[line]} cannot be simulated; {USE_OWN}"
+            )
+        if os.path.isabs(line) and b"os.Getpid()" in Path(line).read_bytes():
+            raise UsageError(
+                f"{os.path.basename(line)} calls os.Getpid, which would return the same number in every simulated "
+                f"node; use the node's ID instead, or {USE_OWN}"
+            )
+
+
+def _compile_go(go: str, arguments: list[str], directory: str, variables: dict[str, str]) -> None:
+    command = [go, "build", "-trimpath", "-buildvcs=false"]
+    try:
+        _run_tool([*command, *arguments], directory, variables)
+    except EnvironmentFailed as error:
+        # Many nodes log with a version of logrus that has no terminal check for WASI. This tag selects a portable one.
+        if "undefined: isTerminal" not in str(error):
+            raise
+        _run_tool([*command, "-tags=nacl", *arguments], directory, variables)
 
 
 def _create_build_cache() -> Path:

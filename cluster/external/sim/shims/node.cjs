@@ -16,6 +16,7 @@ const { promisify } = require('util');
 const simulator = require('./simulator.cjs');
 
 const { state, readClockUs, randomBytes } = simulator;
+const EPOCH_US = Number(simulator.EPOCH_NS / 1000n);
 const IMMEDIATE_COST = 10; // in busy calls
 const realSetImmediate = setImmediate;
 const timers = []; // sorted by deadline, and then by the order of scheduling
@@ -121,14 +122,14 @@ function installTimers() {
 
 function installClocks() {
   const RealDate = Date;
-  RealDate.now = () => Math.floor((simulator.EPOCH_US + readClockUs()) / 1000);
+  RealDate.now = () => Math.floor((EPOCH_US + readClockUs()) / 1000);
   globalThis.Date = new Proxy(RealDate, {
     construct: (target, args, subclass) => Reflect.construct(target, args.length ? args : [Date.now()], subclass),
     apply: () => new Date().toString(),
   });
   RealDate.prototype.constructor = Date;
   performance.now = () => readClockUs() / 1000;
-  Object.defineProperty(performance, 'timeOrigin', { value: simulator.EPOCH_US / 1000 });
+  Object.defineProperty(performance, 'timeOrigin', { value: EPOCH_US / 1000 });
   process.uptime = () => readClockUs() / 1e6;
   process.hrtime = ([seconds, nanoseconds] = [0, 0]) => {
     const elapsedNs = readClockUs() * 1000 - seconds * 1e9 - nanoseconds;

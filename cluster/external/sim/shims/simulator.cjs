@@ -5,7 +5,7 @@
 const { createCipheriv, createHash } = require('crypto');
 const { readSync, writeSync } = require('fs');
 
-const EPOCH_US = 1_700_000_000_000_000; // the wall-clock time at which every run starts
+const EPOCH_NS = BigInt(process.env.FAULTLINE_EPOCH_NS); // the wall-clock time at which `state.nowUs` is 0
 // A program that reads the clock or yields this often without waiting is in a busy loop.
 const BUSY_CALLS = 2000;
 const BUSY_SLEEP_MIN_US = 1000;
@@ -98,4 +98,4 @@ function refuse(feature) {
   process.exit(1);
 }
 
-module.exports = { EPOCH_US, state, write, wait, countBusyCalls, readClockUs, takeInput, randomBytes, refuse };
+module.exports = { EPOCH_NS, state, write, wait, countBusyCalls, readClockUs, takeInput, randomBytes, refuse };

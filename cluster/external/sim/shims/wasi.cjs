@@ -1,7 +1,7 @@
 // Runs a Go program that was built for WASI preview 1, in virtual time. Usage: node wasi.cjs MODULE [ARGUMENT...]
 //
 // A WebAssembly module has one thread and reaches the outside only through these calls, so it is deterministic.
-// Goroutines are not preempted, and there are no files.
+// Goroutines are not preempted.
 'use strict';
 
 const { readFileSync } = require('fs');
@@ -12,10 +12,10 @@ const ERRNO = { success: 0, again: 6, badf: 8 };
 const EVENT = { clock: 0, read: 1 };
 const CLOCK_REALTIME = 0;
 const FLAG_NONBLOCK = 4;
-const ROOT_FD = 3;
+const ROOT_FD = 3; // Go opens every file relative to this directory
 const SUBSCRIPTION_BYTES = 48;
 const EVENT_BYTES = 32;
-const MONOTONIC_START_US = 1_000_000; // Go treats a monotonic time of zero as a failure
+const MONOTONIC_START_NS = 1_000_000_000n; // Go treats a monotonic time of zero as a failure
 const YIELD_COST = 20; // in busy calls
 
 let memory;
@@ -61,11 +61,22 @@ function pollOneoff(subscriptionsAddress, eventAddress, count, eventCountAddress
   return ERRNO.success;
 }
 
-const variables = Object.entries(process.env).map(([name, value]) => `${name}=${value}`);
+let fileHost;
+
+// Passes a call on a path or an open file to Node.js's own WASI host, which most programs never need to load.
+function callFileHost(name, args) {
+  if (fileHost === undefined) {
+    fileHost = new (require('wasi').WASI)({ version: 'preview1', preopens: { '/': '/' } });
+    fileHost.initialize({ exports: { memory } });
+  }
+  return fileHost.wasiImport[name](...args);
+}
+
+// Go takes its working directory from PWD.
+const variables = Object.entries({ ...process.env, PWD: process.cwd() }).map(([name, value]) => `${name}=${value}`);
 const calls = {
   ...exportStrings('args', ['node', ...process.argv.slice(3)]),
-  // The size of the environment shifts the heap, so leave out the variables that differ between runs of one seed.
-  ...exportStrings('environ', variables.filter((text) => !/^(FAULTLINE_DATA|PWD|OLDPWD|_)=/.test(text)).sort()),
+  ...exportStrings('environ', variables.sort()),
   poll_oneoff: pollOneoff,
   proc_exit: (code) => process.exit(code),
   fd_close: () => ERRNO.success,
@@ -79,8 +90,8 @@ const calls = {
   },
 
   clock_time_get(clock, _precision, address) {
-    const startUs = clock === CLOCK_REALTIME ? simulator.EPOCH_US : MONOTONIC_START_US;
-    bytesAt(address, 8).writeBigUInt64LE(BigInt(startUs + simulator.readClockUs()) * 1000n);
+    const startNs = clock === CLOCK_REALTIME ? simulator.EPOCH_NS : MONOTONIC_START_NS;
+    bytesAt(address, 8).writeBigUInt64LE(startNs + BigInt(simulator.readClockUs()) * 1000n);
     return ERRNO.success;
   },
 
@@ -110,7 +121,6 @@ const calls = {
     return ERRNO.success;
   },
 
-  // Without a root directory, Go would fail each file operation itself, and the program might ignore the error.
   fd_prestat_get(fd, address) {
     if (fd !== ROOT_FD) return ERRNO.badf;
     bytesAt(address, 8).fill(0).writeUInt32LE('/'.length, 4);
@@ -125,7 +135,14 @@ const calls = {
 
 const program = new WebAssembly.Module(readFileSync(process.argv[2]));
 for (const { name } of WebAssembly.Module.imports(program)) {
-  calls[name] ??= () => simulator.refuse(name.startsWith('path_') ? 'a file from Go' : `the WASI call ${name}`);
+  const call = calls[name] ?? (() => simulator.refuse(`the WASI call ${name}`));
+  if (name.startsWith('path_')) {
+    calls[name] = (...args) => callFileHost(name, args);
+  } else if (/^fd_(?!prestat|sync)/.test(name)) {
+    calls[name] = (...args) => (args[0] > ROOT_FD ? callFileHost(name, args) : call(...args));
+  } else {
+    calls[name] = call;
+  }
 }
 const instance = new WebAssembly.Instance(program, { wasi_snapshot_preview1: calls });
 memory = instance.exports.memory;

@@ -6,6 +6,7 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.external.sim.process import NodeExited, NodeHung, NodeRefused
+from cluster.external.sim.runtimes import resolve_runtime
 from tests.cluster.external.sim.programs import needs_go, needs_node, run, write_program
 from tests.marks import exhaustive_except
 
@@ -104,12 +105,20 @@ GO_NODE = """
 
     func spin() { for {} }
 
+    func persist(path string) {
+        old, _ := os.ReadFile(path)
+        file, _ := os.Create(path + ".new")
+        fmt.Fprintf(file, "%sx", old)
+        fmt.Println(string(old), file.Sync(), file.Close(), os.Rename(path + ".new", path))
+    }
+
     func main() {
         go func() { time.Sleep(2 * time.Second); fmt.Println(time.Now().UTC().Format(time.TimeOnly)) }()
         for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
             switch lines.Text() {
             case "random": fmt.Println(rand.Int())
-            case "file": os.ReadFile("/state")
+            case "file": persist(os.Getenv("FAULTLINE_DATA") + "/state")
+            case "time": fmt.Println(time.Now().UnixNano())
             case "spin": spin()
             }
         }
@@ -124,11 +133,21 @@ def test_go_program_runs_in_virtual_time(tmp_path):
     first = run(runtime, [(5_000, "random")])
     assert [first[0][0], first[1]] == [5, (2_000, "22:13:22")]
     assert first == run(runtime, [(5_000, "random")]) != run(runtime, [(5_000, "random")], seed=1)
-    with pytest.raises(NodeRefused, match="n0 uses a file"):
-        run(runtime, [(1, "file")])
+    assert run(runtime, [(1, "time")])[0] != run(runtime, [(1, "time")], node="n1")[0]
+    restarts = [run(runtime, [(1, "file")], data_dir=str(tmp_path))[0][1] for _ in range(2)]
+    assert restarts == [" <nil> <nil> <nil>", "x <nil> <nil> <nil>"]
     with pytest.raises(NodeHung) as hang:
         run(runtime, [(1, "spin")], busy_limit_s=1)
     assert "main." in hang.value.stack[0]
+
+
+@needs_go
+@pytest.mark.slow
+def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
+    (tmp_path / "go.mod").write_text("module node\ngo 1.21\n")
+    (tmp_path / "portable.go").write_text("//go:build nacl\n\npackage main\nconst isTerminal = false")
+    (tmp_path / "main.go").write_text("package main\nfunc main() { println(isTerminal) }")
+    assert resolve_runtime([str(tmp_path)]).name == "go"
 
 
 @needs_go
@@ -138,6 +157,7 @@ def test_go_program_runs_in_virtual_time(tmp_path):
     [
         ('package main\nimport _ "os/exec"\nfunc main() {}', "imports os/exec, but subprocesses cannot be simulated"),
         ("package main\nfunc main() { missing() }", r"go build failed: ./main.go:2:15: undefined: missing"),
+        ('package main\nimport "os"\nfunc main() { println(os.Getpid()) }', "main.go calls os.Getpid"),
         ("package library", "is not a Go program"),
     ],
 )

@@ -111,6 +111,12 @@ def test_randomness_depends_only_on_seed_and_node(tmp_path):
     assert [one != other for one, other in zip(first, run(runtime, node="n1"), strict=True)] == [True] * 7 + [False] * 2
 
 
+def test_start_time_is_a_different_seed_for_each_node_and_run(tmp_path):
+    runtime = write_program(tmp_path, "node.py", "import sys, time; print(time.time()); sys.stdin.read()")
+    times = [run(runtime, seed=seed, node=node)[0][1] for seed in (0, 1) for node in ("n0", "n1")]
+    assert times == ["1700000000.0", "1700000000.000001", "1700000001.0", "1700000001.000001"]
+
+
 @pytest.mark.parametrize(("guard", "loses_updates"), [("contextlib.nullcontext()", True), ("threading.Lock()", False)])
 def test_stalls_expose_a_race_and_respect_locks(tmp_path, guard, loses_updates):
     source = f"""

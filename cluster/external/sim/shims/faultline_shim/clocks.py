@@ -12,7 +12,6 @@ from time import strftime as real_strftime
 from . import patch
 from .scheduler import SCHEDULER
 
-_EPOCH_NS = 1_700_000_000 * 10**9  # the wall-clock time at which every run starts
 _FREE_YIELDS = 8
 
 
@@ -25,7 +24,7 @@ def _monotonic() -> float:
 
 
 def _time_ns() -> int:
-    return _EPOCH_NS + _monotonic_ns()
+    return SCHEDULER.epoch_ns + SCHEDULER.read_clock_us() * 1_000
 
 
 def _time() -> float:

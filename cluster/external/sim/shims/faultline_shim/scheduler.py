@@ -57,6 +57,7 @@ class Scheduler:
 
     def __init__(self) -> None:
         self.now_us = 0
+        self.epoch_ns = 0  # the wall-clock time at which `now_us` is 0
         self.skew_ns = 0  # so that two nodes do not read the same nanosecond
         self.current = Task(1)
         self.stalls_threads = False
@@ -73,11 +74,12 @@ class Scheduler:
         self._reports_fd = 1
         self._input_fd = -1
 
-    def connect(self, seed: int, now_us: int, stalls_threads: bool) -> None:
+    def connect(self, seed: int, now_us: int, epoch_ns: int, stalls_threads: bool) -> None:
         """Take over the real stdin, and give the program a private pipe that carries only its messages."""
         self._seed = seed
         self._rng.seed(seed)
         self.now_us = now_us
+        self.epoch_ns = epoch_ns
         self.skew_ns = seed % 1_000
         self.stalls_threads = stalls_threads
         self._ticks = open(os.dup(0), "rb")

@@ -39,7 +39,8 @@ def start() -> None:
     entropy.set_seed(seed)
     refusals.install()
     faulthandler.register(signal.SIGUSR1, all_threads=True, chain=False)
-    SCHEDULER.connect(seed, int(os.environ["FAULTLINE_NOW"]), os.environ["FAULTLINE_STALL_THREADS"] == "1")
+    now_us = int(os.environ["FAULTLINE_NOW"])
+    SCHEDULER.connect(seed, now_us, int(os.environ["FAULTLINE_EPOCH_NS"]), os.environ["FAULTLINE_STALL_THREADS"] == "1")
     gc.freeze()
 
 
