@@ -74,10 +74,8 @@ def test_project_uses_the_api_and_its_own_modules(project):
 def test_installed_package_is_the_last_resort(project, own):
     """The folder `site` imitates an installation, and `editable` one that a later import finder provides."""
     project.write("site/faultline_packages/cluster/__init__.py", "")
-    shutil.copy(
-        CHECKOUT / "api/faultline/_fallback.py", project.directory / "site/faultline_packages/faultline_fallback.py"
-    )
-    project.write("site/faultline.pth", "faultline_packages\nimport faultline_fallback; faultline_fallback.install()\n")
+    for name in ("faultline_fallback.py", "faultline.pth"):
+        shutil.copy(CHECKOUT / "api" / name, project.directory / "site")
     project.write(own or "unrelated.py", "")
     project.write(
         "main.py",

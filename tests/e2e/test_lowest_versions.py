@@ -73,12 +73,12 @@ class Installation:
 
 @pytest.fixture(scope="module")
 def wheel(tmp_path_factory):
-    """Build the wheel with the lowest allowed setuptools, from a copy of the sources."""
+    """Build the wheel with the lowest allowed build backend, from a copy of the sources."""
     builder = Installation(tmp_path_factory.mktemp("build"))
     source = builder.folder / "source"
     for package in (*PACKAGES, "api"):
         shutil.copytree(CHECKOUT / package, source / package, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py", "setup.py"):
+    for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py"):
         shutil.copy(CHECKOUT / name, source)
     builder.pip("install", *pin_lower_bounds(PROJECT["build-system"]["requires"]))
     builder.pip("wheel", "--no-deps", "--no-build-isolation", source)

@@ -1,17 +1,21 @@
 """Makes the installed `cluster`, `scenarios` and `tui` the last choice for their names.
 
-An installation keeps these packages, and this module, in the folder `faultline_packages` (see setup.py). The folder is
-on every process's `sys.path`, where type checkers and editors find it. That alone would hide a project's namespace
+An installation keeps these packages in the folder `faultline_packages`, or in the checkout if it is editable. The folder
+is on every process's `sys.path`, where type checkers and editors find it. That alone would hide a project's namespace
 package or editable installation of the same name, so `faultline.pth` calls `install` whenever Python starts.
 
 Invariant: this module imports only what Python has already loaded at startup, and `importlib.machinery`.
+
+PYTEST_DONT_REWRITE: without this word, pytest warns that the module was imported before pytest started.
 """
 
 import os
 import sys
 from importlib.machinery import SOURCE_SUFFIXES, FileFinder, ModuleSpec, SourceFileLoader
 
-_FOLDER = os.path.dirname(__file__)
+_HERE = os.path.dirname(__file__)
+_PRIVATE_FOLDER = os.path.join(_HERE, "faultline_packages")
+_FOLDER = _PRIVATE_FOLDER if os.path.isdir(_PRIVATE_FOLDER) else os.path.dirname(_HERE)
 
 
 class _LastResortFinder(FileFinder):
