@@ -181,25 +181,7 @@ class BaseLab:
         ready_timeout: float | None = None,
         params: Mapping[str, object] | None = None,
     ) -> None:
-        self._options = {
-            "nodes": nodes,
-            "program": program,
-            "servers": servers,
-            "workload": workload,
-            "rate": rate,
-            "seed": seed,
-            "record": record,
-            "log_dir": log_dir,
-            "voters": voters,
-            "profile": profile,
-            "bugs": bugs,
-            "tuning": tuning,
-            "leader_message": leader_message,
-            "consistency": consistency,
-            "strict": bool(strict) or None,
-            "ready_timeout": ready_timeout,
-            "params": params,
-        }
+        self._options = {name: value for name, value in locals().items() if name != "self"}  # the arguments
         self._cwd = os.getcwd()
         self._recording = Path(os.path.abspath(record)) if record else None
         self._was_entered = False

@@ -76,26 +76,10 @@ def simulate(
         rate: The workload's operations per second. By default, each seed chooses a rate.
         duration: The simulated seconds for which the workload runs.
     """
+    options = {name: value for name, value in locals().items() if name != "seeds"}  # the other arguments
     if not isinstance(seeds, range) or not seeds or seeds.step != 1 or seeds.start < 0:  # type: ignore[redundant-expr]
         raise UsageError(
             f"seeds must be a range of consecutive non-negative integers, such as range(100), not {seeds!r}"
         )
-    options = {
-        "script": script,
-        "nodes": nodes,
-        "steps": steps,
-        "faults": faults,
-        "bugs": bugs,
-        "tuning": tuning,
-        "calm": calm,
-        "gossip": gossip,
-        "stop_after": stop_after,
-        "repro_dir": repro_dir,
-        "program": program,
-        "workload": workload,
-        "consistency": consistency,
-        "rate": rate,
-        "duration": duration,
-    }
     with closing(Connection("functions")) as engine:
         return engine.call(SimulationReport, "simulate", first=seeds[0], last=seeds[-1], options=options).wait()

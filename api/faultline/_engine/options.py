@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from typing import TypeVar
 
 import msgspec
@@ -73,9 +73,7 @@ class LabOptions:
         return spec
 
     def _reject_other_options(self, kind: str, *accepted: str) -> None:
-        for option in fields(self):
-            if option.name not in (*accepted, *_SHARED_OPTIONS) and getattr(self, option.name) is not None:
-                raise UsageError(f"{option.name}= does not apply to {kind}: omit it")
+        reject_options(self, kind, *(name for name in vars(self) if name not in (*accepted, *_SHARED_OPTIONS)))
 
     def _build_built_in_spec(self) -> LabSpec:
         self._reject_other_options("the built-in cluster", "nodes", "voters", "profile", "bugs", "tuning")
@@ -102,7 +100,7 @@ class LabOptions:
         if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
             raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
         nodes = options.parse_nodes(self.nodes, "")
-        words = [program] if isinstance(program, str) else program
+        words = as_names(program)
         if words and words[0].endswith(".toml"):
             raise UsageError(f"{words[0]} is a server file, not a program: pass it as servers=")
         leader_type, leader_field = options.parse_leader(self.leader_message or "")
@@ -151,6 +149,14 @@ def convert_options(options: Mapping[str, object], options_type: type[T]) -> T:
         return msgspec.convert(options, options_type)
     except msgspec.ValidationError as error:
         raise UsageError(f"invalid argument: {str(error).replace('`$.', '`')}") from None
+
+
+def reject_options(options: object, kind: str, *names: str) -> None:
+    """Raise `UsageError` if the user has set one of the options `names`, which do not apply to `kind`."""
+    for name in names:
+        value = getattr(options, name)
+        if value is not None and value is not False and value != []:
+            raise UsageError(f"{name}= does not apply to {kind}: omit it")
 
 
 def choose(option: str, text: str, choices: Sequence[str]) -> str:

@@ -27,7 +27,7 @@ from cluster.sweep.seeds import sweep
 from cluster.sweep.totals import Failure
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.specs import UserNodeOptions
-from faultline._engine.options import as_names, choose, convert_options, parse_tuning
+from faultline._engine.options import as_names, choose, convert_options, parse_tuning, reject_options
 from faultline._errors import EnvironmentFailed, UsageError
 from faultline._simulation import SeedFailure, SimulationReport
 from faultline._verdicts import Verdict, Violation
@@ -59,11 +59,6 @@ class _Options:
     def fault_list(self) -> str | None:
         return None if self.faults is None else ",".join(as_names(self.faults)) or "none"
 
-    def reject(self, kind: str, *names: str) -> None:
-        for name in names:
-            if getattr(self, name) not in (None, []) and getattr(self, name) is not False:
-                raise UsageError(f"{name}= does not apply to {kind}: omit it")
-
 
 def simulate(first: int, last: int, options: Mapping[str, object]) -> SimulationReport:
     parsed = convert_options(options, _Options)
@@ -75,7 +70,7 @@ def simulate(first: int, last: int, options: Mapping[str, object]) -> Simulation
 
 
 def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationReport:
-    options.reject("the built-in cluster", "workload", "consistency", "rate", "duration")
+    reject_options(options, "the built-in cluster", "workload", "consistency", "rate", "duration")
     template = build_template(
         nodes=options.nodes,
         steps=options.steps,
@@ -103,7 +98,7 @@ def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationRe
 
 
 def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> SimulationReport:
-    options.reject("a program", "steps", "bugs", "tuning", "gossip")
+    reject_options(options, "a program", "steps", "bugs", "tuning", "gossip")
     if not argv:
         raise UsageError("program= is empty: pass the command that starts a node")
     if not 1 <= options.nodes <= NODES_MAX:
