@@ -61,7 +61,8 @@ class Endpoint:
             servers connect to each other through these proxies.
         pid: The server's process ID when `lab.endpoints` was read, or None if the server was down.
         data_dir: The server's `{data}` directory. It is deleted when the lab stops.
-        log: The file with the server's output. It is deleted when the lab stops, unless the lab has a `log_dir`.
+        log: The file with the server's output. It is deleted when the lab stops, unless the lab has a `log_dir` or an
+            error or the report's `reason` names a log.
 
     For a server that was already running, `port` is the proxy's, and `pid`, `data_dir` and `log` are None.
     """

@@ -202,6 +202,30 @@ async def test_startup_failure_quotes_and_keeps_the_log(runtime, tmp_path, monke
 
 
 @pytest.mark.exhaustive
+def test_log_that_the_report_names_is_kept(tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    (tmp_path / "db.py").write_text("""if True:
+        import os, socket, sys, time
+        with socket.create_server(("127.0.0.1", int(sys.argv[1]))):
+            while not os.path.exists(sys.argv[2]):
+                time.sleep(0.01)
+        sys.exit(3)
+    """)
+    (tmp_path / "db.toml").write_text("""
+        [server.db]
+        ports = ["client"]
+        command = ["{python}", "{dir}/db.py", "{client}", "{data}/exit"]
+    """)
+    with faultline.SyncLab(servers=tmp_path / "db.toml", ready_timeout=100) as lab:
+        endpoint = lab.endpoints["db"]
+        (endpoint.data_dir / "exit").touch()
+        next(event for event in lab.events() if getattr(event, "state", "") == "violated")
+        report = lab.finish()
+    assert str(endpoint.log) in report.reason
+    assert endpoint.log.is_file()
+
+
+@pytest.mark.exhaustive
 @pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
 async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
@@ -227,6 +251,8 @@ async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
         assert (fault.command, fault.nodes) == ("crash sentinel2", ("sentinel2",))
         await lab.heal()
         assert lab.endpoints["sentinel2"].pid not in (None, endpoint.pid)
+        async with lab.fault("stop sentinel2"):
+            assert lab.endpoints["sentinel2"].pid is None
         report = await lab.finish()
     assert (report.verdict, report.linearizable, report.leaders[0]) == ("pass", None, "redis")
     assert list(tmp_path.iterdir()) == []
@@ -323,7 +349,7 @@ def test_sync_lab_is_healed_and_uses_the_environment_at_its_start(runtime, monke
 
 @pytest.mark.exhaustive
 def test_ready_timeout_limits_the_startup(tmp_path):
-    with pytest.raises(faultline.EnvironmentFailed, match=" 2 s"):
+    with pytest.raises(faultline.EnvironmentFailed, match=" 2 s.*ready_timeout"):
         faultline.SyncLab(program=["sleep", "500"], nodes=1, ready_timeout=2, log_dir=tmp_path).__enter__()
 
 

@@ -87,7 +87,7 @@ class LabClient(LabDriver):
         """Return whether the processes and the network match the active faults. Restarts need not have finished."""
         view = self.view
         faults = [active.fault for active in view.faults.values()]
-        crashed = {node for fault in faults if fault.kind == "crash" for node in fault.targets}
+        crashed = {node for fault in faults if fault.kind in ("crash", "stop") for node in fault.targets}
         paused = {node for fault in faults if fault.kind == "pause" for node in fault.targets}
         for name, node in view.nodes.items():
             if node.process == "down":

@@ -117,7 +117,10 @@ class EngineLab:
         client = self._client
         await client.run_final_checks()
         await self._stop_processes()
-        return build_report(client)
+        report = build_report(client)
+        if self._temporary_logs in report.reason:  # it names the log of a node that crashed
+            self._temporary_logs = ""
+        return report
 
     async def stop(self) -> None:
         try:

@@ -185,7 +185,7 @@ class Initializer:
         if pipes.partial_output:
             return f"{node} wrote {quote(pipes.partial_output)} without a newline; end every message with a newline"
         if pipes.unread_lines and not handshake.last_output:
-            advice = "check that it reads from stdin, or increase --init-timeout if it starts slowly"
+            advice = "check that it reads from stdin, or increase --init-timeout (Python: ready_timeout) if it is slow"
             return f"{node} did not read {request} within {duration}; {advice}"
         if handshake.last_output:
             return f"{node} sent no {request}_ok within {duration}; its last output was {quote(handshake.last_output)}"
