@@ -1,6 +1,6 @@
 """Makes the installed `cluster`, `scenarios` and `tui` the last choice for their names.
 
-An installation keeps these packages in the folder `faultline_packages`, or in the checkout if it is editable. The folder
+An installation keeps these packages in `faultline_packages`, or in the checkout if it is editable. That folder
 is on every process's `sys.path`, where type checkers and editors find it. That alone would hide a project's namespace
 package or editable installation of the same name, so `faultline.pth` calls `install` whenever Python starts.
 

@@ -349,7 +349,7 @@ def test_sync_lab_is_healed_and_uses_the_environment_at_its_start(runtime, monke
 
 @pytest.mark.exhaustive
 def test_ready_timeout_limits_the_startup(tmp_path):
-    with pytest.raises(faultline.EnvironmentFailed, match=" 2 s.*ready_timeout"):
+    with pytest.raises(faultline.EnvironmentFailed, match=r" 2 s.*ready_timeout"):
         faultline.SyncLab(program=["sleep", "500"], nodes=1, ready_timeout=2, log_dir=tmp_path).__enter__()
 
 
