@@ -69,14 +69,18 @@ def pick_incident_choices(
     )
 
 
-def pick_cause_choices(spec: IncidentSpec, count: int, rng: random.Random) -> tuple[Choice, ...]:
-    """Pick every cause of the incident, and other diagnoses up to `count`. The menu is the same for all its causes."""
+def pick_cause_choices(spec: IncidentSpec, catalog: Iterable[IncidentSpec], count: int, rng: random.Random) -> Menus:
+    """Pick every cause of the incident, and other diagnoses up to `count`. The menu is the same for all its causes.
+
+    The menu may reword the original cause, so its text in `catalog` is a former choice.
+    """
     names = {cause.name for cause in spec.drill.causes}
     causes = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if diagnosis.id in names]
     others = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if diagnosis.id not in names]
     menu = [*causes, *rng.sample(others, len(others)), FALSE_ALARM][: max(count, len(causes))]
     rng.shuffle(menu)
-    return tuple(menu)
+    originals = (other.drill.root_cause for other in catalog if other.slug == spec.slug)
+    return Menus(tuple(menu), tuple(Choice(original.id, original.text) for original in originals))
 
 
 def shuffle_choices(choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random) -> Menus:

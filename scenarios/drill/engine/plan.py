@@ -15,7 +15,7 @@ from zlib import crc32
 import msgspec
 from msgspec.structs import force_setattr, replace
 
-from scenarios.drill.engine.choices import Choice, Menus, pick_cause_choices, pick_incident_choices
+from scenarios.drill.engine.choices import Choice, pick_cause_choices, pick_incident_choices
 from scenarios.drill.engine.releases import Decoy, list_trigger_settings, plan_cause_decoys, plan_decoys
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.spec.model import IncidentSpec, SettingSpec
@@ -126,7 +126,7 @@ def plan_incident_drill(
         choices, former_choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
         decoys = plan_decoys(spec, harmless, baseline_batches, difficulty.max_decoys, rng)
     else:
-        choices, former_choices = Menus(pick_cause_choices(spec, difficulty.choice_count, rng), ())
+        choices, former_choices = pick_cause_choices(spec, others, difficulty.choice_count, rng)
         decoys = plan_cause_decoys(spec, cause, baseline_batches, difficulty.max_decoys, rng)
     root_cause = spec.drill.root_cause
     plan = Plan(

@@ -83,6 +83,14 @@ def test_own_change_shows_its_old_value_unless_that_reveals_the_cause(cause, fir
     assert [change.summary.partition(" (")[0] for change in session.changes] == [first, "idempotency: on → off"]
 
 
+def test_script_can_name_the_original_cause_by_its_own_text_in_a_drill_with_another_cause():
+    spec = load_drill_spec("double-refund", 3, "key_per_attempt")
+    plan = plan_drill(spec, 3, 2)
+    line = "at 3 diagnose crash between commit and response"
+    (action,) = parse_drill_script(line, "script", spec, plan.choices, plan.former_choices)
+    assert action.root_cause_id == "refund_retried"
+
+
 def test_restart_between_batches_is_accepted():
     session, prompt = session_at_onset("stale-lock-holder")
     prompt.execute("restart payd")
