@@ -140,7 +140,8 @@ class Gateway:
         if not self._error_counts:
             return ""
         ((kind, count),) = self._error_counts.most_common(1)
-        return f"most common error ({count} of {self._error_counts.total()}): {self._first_errors[kind]}"
+        total = self._error_counts.total()
+        return f"most common error ({count} of {total} error responses): {self._first_errors[kind]}"
 
     def _count_error(self, body: Body) -> None:
         code = body.get("code")

@@ -41,8 +41,9 @@ def format_client_addresses(view: ClusterView) -> list[str]:
 
 
 def _describe_address(server: ServerInfo) -> str:
-    if server.is_attached:
-        return f"proxy {server.client_address}, forwarding to {server.ports[0].address}"
+    for port in server.ports:
+        if port.proxy_address == server.client_address:
+            return f"proxy {port.proxy_address}, forwarding to {port.address}"
     proxy = server.client_proxy_address
     return f"client address {server.client_address}" + (f", proxy {proxy}" if proxy else "")
 

@@ -24,6 +24,7 @@ from tests.tui.row_text import joined_text, line_with, lines
 from tests.tui.running_app import painted, toasts
 from tui.app import FaultlineApp
 from tui.cli.lab.announcer import Announcer
+from tui.cli.own.headless_report import format_client_addresses
 from tui.cli.own.report import format_own_exit_summary
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.faults import journal
@@ -256,6 +257,19 @@ def with_proxied_client_port(view, *links):
 def test_address_is_the_proxy_if_the_client_port_has_one():
     view = with_proxied_client_port(sample_servers().view)
     assert "127.0.0.1:16001" in line_with(nodes.rows(view, UI, 78, 10), "etcd1").split()
+
+
+@pytest.mark.parametrize(
+    ("client_address", "line"),
+    [
+        ("127.0.0.1:15001", "etcd1  client address 127.0.0.1:15001, proxy 127.0.0.1:16001"),
+        ("127.0.0.1:16001", "etcd1  proxy 127.0.0.1:16001, forwarding to 127.0.0.1:15001"),
+    ],
+)
+def test_headless_run_prints_both_the_proxy_and_the_real_port(client_address, line):
+    view = with_proxied_client_port(sample_servers(1).view)
+    servers = (replace(view.servers[0], client_address=client_address),)
+    assert format_client_addresses(replace(view, lab=replace(view.lab, servers=servers))) == [line]
 
 
 def test_links_show_faults_on_clients_and_on_one_port():
