@@ -117,14 +117,21 @@ def test_start_time_is_a_different_seed_for_each_node_and_run(tmp_path):
     assert times == ["1700000000.0", "1700000000.000001", "1700000001.0", "1700000001.000001"]
 
 
-@pytest.mark.parametrize(("guard", "loses_updates"), [("contextlib.nullcontext()", True), ("threading.Lock()", False)])
-def test_stalls_expose_a_race_and_respect_locks(tmp_path, guard, loses_updates):
+@pytest.mark.parametrize(
+    ("guard", "call", "loses_updates"),
+    [
+        ("contextlib.nullcontext()", "json.loads('1')", True),
+        ("contextlib.nullcontext()", "sys.stderr.write('x')", True),  # written in C
+        ("threading.Lock()", "json.loads('1') * sys.stderr.write('x')", False),
+    ],
+)
+def test_stalls_expose_a_race_and_respect_locks(tmp_path, guard, call, loses_updates):
     source = f"""
         import contextlib, json, sys, threading
         guard, total = {guard}, 0
         def add():
             global total
-            with guard: total += json.loads("1")
+            with guard: total += {call}
         threads = [threading.Thread(target=add) for _ in range(100)]
         for thread in threads: thread.start()
         for thread in threads: thread.join()

@@ -84,7 +84,7 @@ def _run(task: Task) -> None:
         thread.run()
     except BaseException:  # noqa: BLE001 - reported as `threading` reports it
         thread._invoke_excepthook(thread)
-    sys.settrace(None)
+    sys.setprofile(None)
     thread._faultline_running.release()
     del _threading._active[task.ident], thread  # finalizers must run before the next thread does
     SCHEDULER.exit_thread()
@@ -127,13 +127,18 @@ def _shut_down() -> None:
 
 def _enable_stalls() -> None:
     if SCHEDULER.stalls_threads:
-        sys.settrace(_stall_at_call)
+        sys.setprofile(_stall_at_call)
 
 
-def _stall_at_call(frame: FrameType, _event: str, _argument: object) -> None:
-    """Offer a stall at calls into or out of the user's code. CPython can switch threads at any such call."""
+def _stall_at_call(frame: FrameType, event: str, _argument: object) -> None:
+    """Offer a stall at calls into or out of the user's code.
+
+    CPython can switch threads when a Python function begins, and when a C function, such as `print`, has returned.
+    """
+    if event != "call" and event != "c_return":
+        return
     if frame.f_code.co_filename.startswith(_LIBRARY_PATHS):
-        caller = frame.f_back
+        caller = frame.f_back if event == "call" else None  # the frame of a C function's event is its caller's
         if caller is None or caller.f_code.co_filename.startswith(_LIBRARY_PATHS):
             return
     # An import holds a real lock, on which a second importing thread would block the whole process.
