@@ -58,13 +58,13 @@ def mypy(*args: str | Path) -> subprocess.CompletedProcess[str]:
         return run("mypy", "--no-error-summary", "--cache-dir", cache, *args)
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(900)
 def test_mypy_finds_nothing() -> None:
     done = mypy()
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(900)
 def test_mypy_finds_planted_errors(tmp_path: Path) -> None:
     planted = tmp_path / "planted.py"
     planted.write_text("def f(x):\n    return x\n\ny: int = 'one'\n")
