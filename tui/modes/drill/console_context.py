@@ -10,11 +10,8 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.drill.trainee.actions import Verb, to_display_name
 from scenarios.drill.trainee.queries import split_command
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import (
-    CONSOLE_PANES,
-    DrillView,
-)
+from tui.modes.drill.state import CONSOLE_PANES, DrillState
+from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r
 from tui.shell.controller import Context
 

@@ -34,7 +34,8 @@ from tui.modes.drill.panes import (
 )
 from tui.modes.drill.panes.rendering import is_log_filtered, selected_item_index
 from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, sync_with_drill
-from tui.modes.drill.view import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE, DrillView
+from tui.modes.drill.state import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE
+from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import CHANGES_PANE
+from tui.modes.drill.state import CHANGES_PANE, CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer

@@ -10,7 +10,7 @@ from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_searching_all_batches
-from tui.modes.drill.view import LOG_PANE
+from tui.modes.drill.state import LOG_PANE
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
 

@@ -9,8 +9,8 @@ from cluster.telemetry.outline import PlaybackProgress
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, selected_older_batch
 from tui.modes.drill.panes.status import rows as status_rows
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import CONSOLE_PANES, DrillView
+from tui.modes.drill.state import CONSOLE_PANES, DrillState
+from tui.modes.drill.view import DrillView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen

@@ -10,6 +10,15 @@ from tui.state import ModeState
 CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it
 NO_SELECTION = -1
 
+# The panes of the console, in tab order.
+CONSOLE_PANES = ("alerts", "batch_metrics", "log", "changes", "processes")
+ALERTS_PANE = 1 + CONSOLE_PANES.index("alerts")
+METRICS_PANE = 1 + CONSOLE_PANES.index("batch_metrics")
+LOG_PANE = 1 + CONSOLE_PANES.index("log")
+CHANGES_PANE = 1 + CONSOLE_PANES.index("changes")
+PROCESSES_PANE = 1 + CONSOLE_PANES.index("processes")
+DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
+
 Dialog = Literal["diagnose", "mitigate", "hint", "resolve", "severity", "service", "pins"]
 
 

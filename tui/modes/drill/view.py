@@ -16,14 +16,6 @@ from scenarios.spec.drill import ServiceOverview
 from tui.modes.drill.debrief_view import Debrief
 from tui.state import ModeView
 
-# The panes of the console, in tab order.
-CONSOLE_PANES = ("alerts", "batch_metrics", "log", "changes", "processes")
-ALERTS_PANE = 1 + CONSOLE_PANES.index("alerts")
-METRICS_PANE = 1 + CONSOLE_PANES.index("batch_metrics")
-LOG_PANE = 1 + CONSOLE_PANES.index("log")
-CHANGES_PANE = 1 + CONSOLE_PANES.index("changes")
-PROCESSES_PANE = 1 + CONSOLE_PANES.index("processes")
-DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
 UPDATE_DUE_SHARE = 2 / 3  # the trainee's status update is due after this share of `DrillView.update_interval_s`
 
 

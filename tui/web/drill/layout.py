@@ -18,8 +18,8 @@ from tui.modes.drill.screens import (
     DIALOG_PANE,
     count_extra_alert_lines,
 )
-from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import CONSOLE_PANES, DEBRIEF_PANES, DrillView
+from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, DEBRIEF_PANES, DrillState
+from tui.modes.drill.view import DrillView
 from tui.shell.screen import MULTI_PANE_SIZE, WIDE_SIZE
 from tui.state import UiState
 from tui.web.drill.view import TeamState, TeamView

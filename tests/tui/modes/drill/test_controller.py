@@ -32,8 +32,16 @@ from tests.tui.row_text import joined_text
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
 from tui.modes.drill.panes.rendering import selected_older_batch
-from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import CHANGES_PANE, CONSOLE_PANES, DEBRIEF_PANES, LOG_PANE, PROCESSES_PANE, DrillView
+from tui.modes.drill.state import (
+    CHANGES_PANE,
+    CONSOLE_PANES,
+    CONSOLE_SCREEN,
+    DEBRIEF_PANES,
+    LOG_PANE,
+    PROCESSES_PANE,
+    DrillState,
+)
+from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r
 from tui.shell.footer import key_rows
 from tui.shell.keyboard import Keyboard

@@ -38,8 +38,8 @@ from tui.modes.drill.debrief_view import EffectsSummary, Mitigation, SettingEffe
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
-from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import CONSOLE_PANES, LOG_PANE, METRICS_PANE, BatchView, DrillView, Hint, ServiceSetting
+from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, LOG_PANE, METRICS_PANE, DrillState
+from tui.modes.drill.view import BatchView, DrillView, Hint, ServiceSetting
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 

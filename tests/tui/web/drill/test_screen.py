@@ -9,7 +9,7 @@ from scenarios.drill.engine.team import Member, Role
 from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
 from tui.modes.drill.screens import ConsoleScreen, DebriefScreen
-from tui.modes.drill.view import LOG_PANE, METRICS_PANE, PROCESSES_PANE
+from tui.modes.drill.state import LOG_PANE, METRICS_PANE, PROCESSES_PANE
 from tui.state import Row
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.serving import load_styles

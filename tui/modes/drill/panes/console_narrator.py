@@ -8,8 +8,8 @@ from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.panes.rendering import is_focused
-from tui.modes.drill.state import NO_SELECTION, DrillState
-from tui.modes.drill.view import CONSOLE_PANES, METRICS_PANE, DrillView
+from tui.modes.drill.state import CONSOLE_PANES, METRICS_PANE, NO_SELECTION, DrillState
+from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 

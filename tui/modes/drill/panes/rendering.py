@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.debrief_view import DebriefedBatch
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import CONSOLE_PANES, DEBRIEF_PANES, BatchView, DrillView
+from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState
+from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, Span, UiState
 
 # The glyph and style for each batch state.

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, selected_older_batch
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import LOG_PANE, DrillView
+from tui.modes.drill.state import LOG_PANE, DrillState
+from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
 
