@@ -15,6 +15,7 @@ import os
 import subprocess
 import sys
 import threading
+import weakref
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
@@ -91,7 +92,6 @@ class Connection:
         self.exited: Future[str] = Future()
         self._exit_error = LabStopped if kind == "lab" else EnvironmentFailed
         self._on_update = on_update
-        self._owner_pid = os.getpid()
         self._ids = itertools.count()
         self._responses: dict[int, Future[Message]] = {}
         self._write_lock = threading.RLock()
@@ -105,13 +105,25 @@ class Connection:
             )
         except OSError as error:
             raise EnvironmentFailed(f"cannot start faultline's engine process: {error}") from error
+        _connections.add(self)
         self._reader = threading.Thread(target=self._read_messages, name="faultline", daemon=True)
         self._reader.start()
 
     @property
     def is_usable(self) -> bool:
         """Whether the engine is running, and belongs to this process rather than to one from which it was forked."""
-        return self._owner_pid == os.getpid() and not self.exited.done()
+        return not self.exited.done()
+
+    def disown(self) -> None:
+        """Give up the engine after a fork. This copy of its input pipe would keep it alive if the parent is killed."""
+        assert self._process.stdin is not None
+        with suppress(ValueError), open(os.devnull, "wb") as null:  # the pipe may be closed already
+            os.dup2(null.fileno(), self._process.stdin.fileno(), inheritable=False)
+        # Replace what the parent's threads may have locked.
+        self._responses = {}
+        self._write_lock = threading.RLock()
+        self.exited = Future()
+        self.exited.set_result("a forked process cannot use its parent's lab")
 
     def call(self, result_type: type[T], method: str, /, **arguments: object) -> Call[T]:
         number = next(self._ids)
@@ -158,7 +170,7 @@ class Connection:
         """Stop the engine and everything that it started, and block until it has exited."""
         if not self.is_usable:
             return
-        self._write("")  # closing the pipe is not enough, because a forked process may hold it too
+        self._write("")  # closing the pipe is not enough, because a fork in C code may hold it too
         if threading.current_thread() is self._reader:  # called by the garbage collector
             return
         try:
@@ -173,6 +185,17 @@ class Connection:
             await wait_for(self.exited)
         finally:
             self.close()
+
+
+_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
+
+
+def _disown_connections() -> None:
+    for connection in _connections:
+        connection.disown()
+
+
+os.register_at_fork(after_in_child=_disown_connections)
 
 
 def _encode_argument(value: object) -> object:

@@ -6,6 +6,7 @@ import asyncio
 import json
 import signal
 
+import psutil
 import pytest
 
 import faultline
@@ -138,6 +139,37 @@ def test_signal_to_pytest_stops_the_lab(project, runtime, kind, number):
     if number == signal.SIGALRM:
         assert " replay " in output
         assert "1 failed in" in output
+
+
+FORKING_SCRIPT = """
+    import os, signal, faultline
+
+    with faultline.SyncLab(nodes=1) as lab:
+        if os.fork() == 0:
+            try:
+                lab.leader()
+            except faultline.LabStopped as error:
+                print(os.getpid(), error, flush=True)
+        signal.pause()
+"""
+
+
+@pytest.mark.exhaustive
+def test_forked_process_cannot_use_the_lab_or_keep_it_alive(project, runtime):
+    project.write("fork.py", FORKING_SCRIPT)
+    with project.start("-Wignore", "fork.py") as process:
+        try:
+            pid, error = process.stdout.readline().split(maxsplit=1)
+            forked = psutil.Process(int(pid))
+            others = [each for each in processes_of(runtime) if each != forked]
+        finally:
+            process.kill()
+    survivors = wait_for_exit(others)
+    forked.kill()
+    assert "forked" in error
+    assert len(others) >= 3
+    assert survivors == []
+    assert_nothing_left(runtime)
 
 
 MEASURE_LEAKS = """
