@@ -41,6 +41,7 @@ _GO_LISTING: Final = (
     "{{range .Imports}}{{.}}\n{{end}}{{range .GoFiles}}{{$.Dir}}/{{.}}\n{{end}}"
     "{{end}}"
 )
+_LOGRUS_LISTING: Final = '{{if eq .Name "logrus"}}{{.GoFiles}}{{end}}'
 _CACHED_BUILDS_MAX: Final = 32
 
 
@@ -180,13 +181,18 @@ def _resolve_go(words: list[str]) -> Runtime:
 def _build_go(go: str, directory: str, sources: list[str]) -> str:
     """Build a program for WASI, and return the path of the module in the cache."""
     wasi = {"GOOS": "wasip1", "GOARCH": "wasm"}
-    _check_go_sources(_run_tool([go, "list", "-e", "-deps", "-f", _GO_LISTING, *sources], directory, wasi))
+    list_packages = [go, "list", "-e", "-deps", "-f"]
+    _check_go_sources(_run_tool([*list_packages, _GO_LISTING, *sources], directory, wasi))
+    options = ["-trimpath", "-buildvcs=false"]
+    # Many nodes log with a version of logrus whose terminal check has only its common half for WASI.
+    if _run_tool([*list_packages, _LOGRUS_LISTING, *sources], directory, wasi).count("terminal_check_") == 1:
+        options.append("-tags=nacl")  # selects the check for platforms without terminals
     cache = _create_build_cache()
     build_dir = tempfile.mkdtemp(dir=cache)
     with remove_on_exit(Path(build_dir)):
         built = Path(build_dir, "node.wasm")
         try:
-            _compile_go(go, ["-o", str(built), *sources], directory, wasi | {"GOTMPDIR": build_dir})
+            _run_tool([go, "build", *options, "-o", str(built), *sources], directory, wasi | {"GOTMPDIR": build_dir})
         except EnvironmentFailed as error:
             raise UsageError(f"{error}; the program must build with GOOS=wasip1, or else {USE_OWN}") from None
         content = built.read_bytes()
@@ -211,17 +217,6 @@ def _check_go_sources(listing: str) -> None:
                 f"{os.path.basename(line)} calls os.Getpid, which would return the same number in every simulated "
                 f"node; use the node's ID instead, or {USE_OWN}"
             )
-
-
-def _compile_go(go: str, arguments: list[str], directory: str, variables: dict[str, str]) -> None:
-    command = [go, "build", "-trimpath", "-buildvcs=false"]
-    try:
-        _run_tool([*command, *arguments], directory, variables)
-    except EnvironmentFailed as error:
-        # Many nodes log with a version of logrus that has no terminal check for WASI. This tag selects a portable one.
-        if "undefined: isTerminal" not in str(error):
-            raise
-        _run_tool([*command, "-tags=nacl", *arguments], directory, variables)
 
 
 def _create_build_cache() -> Path:

@@ -145,8 +145,11 @@ def test_go_program_runs_in_virtual_time(tmp_path):
 @pytest.mark.slow
 def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
     (tmp_path / "go.mod").write_text("module node\ngo 1.21\n")
-    (tmp_path / "portable.go").write_text("//go:build nacl\n\npackage main\nconst isTerminal = false")
-    (tmp_path / "main.go").write_text("package main\nfunc main() { println(isTerminal) }")
+    (tmp_path / "main.go").write_text('package main\nimport _ "node/logrus"\nfunc main() {}')
+    (logrus := tmp_path / "logrus").mkdir()
+    (logrus / "logger.go").write_text("package logrus\nconst hasColor = isTerminal")
+    (logrus / "terminal_check_common.go").write_text("//go:build !nacl\n\npackage logrus")
+    (logrus / "terminal_check_none.go").write_text("//go:build nacl\n\npackage logrus\nconst isTerminal = false")
     assert resolve_runtime([str(tmp_path)]).name == "go"
 
 
