@@ -152,6 +152,7 @@ class BaseLab:
         ready_timeout: The seconds to wait for startup. The default is 20 for the built-in cluster, 10 for each node of
             a program, and 30 for each server.
         params: Values for the `[param]` table of the server file, as for `--param`.
+        allow_external: Whether `servers` may have addresses other than loopback, as for `--allow-external`.
 
     Raises:
         UsageError: An option is invalid, or does not apply to this kind of cluster.
@@ -181,6 +182,7 @@ class BaseLab:
         strict: bool = False,
         ready_timeout: float | None = None,
         params: Mapping[str, object] | None = None,
+        allow_external: bool = False,
     ) -> None:
         self._options = {name: value for name, value in locals().items() if name != "self"}  # the arguments
         self._cwd = os.getcwd()

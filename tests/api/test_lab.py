@@ -361,3 +361,10 @@ async def test_existing_recording_is_not_overwritten(tmp_path):
     with pytest.raises(faultline.UsageError):
         await lab.leader()
     assert (tmp_path / "run.flt").read_text() == "mine"
+
+
+def test_external_address_needs_permission():
+    # A lab that is not started neither resolves nor contacts an address.
+    with pytest.raises(faultline.UsageError, match="not a loopback address"):
+        faultline.SyncLab(servers="db=db.invalid:5432")
+    assert "not started" in repr(faultline.SyncLab(servers="db=db.invalid:5432", allow_external=True))
