@@ -16,7 +16,7 @@ import msgspec
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.trainee import search
-from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, normalize_phrase
+from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, find_matches, split_search_terms
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.search import SearchResult
 
@@ -68,12 +68,12 @@ class LogArchive:
 
     def extend_search(self, result: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
         """Return `result` with the matches in further batches."""
-        phrase = normalize_phrase(result.phrase).encode(errors="replace")
-        if not phrase:  # an empty phrase has its own rule for periodic lines
+        terms = [term.encode(errors="replace") for term in split_search_terms(result.phrase)]
+        if not terms:  # an empty phrase has its own rule for periodic lines
             for batch in batches:
                 result = result.with_batch(batch.number, self.read(batch))
             return result
-        found = [[index for index, text in enumerate(self._search_texts(batch)) if phrase in text] for batch in batches]
+        found = [find_matches(self._search_texts(batch), terms) for batch in batches]
         counts = {batch.number: len(indexes) for batch, indexes in zip(batches, found, strict=True)}
         for batch, indexes in zip(batches, found, strict=True):
             # Newer matches displace this batch's. Those of the last batch do not count, as a rerun may replace them.

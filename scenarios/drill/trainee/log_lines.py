@@ -6,8 +6,9 @@ the record `lock.lost k=7` might appear as `lock lost key=7`. A search matches b
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import cached_property
-from typing import Literal
+from typing import AnyStr, Literal
 
 import msgspec
 
@@ -73,6 +74,21 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     def mentions(self, phrase: str) -> bool:
         """Return whether a phrase occurs in the message or its raw form, ignoring case."""
         return phrase.lower() in f"{self.message}\n{self._raw_search_text}".lower()
+
+
+def split_search_terms(phrase: str) -> list[str]:
+    """Return the texts that a line must all contain to match a search: its words, or the whole of a quoted phrase."""
+    normalized = normalize_phrase(phrase)
+    is_quoted = phrase.lstrip("/ ").startswith(('"', "'", "“"))
+    return [normalized] if normalized and is_quoted else normalized.split()
+
+
+def find_matches(texts: Sequence[AnyStr], terms: Sequence[AnyStr]) -> list[int]:
+    """Return the indexes of the texts that contain every term."""
+    indexes: Sequence[int] = range(len(texts))
+    for term in terms:
+        indexes = [index for index in indexes if term in texts[index]]
+    return list(indexes)
 
 
 def normalize_phrase(phrase: str) -> str:

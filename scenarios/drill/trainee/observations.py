@@ -11,12 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import cached_property
-from itertools import compress
 from typing import Literal
 
 import msgspec
 
-from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, normalize_phrase
+from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, find_matches, split_search_terms
 
 NS = 1_000_000_000  # nanoseconds per second
 # The names of the signals that every service with clients has.
@@ -141,14 +140,14 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         return self.setup_s + (line.at_ns - self.setup_ns) / NS
 
     def search_lines(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
-        """Return the lines that contain `phrase`, ignoring case. With `process`, search only that process's lines.
+        """Return the lines that match `phrase`, ignoring case. With `process`, search only that process's lines.
 
         If both arguments are empty, omit the lines that are logged periodically, such as Raft state reports.
         """
-        phrase = normalize_phrase(phrase)
-        if not phrase and not process:
+        terms = split_search_terms(phrase)
+        if not terms and not process:
             return tuple(line for line in self.lines if not line.is_periodic)
-        found = compress(self.lines, [phrase in text for text in self._search_texts]) if phrase else self.lines
+        found = [self.lines[index] for index in find_matches(self._search_texts, terms)] if terms else self.lines
         return tuple(line for line in found if line.process == process) if process else tuple(found)
 
     @cached_property

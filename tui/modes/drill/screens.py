@@ -7,7 +7,7 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.outline import PlaybackProgress
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
-from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, selected_older_batch
+from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, selected_older_batch
 from tui.modes.drill.panes.status import rows as status_rows
 from tui.modes.drill.state import CONSOLE_PANES, DrillState
 from tui.modes.drill.view import DrillView
@@ -54,6 +54,7 @@ class ConsoleScreen(ModeScreen):
     NARRATION_BAR_ID = "console_narrator"
     _dialog = ""
     _selected_older_batch: int | None = None
+    _is_searching_all_batches = False
     _escape_target_label = ""  # such as "batch 7", if the Escape key would return to the newest batch
 
     def body(self) -> ComposeResult:
@@ -84,6 +85,7 @@ class ConsoleScreen(ModeScreen):
         self.set_class(bool(dialog), "-dialog")
         assert isinstance(view, DrillView)
         self._selected_older_batch = selected_older_batch(view, ui)
+        self._is_searching_all_batches = is_searching_all_batches(ui)
         escape_leaves_batch = (
             self._selected_older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
         )
@@ -104,6 +106,8 @@ class ConsoleScreen(ModeScreen):
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         """Label the log and process panes when they show an older batch, to explain why they do not update."""
         if pane not in ("log", "processes") or not self._selected_older_batch:
+            return ()
+        if pane == "log" and self._is_searching_all_batches:
             return ()
         back: Row = (("   esc ", "key"), (self._escape_target_label, "dim")) if self._escape_target_label else ()
         label: Row = ((f"  batch {self._selected_older_batch}", "warn"),)

@@ -126,8 +126,8 @@ def _item_for_recommendation(
     applied = [change for change in recommendation.settings if change in responder_changes]
     done = bool(recommendation.settings) and not missing
     notes = [as_sentence(recommendation.text)]
-    if done and not applied:
-        notes.append(f"Already in place: {_join_changes(recommendation.settings)}.")
+    if done and (untouched := [change for change in recommendation.settings if change not in applied]):
+        notes.append(f"Already in place: {_join_changes(untouched)}.")
     if applied:
         notes.append(f"Applied during the incident: {_join_changes(applied)}.")
     if missing:

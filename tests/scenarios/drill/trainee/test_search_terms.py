@@ -1,0 +1,17 @@
+"""A log search matches its words in any order, unless it is quoted."""
+
+from __future__ import annotations
+
+import pytest
+
+from scenarios.drill.trainee.log_lines import find_matches, split_search_terms
+
+LINES = ("refunded order=order-1020 what=goods", "refunded order=order-1020 what=shipping", "goods refunded")
+
+
+@pytest.mark.parametrize(
+    ("phrase", "indexes"),
+    [("Refunded order-1020 goods", [0]), ("goods refunded", [0, 2]), ('"goods refunded"', [2]), ("/shipping/", [1])],
+)
+def test_search_matches_all_words_or_a_quoted_phrase(phrase, indexes):
+    assert find_matches(LINES, split_search_terms(phrase)) == indexes
