@@ -127,7 +127,7 @@ def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     variables = environment(tmp_path) | {"TMPDIR": str(temporary)}
     pipe = subprocess.PIPE
     with subprocess.Popen(command, env=variables, stdout=pipe, stderr=pipe, text=True, start_new_session=True) as sweep:
-        assert sweep.stderr.readline().startswith("1/1000000 seeds")
+        assert [sweep.stderr.readline().split()[0] for _ in range(2)] == ["0/1000000", "1/1000000"]
         descendants = psutil.Process(sweep.pid).children(recursive=True)
         assert list(temporary.glob("faultline-sim-*"))
         (os.kill if ending == signal.SIGKILL else os.killpg)(sweep.pid, ending)

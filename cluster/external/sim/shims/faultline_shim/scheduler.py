@@ -76,6 +76,7 @@ class Scheduler:
 
     def connect(self, seed: int, now_us: int, epoch_ns: int, stalls_threads: bool) -> None:
         """Take over the real stdin, and give the program a private pipe that carries only its messages."""
+        self.current.reset_activity()  # a forked process and a fresh one have made different calls so far
         self._seed = seed
         self._rng.seed(seed)
         self.now_us = now_us

@@ -55,6 +55,7 @@ def _serve_forks(connection: socket.socket) -> None:
             os.kill(request["kill"], signal.SIGKILL)
             connection.sendall(b"%d" % os.waitstatus_to_exitcode(os.waitpid(request["kill"], 0)[1]))
             continue
+        SCHEDULER.current.reset_activity()  # each fork takes locks, which would add up to a busy loop
         pid = os.fork()
         for standard, descriptor in enumerate(descriptors):
             if pid == 0:
