@@ -65,8 +65,7 @@ def test_partial_line_is_completed_in_a_later_turn(tmp_path):
 def test_fork_server_does_not_mistake_many_forks_for_a_busy_loop(tmp_path):
     runtime = write_program(tmp_path, "node.py", "import sys; print('up'); sys.stdin.read()")
     for _ in range(550):
-        NodeProcess(runtime, "n0", 0).close()
-    assert run(runtime) == [(0, "up")]
+        assert run(runtime) == [(0, "up")]
 
 
 def test_turn_may_exceed_the_pipe_buffers(tmp_path):
