@@ -120,7 +120,9 @@ def describe_impact(log: DrillLog, score: Score, drill_spec: DrillSpec) -> str:
         return "no request batch could be scored during the incident" if began else "none recorded"
     impacted = list_unclean_batches(log)
     meter = ImpactMeter.for_drill(log, drill_spec)
-    text = meter.describe(impacted) if impacted else "none in the scored batches"
+    text = meter.describe(impacted) if impacted else "none"
+    if not impacted or any(run.affected and run.invalid for run in log.batches):
+        text += " in the scored batches"
     # Version 2 also charges for the ongoing impact of an unrecovered drill, which this sentence would not explain.
     if impacted and log.alerts and (score.recovered or log.rules_version == 1):
         ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
