@@ -136,7 +136,8 @@ class Labs:
     async def close(self) -> None:
         for listener in reversed(self._open):
             await listener.session.close(end=True)
-        shutil.rmtree(self.base)
+        shutil.rmtree(self.base, ignore_errors=True)  # a lab that failed to start may be removing its own directory
+        assert not self.base.exists()
 
     @property
     def run_dirs(self) -> list[Path]:
