@@ -17,7 +17,6 @@ from cluster.telemetry.events import (
     OpsCounted,
     ProcessChanged,
     RoleReported,
-    SuspicionChanged,
 )
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
@@ -321,12 +320,14 @@ async def test_gossip_survives_a_clock_jump_of_an_hour_and_back(labs: Labs) -> N
         states = [node.state for node in view.nodes.values()]
         return all(state is not None and all(belief.alive for belief in state.peer_statuses) for state in states)
 
+    def skew_us(view: ClusterView) -> int | None:
+        return state.skew_us if (state := view.nodes["n2"].state) else None
+
+    # The jump counts as silence only if no heartbeat is waiting for n2 just then, so a suspicion is not certain.
     await lab.fault("skew n2 +1h")
-    await lab.until(
-        lambda _: any(verdict.node == "n2" and verdict.is_suspected for verdict in lab.all_of(SuspicionChanged))
-    )
-    await lab.until(trusted)  # the jump counts as silence once; the next heartbeat clears each node
+    await lab.until(lambda view: skew_us(view) == 3_600_000_000 and trusted(view))
     await lab.order("heal")
+    await lab.until(lambda view: skew_us(view) == 0)
     # A round takes 100 ms. If the timers were still set an hour ahead, there would be no more rounds.
     before = rounds(lab.view)
     await lab.until(lambda view: rounds(view) >= before + 30)
