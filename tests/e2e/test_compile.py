@@ -89,6 +89,7 @@ def test_core_and_checker_tests_pass_compiled(place: Path) -> None:
     environ = {**os.environ, native.ENV_VAR: str(place), "PYTHONPATH": str(native.ROOT)}
     command = [sys.executable, "-P", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
     command += ["tests/cluster/core", "tests/cluster/check"]
+    command += ["--ignore", "tests/cluster/check/workloads"]  # these checkers are not compiled
     command += ["-k", "not each_injected_bug"]
     done = subprocess.run(command, env=environ, cwd=native.ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-4_000:]
