@@ -102,6 +102,7 @@ SCENES = (
     Scene("console-log", 0, ("tab", "tab", "up"), SIZES, drill="investigating"),
     Scene("console-figures", 0, ("tab",), SIZES[:1], drill="investigating"),
     Scene("console-search", 0, ("slash", *"order-1003", "enter"), SIZES[:2], drill="acted"),
+    Scene("console-search-older", 0, ("left", "slash", *"order-1003", "enter"), SIZES[1:2], drill="acted"),
     Scene("console-service", 0, ("o",), SIZES[:1], drill="quiet"),
     Scene("console-severity", 0, ("s", "2"), SIZES[:1], drill="taken"),
     Scene("console-pins", 0, ("p",), SIZES[:1], drill="acted"),
