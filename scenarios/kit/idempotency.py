@@ -53,6 +53,7 @@ class StoredResult(msgspec.Struct, frozen=True):
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(StoredResult).decode
 StoreResultCallback = Callable[[StatusAndBody], None]  # called inside the effect's transaction
+Effect = Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
 
 
 def fingerprint(request: dict[str, Any]) -> str:
@@ -160,12 +161,13 @@ class IdempotencyGuard:
         self._keys_in_progress: set[str] = set()
 
     async def serve(
-        self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
+        self, key: str, request: dict[str, Any], effect: Effect, metadata: dict[str, Any] | None = None
     ) -> tuple[ServeOutcome, StatusAndBody]:
         """Run `effect`, or replay the result stored for `key`. Only results with the status `OK` are stored.
 
         `effect` receives a callback, which it must call with its `(status, body)` inside its transaction. If the
-        callback raises `KeyAlreadyUsed`, the effect must roll back and propagate it.
+        callback raises `KeyAlreadyUsed`, the effect must roll back and propagate it. `metadata`, such as the ID of
+        this attempt, is logged with the request but is not part of its fingerprint.
 
         Return `(outcome, (status, body))`, with one of these outcomes:
         - "done": The effect ran.
@@ -178,15 +180,15 @@ class IdempotencyGuard:
                 return "busy", (CONFLICT, {"retry_after_ms": self._retry_after_ms})
             self._keys_in_progress.add(key)
         try:
-            return await self._replay_or_run_effect(key, request, effect)
+            return await self._replay_or_run_effect(key, request, effect, metadata or {})
         finally:
             self._keys_in_progress.discard(key)
 
     async def _replay_or_run_effect(
-        self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
+        self, key: str, request: dict[str, Any], effect: Effect, metadata: dict[str, Any]
     ) -> tuple[ServeOutcome, StatusAndBody]:
         request_fingerprint = fingerprint(request)
-        fields = {**request, "key": key}
+        fields = {**request, **metadata, "key": key}
         stored = await self._store.find(key)
         if stored is not None:
             if now_ns() - stored.at_ns < self._ttl_ns:

@@ -142,7 +142,8 @@ class Payd:
             return await self._execute_operation(kind, args, lambda _response: None)
         request = {"kind": kind, **{name: value for name, value in args.items() if name not in REQUEST_METADATA}}
         operation = partial(self._execute_operation, kind, args)
-        outcome, response = await self._idempotency_guard.serve(key, request, operation)
+        metadata = {name: args[name] for name in REQUEST_METADATA if name in args}
+        outcome, response = await self._idempotency_guard.serve(key, request, operation, metadata)
         if outcome != "done":
             await self._ledger.append(outcome, **args, receipt=response[1].get("receipt", ""))
         return response

@@ -49,6 +49,8 @@ _EVENT_NAMES = {
     "coord.leads": "became leader",
     "inv.delivered": "event delivered",
     "outbox.passed_on": "outbox published",
+    "payd.committed": "committed",
+    "payd.in_flight": "in_flight",
     "sched.leading": "became leader",
     "sched.not_extended": "lease not renewed",
     "sched.resigned": "stepped down",

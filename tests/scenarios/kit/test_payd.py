@@ -69,6 +69,12 @@ async def test_stored_response_survives_a_restart(tmp_path: Path) -> None:
     assert kinds(tmp_path) == ["charged", "replayed", "mismatch", "mismatch"]
 
 
+async def test_stored_result_is_logged_with_its_request_id(tmp_path: Path) -> None:
+    async with payd(tmp_path, {**REMEMBERS, "logs_results": True}, ON) as (service, process):
+        await service.charge({**CHARGE, "key": "k"})
+    assert process.traced == [("idempotency.stored", {**CHARGE, "key": "k", "store": "same_txn"})]
+
+
 async def test_nothing_is_stored_without_a_key_or_while_disabled(tmp_path: Path) -> None:
     async with payd(tmp_path, REMEMBERS, dict(ON)) as (service, lived):
         for _ in range(2):

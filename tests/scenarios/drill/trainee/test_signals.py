@@ -96,6 +96,12 @@ def test_request_id_links_the_client_and_the_server() -> None:
     assert batch.lines[-1].request_id == ""
 
 
+def test_refund_service_is_not_named_after_its_module() -> None:
+    observer = RunObserver(load_incident("double-refund").spec)
+    observer.add_records(records("trace/refundd", {"event": "payd.in_flight", "mono_ns": NS}))
+    assert observer.snapshot().counts == {"refundd in_flight": 1}
+
+
 def test_only_the_bookkeeping_fields_of_a_folder_are_hidden() -> None:
     batch = observe(
         records("ledger/payd", charge(1105, event="e7", row=1)),
