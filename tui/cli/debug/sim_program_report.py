@@ -83,7 +83,7 @@ def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
     settings = [
         f"{conditions['latency_distribution']} latency of {latency_ms:g} ms" if latency_ms else "no latency",
         *(["thread stalls"] if conditions["thread_stalls"] else []),
-        f"final reads at {conditions['duration_us'] / SECOND:.2f} s",
+        f"final reads from {conditions['duration_us'] / SECOND:.2f} s",
     ]
     rows += [
         ("  shrunk" if failure["minimized"] else "  run", f"seed {failure['seed']}: {', '.join(size)}"),
