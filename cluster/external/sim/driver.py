@@ -179,6 +179,7 @@ class _Run:
         self._engine.network.choose_delay = self._choose_delay
         self._engine.network.log.set_rate_limit(0 if listener is None else sys.maxsize)
         self._overrides = {override.message: override.delay_us for override in setup.overrides}
+        self._delayed: list[Message] = []  # by an override
         self._sent_this_step = Counter[tuple[str, str]]()
         self._events = EventHub()
         self._checkers = UserNodeCheckers(
@@ -259,6 +260,8 @@ class _Run:
         self._engine.set_rate(0)
         self._commands.stop()
         self._run_until(lambda: self.nodes.are_ready, self.clock.lab_us + self._setup.options.init_timeout_us)
+        # `Finish` ends all delays, which would silently shorten one that the user asked for.
+        self._run_until(lambda: all(message.due_us <= self.clock.lab_us for message in self._delayed))
         self._engine.execute(control.RunCommand(_FINISH_REQUEST, Finish().canonical()))
         self._run_until(lambda: self._are_final_reads_done)
 
@@ -302,7 +305,10 @@ class _Run:
             return HOP_US
         message.is_manual = True
         delay_us = self._overrides[message.id]
-        return None if delay_us is None else HOP_US + max(0, delay_us)
+        if delay_us is None:
+            return None
+        self._delayed.append(message)
+        return HOP_US + max(0, delay_us)
 
     def _record_turn(self, node: NodeId, turn: Turn) -> None:
         now_us = self.clock.lab_us
