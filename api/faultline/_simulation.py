@@ -62,6 +62,7 @@ def simulate(
         seeds: Consecutive seeds.
         steps: The number of simulated events per seed before all faults are healed.
         faults: The kinds of random faults, "all" or "none". The default is "none" with a script, and otherwise "all".
+            For a `program`, the default omits "dup", "reorder" and "crash".
         bugs: Protocol bugs to inject, as in `faultline sim --break`.
         tuning: Gossip and failure detector settings, as in `faultline sim --set`.
         calm: Whether to use a fast network and fast disks instead of random conditions.

@@ -69,8 +69,9 @@ _PROGRAM_OPTIONS = {
     "node_count": "The same as --nodes.",
     "rate": "Operations per second.  [default: 5 to 40, chosen by each seed]",
     "latency": "Mean latency of messages. The default unit is ms.  [default: 0 to 100ms, chosen by each seed]",
+    "latency_dist": "Latency distribution.  [default: constant with --latency; otherwise chosen by each seed]",
     "for_us": "Virtual time before the final reads and checks.  [default: 20s, or until 3s after the script ends]",
-    **dict.fromkeys(("latency_dist", "clients", "topology", "availability", "consistency", "key_count"), ""),
+    **dict.fromkeys(("clients", "topology", "availability", "consistency", "key_count"), ""),
     **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "strict"), ""),
 }
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
