@@ -270,7 +270,9 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""
-        return f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
+        text = f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
+        earlier = next(self.run.find_matches(pattern, 0), None) if self.step else None
+        return text if earlier is None else f"{text}; the first is at step {earlier.step:,}"
 
     # ---- questions ----------------------------------------------------------------------------------------------
 

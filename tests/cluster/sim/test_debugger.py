@@ -364,6 +364,14 @@ def test_unreachable_position_is_reported(line: str, said: str) -> None:
         debugger_after().execute(line)
 
 
+def test_search_from_the_end_names_the_first_match() -> None:
+    debugger = debugger_after()
+    first = debugger.execute("find RequestVote").text[0].partition(", ")[0]
+    debugger.execute("to end")
+    assert debugger.execute("find RequestVote").text[0].endswith(f"; the first is at {first}")
+    assert debugger.execute("find crash").text[0].endswith(")")
+
+
 def test_id_of_a_disk_write_or_request_is_not_a_message() -> None:
     trace = traced_run(PARTITIONED)[0]
     written = next(turn for turn in trace.turns if turn.input_kind == DISK)
