@@ -13,6 +13,7 @@ from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.exported_names import exported_name
 from cluster.telemetry.traffic import KIND_USER_NODES, StdinWritten
 from cluster.text.escaping import escape_controls
+from tui.cli.lab.replay import open_recording
 from tui.cli.script_report import print_warnings
 
 
@@ -34,8 +35,7 @@ from tui.cli.script_report import print_warnings
     help="If the node was restarted, export the input of its Nth process.  [default: 1]",
 )
 def command(file: str, kind: str, node: str, start: int | None) -> int:
-    """Export a recording to standard output as JSON Lines."""
-    from cluster.session.playback import Recording
+    """Export a recording or a repro file to standard output as JSON Lines."""
     from cluster.telemetry.history_json import to_json_record
 
     if kind == "stdin":
@@ -44,7 +44,7 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
         raise UsageError("--node and --start require --to stdin")
     encoder = msgspec.json.Encoder()
     out = sys.stdout.buffer
-    with closing(Recording(file)) as recording:
+    with closing(open_recording(file)) as recording:
         lines = (
             map(to_json_record, recording.history())
             if kind == "history"
@@ -62,11 +62,9 @@ def _export_stdin(file: str, node: str, start_number: int) -> int:
 
     `start_number` selects the node's process: 1 for the first, 2 for the one after the first restart, and so on.
     """
-    from cluster.session.playback import Recording
-
-    with closing(Recording(file)) as recording:
+    with closing(open_recording(file)) as recording:
         lab = recording.event(0) if recording.event_count else None
-        if not isinstance(lab, LabOpened) or lab.kind != KIND_USER_NODES:
+        if not isinstance(lab, LabOpened) or lab.kind != KIND_USER_NODES or lab.run == "sim":
             raise UsageError(f"--to stdin: {file} was not recorded by `faultline own`")
         if lab.servers:
             raise UsageError(

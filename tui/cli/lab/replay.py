@@ -23,6 +23,7 @@ from tui.cli.share_options import reject_share, share_options
 
 if TYPE_CHECKING:
     from cluster.session.playback import Playback
+    from cluster.session.recording import Recording
     from cluster.telemetry.view import ClusterView
     from tui.web.settings import ShareSettings
 
@@ -155,18 +156,20 @@ def _list_chapters(file: str, as_json: bool) -> int:
 
 
 def open_playback(file: str) -> Playback:
-    """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
     from cluster.session.playback import Playback
+
+    return Playback(open_recording(file))
+
+
+def open_recording(file: str) -> Recording:
+    """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
+    from cluster.session.recording import Recording
     from cluster.session.recording_format import HEADER_PREFIX
     from cluster.sim.repro import REPRO_BYTES_MAX
     from tui.cli.debug.repro_files import decode_any_repro, open_as_recording
 
     data = b"" if starts_with(file, HEADER_PREFIX) else read_input(file, REPRO_BYTES_MAX)
-    return (
-        Playback(open_as_recording(decode_any_repro(data, file), file))
-        if _looks_like_json_object(data)
-        else Playback.open(file)
-    )
+    return open_as_recording(decode_any_repro(data, file), file) if _looks_like_json_object(data) else Recording(file)
 
 
 def _looks_like_json_object(data: bytes) -> bool:

@@ -108,6 +108,13 @@ def test_delays_add_up_and_survive_a_later_branch(debugger):
     assert debugger.run.violation.evidence.endswith("[1]")
 
 
+def test_delay_outlasts_the_workload(debugger):
+    first = forwards(debugger)[0]
+    debugger.execute(f"delay m{first.sent.number} 15s")
+    assert forwards(debugger)[0].received.at_us == first.received.at_us + 15 * SECOND
+    assert debugger.run.violation is None
+
+
 def test_fault_begins_just_after_the_current_step(debugger):
     debugger.execute("partition n0 | n1 for 11ms")
     assert forwards(debugger)[0].lost.cause == "cut"
@@ -143,6 +150,10 @@ def test_saved_branch_opens_with_and_without_its_program(debugger, argv, tmp_pat
         assert (done.returncode, done.stdout, done.stderr) == (1, expected, "")
     done = faultline(tmp_path, "debug", path, "--do", "crash n0")
     assert (done.returncode, "branches need the program" in done.stderr) == (2, True)
+    (tmp_path / "history.jsonl").write_text(faultline(tmp_path, "export", path, "--to", "history").stdout)
+    assert faultline(tmp_path, "check", str(tmp_path / "history.jsonl")).returncode == 1
+    done = faultline(tmp_path, "export", path, "--to", "stdin", "--node", "n0")
+    assert (done.returncode, "not recorded by `faultline own`" in done.stderr) == (2, True)
     (tmp_path / "edited.py").write_text(NODE.replace("forward", "gossip"))
     done = faultline(tmp_path, "debug", path, sys.executable, str(tmp_path / "edited.py"), "--do", "to end")
     assert (done.returncode, "because the program has changed" in done.stderr) == (3, True)
