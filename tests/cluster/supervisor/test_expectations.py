@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -19,7 +20,7 @@ WITHIN_US = 5_000_000
 
 
 @pytest.fixture
-async def lab(tmp_path: Path) -> AsyncIterator[FakeLab]:
+async def lab(tmp_path: Path, virtual_time: None) -> AsyncIterator[FakeLab]:
     async with fake_lab(tmp_path) as lab:
         yield lab
 
@@ -41,7 +42,7 @@ async def test_every_runs_immediately_and_repeats_until_healed(lab: FakeLab) -> 
     skews = [began for began in lab.all_of(FaultBegan) if began.kind == "skew"]
     assert {began.by for began in skews} == {"#1"}
     assert len({began.targets for began in skews}) > 1, "`any` is resolved again each time"
-    assert skews[2].at_us - skews[0].at_us >= 150_000, "twice 100 ms, however late a busy machine gave the first"
+    assert skews[2].at_us - skews[0].at_us == pytest.approx(200_000, abs=10)
     lab.order("heal")
     count = len(lab.all_of(FaultBegan))
     assert not await lab.event_hub.wait_until(lambda view: bool(view.faults), 300_000)
@@ -101,7 +102,7 @@ async def test_minority_leader_violates_expect_leader(lab: FakeLab) -> None:
     lab.order("cut n1,n2 | rest")
     done = await _expect(lab, "expect leader within 100ms")
     assert not done.ok
-    assert _rounded(done.answer) == "after 100 ms there is no leader (n1 claims leadership but cannot commit)"
+    assert done.answer == "after 100 ms there is no leader (n1 claims leadership but cannot commit)"
     [light] = lab.all_of(CheckStatusChanged)
     assert (light.check_name, light.state, light.checked) == ("expectations", "violated", 1)
     assert light.evidence == f"expect leader within 100ms: {done.answer}"
@@ -130,21 +131,16 @@ async def test_expectation_is_checked_against_the_cluster_state(
     lab.kernel()
     done = await _expect(lab, text)
     assert done.ok == ok
-    assert _rounded(done.answer) == answer
-
-
-def _rounded(answer: str) -> str:
-    """Round the elapsed time in a result, because a busy machine adds a few milliseconds."""
-    after, ms, what = answer.split(" ", 2)[0], int(answer.split()[1]), answer.split(" ", 2)[2]
-    return f"{after} {0 if ms < 100 else 100} {what}"
+    assert done.answer == answer
 
 
 async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: FakeLab) -> None:
     def acknowledged(f: str) -> None:
-        at_us = now_us()
+        at_us = now_us() + 1  # inside a window that opened at this instant
         lab.lab.checkers.add_history(HistoryBatch((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
 
     acknowledged("write")
+    await asyncio.sleep(0.001)
     assert not (await _expect(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok
     lab.executor.execute("eve", 9_999, "expect writes within 5s")
     acknowledged("write")

@@ -37,7 +37,7 @@ class FakeNodes:
 
 
 @pytest.fixture
-async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[FakeLab]:
+async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, virtual_time: None) -> AsyncIterator[FakeLab]:
     monkeypatch.setattr(leader_requests, "RETRY_INTERVAL_US", 100)
     async with fake_lab(tmp_path) as lab:
         group(lab, THREE, 1)
