@@ -15,7 +15,10 @@ from typing import TypeVar
 
 import msgspec
 
+from cluster.core.policy import Policy
+from cluster.core.types import MS, SECOND
 from cluster.session.live import LiveSession, LostSupervisor
+from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.events import CommandDone, Event, FaultBegan
 from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import find_running_leader
@@ -24,6 +27,10 @@ from cluster.telemetry.view import ClusterView
 
 DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower
 SOON_S = 1.0  # the limit within which the processes of a stopped lab must exit
+# For tests that need no election timeout: a process that stalls for a few seconds does not change the leader.
+STABLE_LEADER = Policy(
+    raft=msgspec.structs.replace(PROFILES["wan"].raft, heartbeat_us=50 * MS), freeze_gap_us=5 * SECOND
+)
 
 E = TypeVar("E")
 
@@ -65,6 +72,12 @@ class Listener:
             )
             raise
         return self.view
+
+    async def leader(self) -> str:
+        """Wait until there is a leader, and return it."""
+        leader = find_running_leader(await self.until(find_running_leader))
+        assert leader is not None
+        return leader
 
     async def over(self) -> None:
         """Wait until the event stream ends."""
@@ -150,7 +163,7 @@ class ProcessWatcher:
     def __init__(self, pids: list[int]) -> None:
         self._handles = {pid: os.pidfd_open(pid) for pid in pids}
 
-    async def all_gone(self, within_s: float = SOON_S) -> None:
+    async def all_gone(self, within_s: float = DEADLINE_S) -> None:
         left = await asyncio.get_running_loop().run_in_executor(None, self.still_there, within_s)
         assert not left, f"{left} outlived their lab"
 

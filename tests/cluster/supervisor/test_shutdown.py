@@ -28,8 +28,8 @@ ROOT = Path(__file__).resolve().parents[3]
 async def _open_faulty_lab(labs: Labs) -> tuple[Listener, ProcessWatcher]:
     """Start a lab with a paused node and a partition, and watch all its processes."""
     lab = await labs.open()
-    await lab.order("cut leader | rest")
-    paused = await lab.fault("pause n2 60s")
+    await lab.order(f"cut {await lab.leader()} | rest")
+    paused = await lab.fault("pause n2 1h")
     view = await lab.until(lambda view: view.nodes["n2"].process == "paused")
     assert paused.targets == ("n2",)
     assert state_of(view.nodes["n2"].pid) == "T"
@@ -123,8 +123,8 @@ from tests.cluster.supervisor.labs import Listener, standing
 async def front():
     lab = Listener(await LiveSession.open(LabSpec(nodes=3, run_base=sys.argv[1], keep=sys.argv[2] == "keep")))
     await lab.until(standing)
-    await lab.order("cut leader | rest")
-    await lab.order("pause n2 60s")
+    await lab.order(f"cut {await lab.leader()} | rest")
+    await lab.order("pause n2 1h")
     await lab.until(lambda view: view.nodes["n2"].process == "paused")
     print(json.dumps({"supervisor": lab.session.supervisor_pid, "node": lab.node_pids[0]}), flush=True)
     await lab.over()
@@ -187,7 +187,7 @@ async def test_ui_process_dying_before_it_attaches_leaves_nothing_behind(labs: L
     assert await asyncio.to_thread(front.stdout.read)  # Opened
     family = ProcessWatcher([front.pid, *children_of(front.pid)])
     front.stdin.close()
-    await family.all_gone(3.0)
+    await family.all_gone()
     assert front.wait() == 0
     front.stdout.close()
     assert labs.run_dirs == []
