@@ -12,16 +12,15 @@ from cluster.telemetry.events import (
     AckedWritesVerified,
     FaultEnded,
     FaultPlanChanged,
-    LogTruncated,
     NodeWarning,
     OpsCounted,
     ProcessChanged,
-    RoleReported,
 )
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import Labs, children_of, parent_of, standing, state_of
+from tests.cluster.node.lab import poll_until
+from tests.cluster.supervisor.labs import STABLE_LEADER, Labs, children_of, parent_of, standing, state_of
 
 pytestmark = pytest.mark.processes
 
@@ -33,22 +32,25 @@ def _process(view: ClusterView, node: str) -> str:
 @pytest.mark.exhaustive
 async def test_overlapping_pauses_end_with_the_longest(labs: Labs) -> None:
     lab = await labs.open()
+    long = await lab.fault("pause n1,n2 1h")
+    await lab.until(lambda view: _process(view, "n1") == _process(view, "n2") == "paused")
+    since = len(lab.heard)
     short = await lab.fault("pause n1 300ms")
-    long = await lab.fault("pause n1,n2 900ms")
     await lab.until(lambda view: short.id not in view.faults)
     assert lab.view.faults.keys() == {long.id}
     assert state_of(lab.view.nodes["n1"].pid) == "T"  # the longer one still holds it
-    await lab.until(lambda view: _process(view, "n1") == "up" and _process(view, "n2") == "up")
-    paused = [event for event in lab.all_of(ProcessChanged) if event.node == "n1" and event.state == "paused"]
-    assert len(paused) == 1
-    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["expired", "expired"]
+    healed = await lab.order(f"heal {long.id}")
+    await lab.until(lambda view: _process(view, "n1") == _process(view, "n2") == "up")
+    (resumed,) = [event for event in lab.heard[since:] if isinstance(event, ProcessChanged) and event.node == "n1"]
+    assert resumed.at_us >= healed.at_us
+    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["expired", "healed"]
 
 
 @pytest.mark.exhaustive
 async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> None:
     lab = await labs.open()
     pause = await lab.fault("pause n1,n2 60s")
-    await lab.until(lambda view: _process(view, "n1") == "paused")
+    await lab.until(lambda view: _process(view, "n1") == _process(view, "n2") == "paused")
     before = lab.view.nodes["n1"]
     crash = await lab.fault("crash n1")
     view = await lab.until(lambda view: _process(view, "n1") == "down")
@@ -136,8 +138,8 @@ async def test_node_restarted_during_a_partition_stays_isolated(labs: Labs) -> N
 async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=3, workload_rate=100))
     await lab.until(lambda view: view.ops and view.ops.ok > 20)
-    cut = await lab.fault("cut leader | rest")
-    old = cut.targets[0]
+    old = await lab.leader()
+    cut = await lab.fault(f"cut {old} | rest")
     await lab.until(lambda view: find_running_leader(view) not in (None, old))
     await lab.until(lambda view, ok=lab.view.ops.ok if lab.view.ops else 0: view.ops and view.ops.ok > ok + 20)
     await lab.order(f"heal {cut.id}")
@@ -148,26 +150,27 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     assert lab.view.checks["acked"].state == "ok"
     assert lab.view.checks["linearizable"].state == "ok"
     assert lab.view.checks["linearizable"].checked_count > 20
-    elections = [event for event in lab.all_of(RoleReported) if event.role == "leader"]
-    if len(elections) == 2:  # on a busy machine, other leaders may have been deposed too
-        assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
+    # Followers may truncate their logs too: each node applies the partition at a slightly different time.
+    assert not [check for check in lab.view.checks.values() if check.state == "violated"]
 
 
 @pytest.mark.exhaustive
 async def test_freeze_stops_all_processes_and_fault_timers(labs: Labs) -> None:
     lab = await labs.open()
+    await lab.order("pace 1/10")  # so that the pause cannot expire before the freeze
     pause = await lab.fault("pause n1 1s")
     await lab.until(lambda view: _process(view, "n1") == "paused")
     await lab.order("freeze")
+    await lab.order("pace 1")
+    due_us = lab.view.faults[pause.id].fault.until_us
     await lab.until(lambda view: view.freeze_duration_us > 1_200_000)  # the supervisor keeps running
-    assert {state_of(pid) for pid in lab.node_pids} == {"T"}
+    await poll_until(lambda: {state_of(pid) for pid in lab.node_pids} == {"T"})
     assert [node for node in lab.view.nodes if _process(lab.view, node) == "paused"] == ["n1"]
     assert pause.id in lab.view.faults
     assert (await lab.ask("freeze")).ok is False
     await lab.order("thaw")
-    assert lab.view.faults[pause.id].fault.until_us > pause.until_us + 1_000_000
-    assert _process(lab.view, "n1") == "paused"  # the pause outlasts the freeze
     await lab.until(lambda view: all(node.process == "up" for node in view.nodes.values()))
+    assert lab.view.nodes["n1"].since_us > due_us + 1_000_000  # the freeze postponed the end of the pause
     assert not lab.view.frozen
 
 
@@ -188,8 +191,11 @@ async def test_wipe_requires_a_down_node_and_empties_its_disk(labs: Labs) -> Non
     await lab.until(standing)
 
 
-@pytest.mark.exhaustive
-async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs) -> None:
+@pytest.mark.parametrize(
+    "is_timed", [pytest.param(False, marks=pytest.mark.exhaustive), pytest.param(True, marks=pytest.mark.slow)]
+)
+async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs, is_timed: bool) -> None:
+    """Only the slow case, which needs an idle machine, measures the time."""
     lab = await labs.open(LabSpec(nodes=5, seed=5))
     await lab.order("put colour blue")
     await lab.order("crash n1")
@@ -197,7 +203,8 @@ async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs) ->
     await lab.order("freeze")
     began_us = lab.view.now_us
     done = await lab.order("reset")
-    assert done.at_us - began_us < 3_000_000, done.answer
+    if is_timed:
+        assert done.at_us - began_us < 3_000_000, done.answer
     view = await lab.until(standing)
     assert not view.faults
     assert not view.frozen
@@ -218,7 +225,7 @@ async def test_put_get_and_workload_rate_commands(labs: Labs) -> None:
 
 @pytest.mark.exhaustive
 async def test_transfer_moves_leadership(labs: Labs) -> None:
-    lab = await labs.open()
+    lab = await labs.open(LabSpec(nodes=3, seed=7, policy=STABLE_LEADER))
     target = next(node for node in lab.view.nodes if node != find_running_leader(lab.view))
     await lab.order(f"transfer {target}")
     await lab.until(lambda view: find_running_leader(view) == target)

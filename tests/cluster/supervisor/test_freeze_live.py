@@ -71,17 +71,26 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     assert [event.role for event in lab.heard[before:] if isinstance(event, RoleReported) and event.node == old][
         :1
     ] == ["follower"]
-    assert not [event for event in lab.heard if isinstance(event, ClockGap)]
+    assert not [event for event in lab.heard[before:] if isinstance(event, ClockGap)]
 
 
 @pytest.mark.exhaustive
 async def test_clock_gap_of_a_pause_excludes_the_frozen_time(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=3, seed=12, policy=STEADY))
-    await lab.order("pause n1 2s")
+    running_us = (await lab.until(lambda view: view.nodes["n1"].state)).nodes["n1"].state.at_us
+    await lab.order("pause n1 1h")
+    await lab.until(lambda view: view.nodes["n1"].process == "paused")
     await lab.order("freeze")
     await lab.until(lambda view: view.freeze_duration_us > 2.5 * SECOND)
-    await lab.order("thaw")
-    await lab.until(lambda view: view.nodes["n1"].process == "up" and lab.all_of(ClockGap))
-    (gap,) = lab.all_of(ClockGap)
-    assert gap.node == "n1"
-    assert 1.5 * SECOND < gap.gap_us < 3 * SECOND, "the 2 s pause, without the frozen time"
+    thawed_us = (await lab.order("thaw")).at_us
+    await lab.until(lambda view: view.now_us > thawed_us + 1.5 * SECOND)
+    await lab.order("resume n1")
+
+    def gaps() -> list[ClockGap]:
+        return [gap for gap in lab.all_of(ClockGap) if gap.node == "n1" and gap.at_us > thawed_us]
+
+    await lab.until(lambda _: gaps())
+    gap = gaps()[0]
+    unfrozen_us = gap.at_us - running_us - 2.5 * SECOND
+    # The node last read its clock less than `freeze_gap_us` before it reported its state.
+    assert 1.5 * SECOND < gap.gap_us < unfrozen_us + STEADY.freeze_gap_us, "the pause, without the frozen time"

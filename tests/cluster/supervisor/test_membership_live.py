@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster.telemetry.events import AckedWritesVerified
+from cluster.telemetry.events import AckedWritesVerified, ProcessChanged
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import Labs, Listener
+from tests.cluster.supervisor.labs import STABLE_LEADER, Labs, Listener
 
 pytestmark = pytest.mark.processes
 
@@ -35,7 +35,7 @@ async def open_serving_lab(labs: Labs, spec: LabSpec) -> Listener:
 
 
 async def test_node_is_added_and_the_leader_is_removed(labs: Labs) -> None:
-    lab = await open_serving_lab(labs, LabSpec(nodes=3, clients=2))
+    lab = await open_serving_lab(labs, LabSpec(nodes=3, clients=2, policy=STABLE_LEADER))
     answer = await lab.order("add n4")
     assert answer.outcome == "done"
     view = await lab.until(lambda view: _has_voters(view, "n1", "n2", "n3", "n4"))
@@ -82,7 +82,7 @@ async def test_clients_find_the_leader_after_all_initial_voters_are_gone(labs: L
     await lab.order("crash n1")
     # While the leader is paused, no initial voter is left to redirect the clients.
     await lab.order("pause n2 1200ms")
-    await lab.until(lambda view: view.nodes["n2"].process == "paused")
+    await lab.until(lambda _: any(changed.state == "paused" for changed in lab.all_of(ProcessChanged)))
     assert (await lab.order("put colour blue")).answer.startswith("written by n2")
     before = lab.view.ops.ok if lab.view.ops else 0
     await lab.until(lambda view: view.ops is not None and view.ops.ok > before + 10)
@@ -99,8 +99,8 @@ async def test_two_nodes_added_concurrently_both_join(labs: Labs) -> None:
 @pytest.mark.exhaustive
 async def test_change_waits_for_the_next_leader(labs: Labs) -> None:
     lab = await open_serving_lab(labs, LabSpec(nodes=4, voters=3, clients=1))
-    old = find_running_leader(lab.view)
-    await lab.order("crash leader")
+    old = await lab.leader()
+    await lab.order(f"crash {old}")
     await lab.order(f"replace {old} n4")
     await lab.until(lambda view: _has_voters(view, *{"n1", "n2", "n3", "n4"} - {old}))
 

@@ -34,10 +34,11 @@ def _all_follow(view: ClusterView) -> bool:
 
 
 async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
-    lab = await labs.open(LabSpec(nodes=3, seed=7, tracing=True), stand=False)
+    # With the default timeouts, a short stall could replace the leader just before the crash.
+    lab = await labs.open(LabSpec(nodes=3, seed=7, tracing=True, profile="lan"), stand=False)
     heard: list[TraceBatch] = []
     lab.session.subscribe_to_trace(heard.append)
-    view = await lab.until(_all_follow)
+    view = await lab.until(lambda view: len({batch.node for batch in heard}) == 3 and _all_follow(view))
     old = find_running_leader(view)
     await lab.order(f"crash {old}")
     view = await lab.until(lambda view: find_running_leader(view) not in (None, old))
@@ -59,12 +60,13 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     assert f"{new}'s election timer expires" in told
     # On a busy machine, an election or two may fail first. The crash caused the first of them.
     crashed_us = view.nodes[old].since_us - view.lab.at_us
-    later = (turn for turn in trace.turns if turn.at_us >= crashed_us)
+    later = [turn for turn in trace.turns if turn.at_us >= crashed_us]
     stood = next(turn for turn in later if (role := turn.change("role")) is not None and role.after == "precandidate")
     assert f"{old} is down: SIGKILL" in "\n".join(map(render, explain_turn(trace, stood)))
+    # Earlier messages may have been sent before the subscription, because the nodes do not wait for it.
     assert not [
         turn
-        for turn in trace.turns
+        for turn in later
         if turn.sender and turn.input_kind != "Gossip" and trace.find_message(turn.trigger) is None
     ]
 
