@@ -7,7 +7,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 
 import pytest
 
@@ -24,7 +24,7 @@ from cluster.telemetry.events import ClockGap, Event, RoleReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from tests.cluster.node.lab import poll_until
-from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, state_of
+from tests.cluster.supervisor.labs import DEADLINE_S, Labs, ProcessWatcher, children_of, state_of
 from tests.marks import exhaustive_except
 from tui.modes.debugger.live_run import STATUS_FROZEN, STATUS_STOPPED, LiveDebugRun
 
@@ -45,6 +45,11 @@ class RecordingDebugger(LiveDebugger):
     def events(self) -> list[Event]:
         heard: list[Event] = self.__dict__["heard"]
         return heard
+
+    async def run_until(self, condition: Callable[[], object]) -> None:
+        async with asyncio.timeout(DEADLINE_S):
+            while not condition():
+                await self.execute_live("continue 100ms")
 
 
 @pytest.fixture
@@ -69,14 +74,15 @@ async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: Rec
     assert debugger.view.frozen
 
     await debugger.execute_live("break off")
-    await debugger.execute_live("continue 2s")
-    assert find_running_leader(debugger.view) not in (None, old)
+    await debugger.run_until(lambda: find_running_leader(debugger.view) not in (None, old))
     assert (await debugger.execute_live(f"show {caught} term")).text == (f"{caught}  term 2",)
 
 
 @pytest.mark.exhaustive
 async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
-    await debugger.execute_live("continue 500ms")
+    await debugger.run_until(
+        lambda: any(peer.node == "n3" and peer.heartbeat >= 5 for peer in debugger.view.nodes["n1"].state.peer_statuses)
+    )
     await debugger.execute_live("break on n3 suspected by n1")
     await debugger.execute_live("pause n3 for 30s")
     await debugger.execute_live("continue")
@@ -95,7 +101,9 @@ async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     await debugger.execute_live("undo")
     said = (await debugger.execute_live("drop")).text[0]
     number, held = int(said.split()[0][1:]), debugger.held
-    await debugger.execute_live("go 300ms")
+    await debugger.run_until(
+        lambda: all(message.lost or message.received for message in map(debugger.run.find_message, held))
+    )
     letter = debugger.run.find_message(number)
     assert letter is not None
     assert letter.lost is not None
@@ -201,8 +209,7 @@ async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> Non
     run = LiveDebugRun(debugger)
     playing = asyncio.create_task(run.advance())
     await poll_until(lambda: run.view.description.startswith(STATUS_FROZEN))
-    (supervisor,) = [pid for pid in children_of(os.getpid()) if children_of(pid)]
-    os.kill(supervisor, signal.SIGKILL)
+    os.kill(debugger._session.supervisor_pid, signal.SIGKILL)
     await playing
     assert (run.view.description, run.view.command) == (STATUS_STOPPED, "the cluster stopped")
     assert run.view.output_lines == (debugger.disconnect_reason,)

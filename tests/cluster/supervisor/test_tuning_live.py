@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.core.types import MS, SECOND
+from cluster.core.types import SECOND
 from cluster.session.playback import Playback
 from cluster.telemetry.events import SuspicionChanged, TuningChanged
 from cluster.telemetry.heartbeat_reports import peer_samples
@@ -76,7 +76,8 @@ async def test_longer_interval_slows_heartbeats_without_a_suspicion(labs):
     lab = await labs.open(LabSpec(nodes=2, seed=7, workload_rate=0, tuning=(("acceptable-pause", "1500ms"),)))
     await lab.until(lambda view: len(arrivals(view, "n1", "n2", 0)) >= 10 and arrivals(view, "n2", "n1", 0))
     done = await lab.order("tune interval 2500ms")
-    view = await lab.until(lambda view: len(arrivals(view, "n1", "n2", done.at_us + 500 * MS)) >= 2)
+    applied_us = (await lab.until(is_applied_everywhere)).now_us
+    view = await lab.until(lambda view: len(arrivals(view, "n1", "n2", applied_us)) >= 2)
     assert peer_samples(view, "n1", "n2")[-1].mean_us > SECOND
     assert view.nodes["n1"].state.gossip_bytes_sent > 0
     assert not [verdict for verdict in lab.all_of(SuspicionChanged) if verdict.convicted and verdict.at_us > done.at_us]
