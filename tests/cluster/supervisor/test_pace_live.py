@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.core.policy import Policy
+from cluster.core.policy import DetectPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import ClockGap, NodeState, RoleReported, SuspicionChanged
 from cluster.telemetry.freeze import lab_us
@@ -18,6 +18,13 @@ from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener, standing
 
 pytestmark = pytest.mark.processes
+
+# At 1/4 speed, only a stall of about three seconds causes an election, a suspicion or a clock gap.
+POLICY = Policy(
+    raft=RaftPolicy(election_min_us=750 * MS, election_max_us=900 * MS, storage_stall_us=2 * SECOND),
+    detect=DetectPolicy(acceptable_pause_us=600 * MS),
+    freeze_gap_us=750 * MS,
+)
 
 
 def states(view: ClusterView) -> dict[NodeId, NodeState]:
@@ -69,9 +76,9 @@ async def measure_failover(lab: Listener) -> tuple[Micros, Micros, Micros]:
 
 @pytest.mark.exhaustive
 async def test_slowed_cluster_behaves_the_same_in_lab_time(labs: Labs) -> None:
-    lab = await labs.open(LabSpec(nodes=5, seed=17, workload_rate=0))
+    lab = await labs.open(LabSpec(nodes=5, seed=17, workload_rate=0, policy=POLICY))
     await lab.order("pace 1/10")
-    await run_for(lab, Policy().detect.local_pause_us)  # lets the cluster recover from any stall at full speed
+    await run_for(lab, POLICY.gossip.interval_us)  # lets the cluster recover from any stall at full speed
     await lab.until(lambda view: standing(view) and not any(verdict.is_suspected for verdict in view.verdicts))
     before = len(lab.heard)
     await lab.order("pace 1/4")
@@ -82,11 +89,11 @@ async def test_slowed_cluster_behaves_the_same_in_lab_time(labs: Labs) -> None:
         event for event in lab.heard[before:] if isinstance(event, RoleReported | ClockGap | SuspicionChanged)
     ], "a change of pace is no fault"
     elected_us, convicted_us, silence_us = await measure_failover(lab)
-    # One timeout of 150 to 300 ms from the last heartbeat, up to 50 ms before the partition; two after a split vote.
-    assert 100 * MS <= elected_us <= 630 * MS
+    # One timeout of 750 to 900 ms from the last heartbeat, up to 50 ms before the partition; two after a split vote.
+    assert 700 * MS <= elected_us <= 1_830 * MS
     # The silence began with the last gossip heartbeat: in the round before the partition, or relayed just after it.
-    assert silence_us == pytest.approx(convicted_us, abs=2 * Policy().gossip.interval_us)
-    assert silence_us > Policy().detect.acceptable_pause_us
+    assert silence_us == pytest.approx(convicted_us, abs=2 * POLICY.gossip.interval_us)
+    assert silence_us > POLICY.detect.acceptable_pause_us
     await lab.order("pace 1")
     await lab.order("heal")
     await lab.until(lambda view: standing(view) and view.acked is not None)
