@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Any, cast
 
 import msgspec
+import pytest
 
-from cluster.core.policy import Policy
-from cluster.core.types import NodeId
+from cluster.core.policy import Policy, RaftPolicy
+from cluster.core.types import MS, SECOND, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
@@ -24,6 +25,10 @@ from cluster.telemetry.specs import NodeSpec
 
 SECRET = b"a secret of this run"
 PATIENCE_S = 60.0  # reached only if the awaited event never occurs
+NEVER_US = 600 * SECOND  # a timeout that no test reaches
+
+# Gives the `trio` fixture the default timeouts, for tests that replace or restart a leader.
+with_elections = pytest.mark.parametrize("trio", [True], indirect=True, ids=["elections"])
 
 
 def free_ports(count: int) -> list[int]:
@@ -146,6 +151,22 @@ def specs(run_dir: Path, count: int, voters: int | None = None, policy: Policy |
         )
         for node in nodes
     }
+
+
+def with_fixed_leader(specs: dict[NodeId, NodeSpec]) -> dict[NodeId, NodeSpec]:
+    """Make n1 campaign at once and disable all other Raft timeouts, so that no stall can change the leader."""
+
+    def build_policy(node: NodeId) -> Policy:
+        raft = RaftPolicy(
+            first_election_us=MS if node == "n1" else 0,
+            election_min_us=NEVER_US,
+            election_max_us=2 * NEVER_US,
+            storage_stall_us=NEVER_US,
+            transfer_timeout_us=NEVER_US,
+        )
+        return Policy(raft=raft, freeze_gap_us=NEVER_US)  # a detected pause would cancel the first election
+
+    return {node: msgspec.structs.replace(spec, policy=build_policy(node)) for node, spec in specs.items()}
 
 
 class Nodes:

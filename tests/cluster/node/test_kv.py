@@ -10,10 +10,11 @@ from collections.abc import AsyncIterator
 from cluster.core.kv import span
 from cluster.core.kv.ops import Cas, Compare, Get, KeyValue, Page, Put, Range, Txn, TxnResponse
 from cluster.core.policy import ClientPolicy
-from cluster.core.types import MS, SECOND
+from cluster.core.types import SECOND
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.workload.kv_client import KeyValueClient
 from cluster.workload.router import Router
-from tests.cluster.node.lab import Nodes, Supervisor
+from tests.cluster.node.lab import Nodes, Supervisor, with_elections
 
 TRIO = ["n1", "n2", "n3"]
 
@@ -46,17 +47,19 @@ async def test_transaction_and_range_read_at_its_revision(trio: Nodes, superviso
 
 
 async def test_watcher_sees_leased_key_created_and_expired(trio: Nodes, supervisor: Supervisor) -> None:
-    await supervisor.leader(TRIO)
+    leader = await supervisor.leader(TRIO)
     async with program(trio) as client, program(trio) as observer:
         watch = observer.watch(*span.of_prefix("members/"), revision=1)
-        lease = await client.grant(300 * MS)
+        lease = await client.grant(5 * SECOND)
         assert (await client.request(Put("members/c1", "here", lease.id))).outcome == "ok"
         assert await taken(watch, 1) == [("members/c1", "here", 1)]
-        # Without keep-alives, the lease expires on the leader's clock.
+        # Without keep-alives, the lease expires on the leader's clock, which now runs fast.
+        await supervisor.plan(FaultPlan(1, nodes=(NodeFault(leader.node, drift=10.0),)))
         assert await taken(watch, 1) == [("members/c1", "", 0)]
         await watch.aclose()  # type: ignore[attr-defined]
 
 
+@with_elections
 async def test_watch_resumes_when_its_node_stops(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     async with program(trio) as client, program(trio, ClientPolicy(attempts=16)) as writer:

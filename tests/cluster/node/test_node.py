@@ -18,7 +18,7 @@ from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK
 from cluster.telemetry.control import NodeRequest
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import Nodes, Supervisor, poll_until
+from tests.cluster.node.lab import Nodes, Supervisor, poll_until, with_elections
 from tests.marks import interpreted
 
 TRIO = ["n1", "n2", "n3"]
@@ -48,10 +48,9 @@ async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Sup
     for node in TRIO:
         ready = await supervisor.wait_for_event("ready", lambda e, n=node: e.node == n)
         assert (ready.epoch, ready.recovered) == (1, 0)
-        state = await supervisor.state(lambda s, n=node: s.node == n and s.applied >= 2)
+        state = await supervisor.state(lambda s, n=node: s.node == n and s.applied >= 2 and s.rtt != ())
         assert state.leader == leader.node
         assert len(state.peer_statuses) == 2
-        assert state.rtt
         assert state.cpu_us > 0
 
 
@@ -64,6 +63,7 @@ async def test_follower_redirects_the_client(trio: Nodes, supervisor: Supervisor
     assert (reply.outcome, reply.leader) == ("fail", leader.node)
 
 
+@with_elections
 async def test_isolated_leader_is_replaced_and_its_writes_are_discarded(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
     since = len(supervisor.events)
@@ -81,6 +81,7 @@ async def test_isolated_leader_is_replaced_and_its_writes_are_discarded(trio: No
     await supervisor.state(lambda s: s.node == old.node and s.leader == new.node)
 
 
+@with_elections
 async def test_restarted_node_recovers_from_disk(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     with client_of(trio, leader.node) as client:
@@ -96,6 +97,7 @@ async def test_restarted_node_recovers_from_disk(trio: Nodes, supervisor: Superv
     await supervisor.state(lambda s: s.node == leader.node and s.epoch == 2 and s.applied >= 21)
 
 
+@with_elections
 async def test_whole_cluster_restarts_from_disk(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     with client_of(trio, leader.node) as client:
@@ -111,6 +113,7 @@ async def test_whole_cluster_restarts_from_disk(trio: Nodes, supervisor: Supervi
         assert (await client.request(Get("k"), 5 * SECOND)).value == "kept"
 
 
+@with_elections
 async def test_leader_with_a_hung_disk_is_replaced(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
     since = len(supervisor.events)

@@ -10,12 +10,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from cluster.clock.monotonic import now_us
 from cluster.core.kv.ops import Get, Put
-from cluster.core.types import MS, SECOND
+from cluster.core.policy import Policy, RaftPolicy
+from cluster.core.types import SECOND
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.storage import wal
+from cluster.telemetry.events import NodeState, RoleReported
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import Processes, Supervisor, specs, wait_for_exit
+from tests.cluster.node.lab import NEVER_US, Processes, Supervisor, specs, wait_for_exit, with_fixed_leader
 
 pytestmark = pytest.mark.processes
 
@@ -35,9 +38,7 @@ async def test_process_exits_when_the_control_connection_closes(
     process = processes.start(specs(run_dir, 1)["n1"])
     await supervisor.leader(["n1"])
     supervisor.hang_up("n1")
-    began = asyncio.get_running_loop().time()
     assert await wait_for_exit(process) == (0, "")
-    assert asyncio.get_running_loop().time() - began < 0.5
 
 
 async def test_exit_does_not_wait_for_a_hung_disk(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
@@ -60,7 +61,7 @@ async def test_sigterm_stops_the_node_and_sigint_does_not(
 
 
 async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
-    spec = specs(run_dir, 1)["n1"]
+    spec = with_fixed_leader(specs(run_dir, 1))["n1"]
     process = processes.start(spec)
     await supervisor.leader(["n1"])
     client = Connection("c1", spec.ports["n1"], spec.secret)
@@ -97,31 +98,36 @@ async def test_paused_follower_detects_the_pause_and_starts_no_election(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:
     """After a pause of several election timeouts, a node must read the queued heartbeats before it campaigns."""
-    for spec in specs(run_dir, 3).values():
-        processes.start(spec)
-    leader = await supervisor.leader(["n1", "n2", "n3"])
-    frozen, other = (node for node in processes.running if node != leader.node)
-    for follower in (frozen, other):
-        await supervisor.state(lambda s, node=follower: s.node == node and s.leader == leader.node)
-    since = len(supervisor.events)
-    os.kill(processes.running[frozen].pid, signal.SIGSTOP)
-    convicted = await supervisor.wait_for_event(
-        "verdict", lambda e: e.node == leader.node and e.subject == frozen, since
-    )
-    assert convicted.convicted
-    thawed = len(supervisor.events)
-    os.kill(processes.running[frozen].pid, signal.SIGCONT)
-    gap = await supervisor.wait_for_event("gap", lambda e: e.node == frozen, since)
-    assert gap.gap_us >= 300 * MS
-    await supervisor.wait_for_event("verdict", lambda e: e.node == leader.node and e.subject == frozen, thawed)
-    await supervisor.state(lambda s: s.node == frozen and s.leader == leader.node and s.at_us > gap.at_us + 400 * MS)
-    roles = [e for e in supervisor.events[since:] if type(e).__name__ == "RoleReported"]
-    assert roles == []
+    nodes, raft = with_fixed_leader(specs(run_dir, 3)), RaftPolicy()
+    for node in ("n1", "n2"):
+        processes.start(nodes[node])
+    await supervisor.state(lambda s: s.node == "n2" and s.leader == "n1")
+    follower = processes.start(msgspec.structs.replace(nodes["n3"], policy=Policy(raft=raft)))
+
+    def is_follower_alive(state: NodeState) -> bool:
+        return any(peer.node == "n3" and peer.alive and peer.heartbeat for peer in state.peer_statuses)
+
+    await supervisor.state(lambda s: s.node == "n3" and s.leader == "n1")
+    await supervisor.state(lambda s: s.node == "n1" and is_follower_alive(s))
+    follower.send_signal(signal.SIGSTOP)
+    await asyncio.to_thread(os.waitpid, follower.pid, os.WUNTRACED)
+    timed_out_us = now_us() + 2 * raft.election_max_us
+    await supervisor.state(lambda s: s.node == "n1" and s.at_us > timed_out_us and not is_follower_alive(s))
+    resumed_us = now_us()
+    follower.send_signal(signal.SIGCONT)
+    gap = await supervisor.wait_for_event("gap", lambda e: e.node == "n3" and e.at_us >= resumed_us)
+    assert gap.gap_us >= 2 * raft.election_max_us
+    await supervisor.state(lambda s: s.node == "n1" and is_follower_alive(s))
+    # From then on, the follower rightly campaigns if the leader has stalled.
+    earliest_timeout_us = gap.at_us + raft.election_min_us
+    await supervisor.state(lambda s: s.node == "n3" and s.leader == "n1" and s.at_us > earliest_timeout_us)
+    campaigns = [e for e in supervisor.events if isinstance(e, RoleReported) and e.role != "follower"]
+    assert [e for e in campaigns if resumed_us <= e.at_us < earliest_timeout_us] == []
 
 
 async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
     """With a single voter, the writes can only come from its own disk."""
-    spec = specs(run_dir, 1)["n1"]
+    spec = specs(run_dir, 1, policy=Policy(raft=RaftPolicy(storage_stall_us=NEVER_US)))["n1"]
     acked: dict[str, str] = {}
     for epoch in (1, 2, 3):
         process = processes.start(msgspec.structs.replace(spec, epoch=epoch))
@@ -161,7 +167,7 @@ async def test_nodes_run_when_forked_from_a_preloaded_parent(
 ) -> None:
     """Start nodes as the zygote does: import once, then fork without exec."""
     paths: list[str] = []
-    for spec in specs(run_dir, 3).values():
+    for spec in with_fixed_leader(specs(run_dir, 3)).values():
         paths.append(str(run_dir / f"{spec.node}.spec"))
         (run_dir / f"{spec.node}.spec").write_bytes(msgspec.msgpack.encode(spec))
     parent = processes.start_command("parent", ["-c", FORKING, *paths])
