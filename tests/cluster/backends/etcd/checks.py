@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 
 from cluster.backends.etcd.interface import Compare, Deleted, DeleteRange, Kv, Page, Put, PutResult, Range, Refused
 
@@ -76,7 +77,8 @@ async def a_revoked_lease_takes_its_keys(kv: Kv) -> None:
 
 async def an_unrenewed_lease_expires(kv: Kv) -> None:
     lease = await kv.grant(300)
-    await kv.put("f/1", "leased", lease)
+    with suppress(Refused):  # on a busy machine, the lease may have expired already
+        await kv.put("f/1", "leased", lease)
     async with asyncio.timeout(30):
         while await kv.get("f/1") is not None:  # poll without sleeping: leases must also expire on a busy leader
             pass

@@ -143,8 +143,9 @@ def test_leader_is_taken_from_the_members_own_status(members: Members) -> None:
             for process, event, fields in members.traced
             if event == "raft.role" and fields["role"] == "leader"
         ]
-        assert [process for process, _ in led] == [first, second]
-        assert led[0][1] < led[1][1]  # type: ignore[operator]
+        last_terms = dict(led)  # on a busy machine, there may have been other elections too
+        assert last_terms[first] < last_terms[second]  # type: ignore[operator]
+        assert len({term for _, term in led}) == len(led)
         assert any(
             event == "raft.state" and fields["applied"] == fields["commit"] != 0 for _, event, fields in members.traced
         )

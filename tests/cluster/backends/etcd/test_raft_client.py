@@ -33,7 +33,10 @@ async def kv(running: Running) -> AsyncIterator[RaftKv]:
     await kv.close()
 
 
-async def test_client_passes_the_kv_contract(kv: RaftKv) -> None:
+async def test_client_passes_the_kv_contract(running: Running, kv: RaftKv) -> None:
+    # An election during a write would make its outcome unknown.
+    running.group.update_options({"timers_ms": {"election": "5000"}})
+    await kv.barrier()
     for check in CHECKS.values():
         await check(kv)
 
@@ -107,8 +110,9 @@ async def test_policy_can_be_changed_on_a_running_group(tmp_path: Path) -> None:
         await running.group.apply_link_faults(alone)
         await running.until(lambda: _leader(running) not in ("", leader))
         assert running.roles(leader)[-1] == "leader"
+        since = len(running.roles(leader))
         running.group.update_options({"policy": {"check_quorum": "on"}})
-        await running.until(lambda: running.roles(leader)[-1] == "follower")
+        await running.until(lambda: "follower" in running.roles(leader)[since:])  # it soon becomes a precandidate
     finally:
         running.close()
 
