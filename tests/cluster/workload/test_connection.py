@@ -37,6 +37,7 @@ async def test_rejected_secret_is_a_failure(shop: FakeNode) -> None:
 
 
 async def test_timeout_is_unknown(shop: FakeNode, client: Connection) -> None:
+    await client._connect()  # a timeout during the handshake would be a definite failure
     reply = await client.request(Put("k", "v"), 50 * MS)
     assert (reply.outcome, reply.error) == ("unknown", "timeout")
     # The late response is discarded, and the connection stays usable.

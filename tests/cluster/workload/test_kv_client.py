@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from cluster.clock.monotonic import now_us
 from cluster.core.kv.ops import (
     COMPACTED,
     NO_LEASE,
@@ -133,13 +134,13 @@ async def test_injected_bug_retries_without_a_session_and_trusts_every_response(
 
 
 async def test_lease_is_renewed_until_the_store_forgets_it(shop: FakeNode, route: Router) -> None:
-    client = KeyValueClient(route)
+    client, began_us = KeyValueClient(route, timeout_us=10 * SECOND), now_us()
     granting = asyncio.create_task(client.grant(1_200 * MS))
     ((token, operation),) = await shop.requests(1)
     assert operation == Grant(1_200 * MS)
     shop.answer(token, Reply("ok", revision=1, body=LeaseInfo(4, 1_200 * MS, 1_200 * MS)))
     lease = await granting
-    assert 0 < lease.remaining_us <= 1_200 * MS
+    assert 1_200 * MS >= lease.remaining_us >= 1_200 * MS - (now_us() - began_us)
     keeping = asyncio.create_task(lease.keep_alive())
     for reply in (Reply("ok", revision=1), Reply("fail", revision=1, error=NO_LEASE)):
         ((token, operation),) = await shop.requests(1)
@@ -150,18 +151,19 @@ async def test_lease_is_renewed_until_the_store_forgets_it(shop: FakeNode, route
 
 
 async def test_unrenewed_lease_expires_at_its_holder_first(shop: FakeNode, route: Router) -> None:
-    client = KeyValueClient(route, timeout_us=50 * MS)
+    client = KeyValueClient(route, timeout_us=10 * SECOND)
     granting = asyncio.create_task(client.grant(150 * MS))
     ((token, _),) = await shop.requests(1)
     shop.answer(token, Reply("ok", body=LeaseInfo(4, 150 * MS, 150 * MS)))
     lease = await granting
+    client._timeout_us = 50 * MS  # only for the renewals, which get no response
     with pytest.raises(LeaseLost):
         await lease.keep_alive()
     assert lease.remaining_us == 0
 
 
 async def test_rejected_lease_is_reported(shop: FakeNode, route: Router) -> None:
-    granting = asyncio.create_task(KeyValueClient(route).grant(SECOND))
+    granting = asyncio.create_task(KeyValueClient(route, timeout_us=10 * SECOND).grant(SECOND))
     ((token, _),) = await shop.requests(1)
     shop.answer(token, Reply("fail", error="not a voter"))
     with pytest.raises(LeaseLost, match="not a voter"):

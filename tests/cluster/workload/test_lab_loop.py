@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import selectors
 from collections.abc import Coroutine
 
 import pytest
@@ -26,10 +27,19 @@ async def nobody_answers() -> None:
         await asyncio.wait_for(asyncio.get_running_loop().create_future(), 0.05)
 
 
-def test_timeout_lasts_four_times_as_long_at_quarter_speed() -> None:
+def test_timeout_lasts_four_times_as_long_at_quarter_speed(monkeypatch: pytest.MonkeyPatch) -> None:
+    waits_s = []
+    select = selectors.DefaultSelector.select
+
+    def record_wait(selector, timeout):
+        waits_s.append(timeout)
+        return select(selector, timeout)
+
+    monkeypatch.setattr(selectors.DefaultSelector, "select", record_wait)
     clock = LabClockWriter()
     clock.set_speed(REAL_TIME_SPEED // 4, now_us())
-    assert 200 * MS <= lived_us(clock, nobody_answers()) < 2 * SECOND
+    assert lived_us(clock, nobody_answers()) >= 200 * MS
+    assert max(waits_s) <= 0.2
 
 
 def test_timeout_does_not_expire_during_a_freeze(monkeypatch: pytest.MonkeyPatch) -> None:
