@@ -59,12 +59,12 @@ def test_port_is_free_only_if_free_for_tcp_and_udp(kind: int) -> None:
 
 
 def test_busy_port_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
-    empty = ports.allocate(3)
-    first = empty.ports[0]
-    empty.close()
-    monkeypatch.setattr(ports, "is_free", lambda port: port >= first and port not in (first, first + 2))
+    def offset(port: int) -> int:  # other labs decide which block is free
+        return (port - ports._PORT_MIN) % ports._PORTS_PER_BLOCK
+
+    monkeypatch.setattr(ports, "is_free", lambda port: offset(port) not in (1, 3))
     allocated = ports.allocate(3)
-    assert allocated.ports == (first + 1, first + 3, first + 4)
+    assert [offset(port) for port in allocated.ports] == [2, 4, 5]
     allocated.close()
 
 
