@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -135,12 +134,11 @@ async def test_expectation_is_checked_against_the_cluster_state(
 
 
 async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: FakeLab) -> None:
-    def acknowledged(f: str) -> None:
-        at_us = now_us() + 1  # inside a window that opened at this instant
+    def acknowledged(f: str, after_us: int = 1) -> None:
+        at_us = now_us() + after_us  # virtual time stands still, and a window excludes its first instant
         lab.lab.checkers.add_history(HistoryBatch((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
 
-    acknowledged("write")
-    await asyncio.sleep(0.001)
+    acknowledged("write", after_us=-1)
     assert not (await _expect(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok
     lab.executor.execute("eve", 9_999, "expect writes within 5s")
     acknowledged("write")
