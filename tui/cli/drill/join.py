@@ -11,6 +11,7 @@ import os
 import sys
 import time
 from collections.abc import Iterable
+from contextlib import ExitStack
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform.processes import controlling_terminal
@@ -87,16 +88,18 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int, cause: 
     local_hint = (
         "Waiting for a trainee. The incident's name will be hidden.\nIn another terminal:\n  faultline drill --join"
     )
-    print(with_launcher_name(f"{local_hint}\n{remote_hint}"), flush=True)
     earlier = {*list_running_drills()}
-    try:
-        with publish_invitation(Invitation(seed, level, batches, cause_number)):
-            while not (
-                started := [drill for drill in list_running_drills() if drill.seed == seed and drill not in earlier]
-            ):
-                time.sleep(POLL_INTERVAL_S)
-    except OSError as error:
-        raise EnvironmentFailed(f"cannot open a socket to wait for a trainee: {error.strerror}") from None
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(publish_invitation(Invitation(seed, level, batches, cause_number)))
+        except OSError as error:
+            raise EnvironmentFailed(f"cannot open a socket to wait for a trainee: {error.strerror}") from None
+        # Print the commands last, because the trainee may run one of them at once.
+        print(with_launcher_name(f"{local_hint}\n{remote_hint}"), flush=True)
+        while not (
+            started := [drill for drill in list_running_drills() if drill.seed == seed and drill not in earlier]
+        ):
+            time.sleep(POLL_INTERVAL_S)
     return asyncio.run(_follow_drill(started[0], "instructor"))
 
 

@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -73,6 +74,25 @@ async def test_instructor_joins_the_drill_with_the_invited_seed(tmp_path: Path) 
                     seats.end("it is over")
         assert b"it is over" in await instructor.stdout.read()
         assert await instructor.wait() == GOOD
+
+
+def test_instructor_is_ready_for_the_trainee_before_printing_the_commands(going_on, monkeypatch):
+    followed = []
+
+    def start_drill_at_once(text, **_):
+        seed = int(text.split()[-1])
+        assert seed in [invitation.seed for invitation in list_invitations()]
+        going_on.append(RunningDrill(1, seed))
+
+    async def follow(drill, role):
+        followed.append(drill)
+        return GOOD
+
+    monkeypatch.setattr(drill_join, "print", start_drill_at_once, raising=False)
+    monkeypatch.setattr(drill_join, "_follow_drill", follow)
+    monkeypatch.setattr(drill_join, "time", SimpleNamespace(sleep=lambda _: pytest.fail("the drill was ignored")))
+    assert run(["drill", "2pc-in-doubt", "--join", "instructor", "--seed", "80000"]) == GOOD
+    assert followed == going_on
 
 
 def test_of_several_drills_one_is_chosen_by_its_seed(
