@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import math
-
 import pytest
-from textual.notifications import Notification
 from textual.widgets._toast import Toast
 
 from tests.marks import exhaustive_except
@@ -14,12 +11,6 @@ from tests.tui.builders import MODES
 from tests.tui.running_app import dashboard, painted, text_of
 from tui.app import FaultlineApp
 from tui.widgets.rows import RowPane
-
-
-@pytest.fixture(autouse=True)
-def toasts_never_expire(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep toasts on screen however long painting takes. Textual expires them by the wall clock."""
-    monkeypatch.setattr(Notification, "time_left", math.inf)
 
 
 def shown(app: FaultlineApp) -> str:
