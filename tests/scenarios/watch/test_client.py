@@ -32,8 +32,8 @@ pytestmark = pytest.mark.processes
 SLUG = "stale-lock-holder"
 
 
-async def open_run(runs: Path, *settings: str, without: tuple[str, ...] = ()) -> RunSession:
-    return await RunSession.open(RunRequest(SLUG, RunOptions("broken", settings, seed=5, without=without), str(runs)))
+async def open_run(runs: Path, *settings: str) -> RunSession:
+    return await RunSession.open(RunRequest(SLUG, RunOptions("broken", settings, seed=5), str(runs)))
 
 
 async def watch(
@@ -58,6 +58,27 @@ def processes_are_up(run: RunView) -> bool:
     return all(
         run.processes[member.name].state == "up" for member in run.description.processes if not member.starts_on_event
     )
+
+
+async def start_after(
+    runs: Path, command: str, *, without: tuple[str, ...] = ("faults",)
+) -> tuple[RunSession, RunView]:
+    """Start a run whose workload begins only after `command` has been accepted."""
+    options = RunOptions("broken", seed=5, without=without, waits_for_go=True)
+    session = await RunSession.open(RunRequest(SLUG, options, str(runs)))
+    run = await watch(session, lambda run: run.phase == "waiting" and processes_are_up(run))
+    session.submit(command)
+    run = await watch(session, lambda run: run.last_response, run)
+    assert run.last_response is not None
+    assert run.last_response.ok, run.last_response
+    session.submit(START_WORKLOAD)
+    return session, run
+
+
+async def start_and_keep_w1_paused(runs: Path) -> tuple[RunSession, RunView]:
+    """Return a run that does not finish before its time limit, because w1 stays paused."""
+    session, run = await start_after(runs, "arm pay.before_charge@w1 pause 60s")
+    return session, await watch(session, w1_is_paused, run)
 
 
 async def test_live_view_matches_the_records_and_the_stored_verdict(tmp_path: Path) -> None:
@@ -106,10 +127,7 @@ async def test_waiting_run_ends_when_its_client_detaches(tmp_path: Path) -> None
 @pytest.mark.exhaustive
 async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) -> None:
     """The planned fault, injected manually without waiting for the window, works and marks the run as changed."""
-    session = await open_run(tmp_path, without=("faults",))
-    await watch(session, lambda run: run.phase == "running")
-    session.submit("arm pay.before_charge@w1 pause 2.5s")
-    run = await watch(session, lambda run: run.last_response)
+    session, run = await start_after(tmp_path, "arm pay.before_charge@w1 pause 2.5s")
     assert run.last_response is not None
     assert run.last_response.text.startswith("armed: ")
     assert all(value in run.last_response.text for value in ("w1", "pay.before_charge", "SIGSTOP", "2.5s"))
@@ -142,9 +160,7 @@ async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
 
 
 async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: Path) -> None:
-    session = await open_run(tmp_path)
-    run = await watch(session, w1_is_paused)
-    session.submit("set fencing on")
+    session, run = await start_after(tmp_path, "set fencing on", without=())
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
@@ -158,21 +174,23 @@ async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: P
 
 @pytest.mark.exhaustive
 async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path: Path) -> None:
-    session = await open_run(tmp_path, without=("faults",))
-    run = await watch(session, lambda run: run.window_opens_ns)
+    """The window lasts as long as the fraud check, so pausing that service keeps it open."""
+    session, run = await start_after(tmp_path, "pause fraud 60s")
+    run = await watch(session, lambda run: run.window_opens_ns and run.processes["fraud"].state == "paused", run)
     session.submit("pause w1 2500ms")
+    session.submit("resume fraud")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
     assert [(fault.fault_type, fault.target, describe_window_position(run, fault)) for fault in run.faults] == [
-        ("pause", "w1", "inside the window")
+        ("pause", "fraud", ""),
+        ("pause", "w1", "inside the window"),
     ]
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
 
 
 async def test_invalid_commands_are_rejected_and_the_run_continues(tmp_path: Path) -> None:
-    session = await open_run(tmp_path)
-    run = await watch(session, lambda run: run.workload_start_ns)
+    session, run = await start_and_keep_w1_paused(tmp_path)
     for text in ("pause nobody", "set lock redlock5", "transfer w1", "restart payd"):
         request = session.submit(text)
         run = await watch(
@@ -248,8 +266,7 @@ async def test_invalid_setting_is_rejected_before_the_run_starts(tmp_path: Path)
 
 
 async def test_detaching_ends_the_run(tmp_path: Path) -> None:
-    session = await open_run(tmp_path)
-    await watch(session, w1_is_paused)
+    session, _ = await start_and_keep_w1_paused(tmp_path)
     with closing(
         ProcessWatcher([session.pid, *children_of(session.pid), *children_of(zygote_of(session.pid))])
     ) as family:
@@ -259,8 +276,7 @@ async def test_detaching_ends_the_run(tmp_path: Path) -> None:
 
 
 async def test_killed_runner_is_reported(tmp_path: Path) -> None:
-    session = await open_run(tmp_path)
-    run = await watch(session, w1_is_paused)
+    session, run = await start_and_keep_w1_paused(tmp_path)
     os.kill(session.pid, signal.SIGKILL)
     with pytest.raises(LostRun, match="the run ended without a verdict"):
         await watch(session, run=run)
@@ -285,8 +301,7 @@ def test_killed_ui_process_leaves_nothing_behind(tmp_path: Path) -> None:
 
 @pytest.mark.exhaustive
 async def test_clock_advances_while_no_records_are_written(tmp_path: Path) -> None:
-    session = await open_run(tmp_path)
-    await watch(session, w1_is_paused)
+    session, _ = await start_and_keep_w1_paused(tmp_path)
     clocks: list[int] = []
     async for batch in session.updates():
         clocks += [one.mono_ns for one in batch if isinstance(one, Clock)]
