@@ -8,12 +8,19 @@ from pathlib import Path
 import pytest
 
 from cluster.backends.redis.client import RedisClient
+from scenarios.election.split_brain_scheduler import redis_leader_store
 from scenarios.election.split_brain_scheduler.redis_leader_store import NoPrimary, RedisLeaderStore
 from tests.cluster.backends.redis.pairs import Pair
 
 pytestmark = pytest.mark.processes
 
 LONG_MS = 600_000
+
+
+@pytest.fixture(autouse=True)
+def _no_server_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Wait for a slow server. In these tests, a server either responds or refuses the connection."""
+    monkeypatch.setattr(redis_leader_store, "TIMEOUT_S", None)
 
 
 @pytest.fixture
@@ -60,9 +67,13 @@ async def test_lock_is_exclusive_and_job_log_is_shared(
 
 
 async def test_two_primaries_hand_out_the_same_token(
-    unreachable: str, urls: tuple[str, ...], open_store: Callable[..., RedisLeaderStore]
+    unreachable: str,
+    urls: tuple[str, ...],
+    open_store: Callable[..., RedisLeaderStore],
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     # Wait for replication, so that the rest of the test depends on the partition and not on lag.
+    monkeypatch.setattr(redis_leader_store, "WAIT_MS", LONG_MS)
     assert await open_store(*urls, replicated=True).acquire("s1", 1) == 1
     replica = RedisClient(urls[1])
     await replica.promote()

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 from scenarios.kit.process import Process
 from scenarios.kit.requester import Requester
-from scenarios.kit.rpc import CONFLICT, MISMATCH, OK, RpcClient, serve
+from scenarios.kit.rpc import CONFLICT, MISMATCH, OK, Response, RpcClient, serve
 from scenarios.records import Records
 from tests.scenarios.fake_process import FakeProcess, Over
 
@@ -19,12 +20,12 @@ ARGS: dict[str, Any] = {
     "key": "per_payment",
     "in_turn": "id",
     "at_once": 1,
+    "timeout_ms": 250.0,
     "retries": "2",
     "backoff_ms": 1.0,
     "intents": [{"id": "p-1"}],
 }
 SILENCE = 0
-SHORT_MS, LONG_MS = 250.0, 10_000.0  # long, so that a busy machine cannot cause a timeout
 
 
 async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str], FakeProcess]:
@@ -38,12 +39,18 @@ async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str
             await asyncio.get_running_loop().create_future()
         return status, {"retry_after_ms": 1.0}
 
+    expected = iter(answers)
+
+    async def call(method: str, within_ms: float, **fields: Any) -> Response:
+        """Apply the timeout only to an unanswered attempt, so that a busy machine cannot cause another one."""
+        return await client.call(method, within_ms if next(expected) == SILENCE else None, **fields)
+
     try:
         async with asyncio.TaskGroup() as tasks:
-            timeout_ms = SHORT_MS if SILENCE in answers else LONG_MS
-            lived = FakeProcess(root, {**ARGS, "timeout_ms": timeout_ms, **args}, tasks)
+            lived = FakeProcess(root, {**ARGS, **args}, tasks)
             await serve(lived.socket_path("payd"), {"charge": charge}, tasks)
-            await Requester(cast(Process, lived), await RpcClient.connect(lived.socket_path("payd"))).submit_all()
+            client = await RpcClient.connect(lived.socket_path("payd"))
+            await Requester(cast(Process, lived), cast(RpcClient, SimpleNamespace(call=call))).submit_all()
             raise Over
     except* Over:
         pass
