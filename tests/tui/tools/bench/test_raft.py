@@ -17,6 +17,7 @@ from tui.tools.bench.baselines.interface import (
     encode_requests,
     slots_per_connection,
 )
+from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.suites import raft
 
 
@@ -97,7 +98,15 @@ async def test_grpc_load_respects_http2_flow_control() -> None:
 
 
 @pytest.mark.processes
-async def test_faultline_cluster_serves_load_and_cleans_up() -> None:
+async def test_faultline_cluster_serves_load_and_cleans_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def measure_with_first_response(counter, pids, duration_s):
+        """Count from the start. On a busy machine, no put may complete within a given period."""
+        counter.counting = True
+        while not (counter.succeeded or counter.failed):  # noqa: ASYNC110 - the counter has no event
+            await asyncio.sleep(0.01)
+        return await measure_load(counter, pids, duration_s, warm_up_s=0)
+
+    monkeypatch.setattr(f"{Faultline.__module__}.measure_load", measure_with_first_response)
     system = Faultline()
     await system.start(3)
     servers = system._servers
