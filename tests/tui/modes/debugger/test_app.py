@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+import signal
 
 import pytest
 
@@ -68,7 +70,16 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
         assert "fault #1 began: partition" in text_of(app, "debugger_why")
 
 
-async def test_escape_cancels_slow_command() -> None:
+async def test_escape_cancels_slow_command(monkeypatch: pytest.MonkeyPatch) -> None:
+    start_process = asyncio.create_subprocess_exec
+
+    async def start_paused(*argv, **options):
+        """Keep the worker from finishing before the key is pressed."""
+        worker = await start_process(*argv, **options)
+        worker.send_signal(signal.SIGSTOP)
+        return worker
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", start_paused)
     run = new_debug_run(Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000))
     await run.advance()
     app = FaultlineApp(
