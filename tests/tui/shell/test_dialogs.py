@@ -56,14 +56,16 @@ async def test_quorum_loss_needs_confirmation(keys: list[str], asked: list[str])
 async def test_wipe_requires_typing_the_node_name() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press(":", *"wipe", "space", *"n3", "enter")
-        await pilot.pause()
+        await painted(pilot)
         assert isinstance(app.focused, Input)
         await pilot.press(*"n4", "enter")
-        await pilot.pause()
+        await painted(pilot)
         assert session.submitted == []
         assert app.screen.query_one("#go", Button).disabled
-        await pilot.press("backspace", "3")
-        await pilot.pause()
+        await pilot.press("backspace")
+        await painted(pilot)  # Textual handles a key binding later than a typed character
+        await pilot.press("3")
+        await painted(pilot)
         assert not app.screen.query_one("#go", Button).disabled
         await pilot.press("enter")
         await painted(pilot)

@@ -26,16 +26,22 @@ async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) 
         dashboard_options=DashboardOptions([IncidentsMode(tmp_path)], config=config, state_dir=tmp_path),
     )
     async with app.run_test(size=(120, 36)) as pilot:
+
+        async def choose_theme(movement: str) -> None:
+            for key in ("T", movement, "enter"):
+                await pilot.press(key)
+                await painted(pilot)
+
         await painted(pilot)
         assert app.theme == "faultline"
         app.set_terminal_background(True)
         assert app.theme == "paper"
-        await pilot.press("T", "down", "enter")
+        await choose_theme("down")
         chosen = app.theme
         assert chosen not in ("paper", "faultline")
         app.set_terminal_background(True)
         assert app.theme == chosen
-        await pilot.press("T", "home", "enter")
+        await choose_theme("home")
         assert app.theme == "paper"
     assert load_config({}, {}, None, tmp_path).of("theme") == "auto"
 
