@@ -19,7 +19,8 @@ from cluster.telemetry.events import RoleReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import PHASE_RUNNING, PHASE_STARTING
 from tests.e2e import cli_process
-from tests.e2e.test_real_server_files import needs_redis, wait_for_successes
+from tests.e2e.operated_run import wait_for_successes
+from tests.e2e.test_real_server_files import needs_redis
 from tests.e2e.test_servers import finish, list_failed_checks, start, start_text
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]

@@ -11,15 +11,18 @@ import subprocess
 import sys
 import time
 from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 
 import psutil
 import pytest
 
 from cluster.session.live import LiveSession
+from cluster.telemetry.events import NodeWarning
 from tests.cluster.external.router import tiny_node
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
+from tests.e2e.operated_run import run_own, until_successes, wait_for_successes
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
 
 pytestmark = pytest.mark.processes
@@ -30,13 +33,11 @@ VICTIMS = ("ui", "supervisor", "zygote", "router")
 NODE = (sys.executable, tiny_node.__file__)
 
 
-def own(runtime, *arguments, script="", defect="", within_s=DEADLINE_S):
-    """Run a short headless lab, and return its report."""
+def own(runtime, *arguments, script="", defect="", operate=None):
+    """Run a short headless lab, until `operate` returns if it is given, and return its report."""
     options = ["--json", "--rate", "100", *(["--script", "-"] if script else []), *arguments]
-    state = str(runtime / "state")
-    done = cli_process.faultline(
-        runtime, "own", *NODE, defect, *options, stdin=script.encode(), within_s=within_s, XDG_STATE_HOME=state
-    )
+    run = partial(run_own, runtime, operate) if operate else partial(cli_process.faultline, runtime, "own")
+    done = run(*NODE, defect, *options, stdin=script.encode(), XDG_STATE_HOME=str(runtime / "state"))
     report = json.loads(done.stdout)
     assert report["exit_code"] == done.returncode
     assert len(done.stderr.splitlines()) == (done.returncode != 0), done.stderr
@@ -45,9 +46,18 @@ def own(runtime, *arguments, script="", defect="", within_s=DEADLINE_S):
 
 
 def test_scripted_run_is_recorded_and_a_node_can_be_replayed_alone(runtime):
+    async def operate(lab):
+        await lab.until(lambda view: view.traffic.counts.dropped)
+        await lab.order("heal")
+        await lab.order("put color blue")
+        await lab.order("crash n1 for 100ms")
+        await lab.until(lambda view: (view.nodes["n1"].process, view.nodes["n1"].epoch) == ("up", 2))
+        await wait_for_successes(lab, 50)
+        await lab.order("get color")
+
     recording = str(runtime / "run.flt")
-    script = "at 0 put color blue\nat 0.1 partition n0 | rest for 300ms\nat 0.5 crash n1 for 100ms\nat 1.4 get color"
-    report = own(runtime, "-n", "2", "--concurrency", "8n", "--time-limit", "1.5", "--record", recording, script=script)
+    script = "at 0 partition n0 | rest"
+    report = own(runtime, "-n", "2", "--concurrency", "8n", "--record", recording, script=script, operate=operate)
     assert (report["verdict"], report["node_ids"]) == ("pass", ["n0", "n1"])
     assert report["messages"]["dropped"] > 0
     assert Path(report["log_dir"], "n1.log").read_text() == "n1 started\n" * 2
@@ -83,7 +93,12 @@ def test_run_that_exercises_nothing_is_vacuous(runtime, arguments, script):
 
 @exhaustive
 def test_failed_operations_violate_total_availability(runtime):
-    report = own(runtime, "-n", "2", "-w", "echo", "--availability", "total", "--for", "1s", script="at 0.5 crash n1")
+    async def operate(lab):
+        await wait_for_successes(lab, 10)
+        await lab.order("crash n1")
+        await lab.until(lambda view: view.ops.failed)
+
+    report = own(runtime, "-n", "2", "-w", "echo", "--availability", "total", operate=operate)
     assert (report["checks"]["availability"]["state"], report["checks"]["echo"]["state"]) == ("violated", "ok")
 
 
@@ -99,7 +114,8 @@ def test_failed_operations_violate_total_availability(runtime):
     ],
 )
 def test_node_error_names_the_node_and_the_cause(runtime, defect, exit_code, cause):
-    report = own(runtime, "-n", "1", "--for", "1s", "--init-timeout", "4s", defect=defect)
+    timeout = "4s" if defect in ("deaf", "mute") else "60s"
+    report = own(runtime, "-n", "1", "--for", "1s", "--init-timeout", timeout, defect=defect)
     assert report["exit_code"] == exit_code
     assert cause in report["reason"]
     assert report["clean_exit"]
@@ -115,8 +131,11 @@ def test_text_file_without_a_shebang_runs_in_the_shell(runtime, text, exit_code,
     program = runtime / "node"
     program.write_text(text)
     program.chmod(0o700)
-    arguments = ("own", str(program), "-w", "echo", "-n", "1", "--rate", "100", "--for", "1s", "--strict")
-    done = cli_process.faultline(runtime, *arguments, XDG_STATE_HOME=str(runtime / "state"))
+    arguments = (str(program), "-w", "echo", "-n", "1", "--rate", "100", "--strict")
+    run = (
+        partial(cli_process.faultline, runtime, "own") if exit_code else partial(run_own, runtime, until_successes(10))
+    )
+    done = run(*arguments, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == exit_code
     assert cause in done.stderr
 
@@ -130,22 +149,33 @@ def test_run_shorter_than_the_nemesis_interval_has_a_fault(runtime):
 @exhaustive
 def test_init_is_in_the_pipe_when_a_node_starts(runtime):
     command = ("bash", "-c", f"read -t 0 && exec {shlex.join(NODE)}")
-    options = ("-w", "echo", "-n", "20", "--rate", "100", "--for", "1s", "--init-timeout", "60s")
-    done = cli_process.faultline(runtime, "own", *options, "--", *command, XDG_STATE_HOME=str(runtime / "state"))
+    options = ("-w", "echo", "-n", "20", "--rate", "100", "--init-timeout", "60s")
+    done = run_own(runtime, until_successes(10), *options, "--", *command, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stderr
 
 
 @exhaustive
 def test_link_fault_without_traffic_fails_a_strict_run(runtime):
-    script = "at 0 latency n1>n2 5ms for 200ms\nat 0 latency n1>n0 5ms for 900ms"
-    report = own(runtime, "-n", "3", "--for", "1s", "--strict", script=script)
+    def count_forwarded(view):
+        return sum(link.sent for link in view.traffic.counts.links if (link.source, link.target) == ("n1", "n0"))
+
+    async def operate(lab):
+        await lab.order("latency n1>n2 5ms")
+        await lab.order("latency n1>n0 5ms")
+        before = count_forwarded(lab.view)
+        await lab.until(lambda view: count_forwarded(view) > before)
+
+    report = own(runtime, "-n", "3", "--strict", operate=operate)
     assert [warning["text"][:8] for warning in report["warnings"]] == ["fault #1"]
     assert (report["verdict"], report["checks"]["strict"]["state"]) == ("violation", "violated")
 
 
 @exhaustive
 def test_hung_node_is_named_and_an_unread_set_does_not_pass(runtime):
-    report = own(runtime, "-n", "1", "-w", "broadcast", "--for", "2s", defect="hang", within_s=60)
+    async def operate(lab):
+        await lab.until(lambda _: lab.all_of(NodeWarning))
+
+    report = own(runtime, "-n", "1", "-w", "broadcast", defect="hang", operate=operate)
     assert report["exit_code"] == 3
     assert [warning["node"] for warning in report["warnings"]] == ["n0"]
 

@@ -15,6 +15,7 @@ from cluster.session.recording import Recording
 from tests.cluster.causes.own.verifier import RawRun
 from tests.cluster.external.router import tiny_node
 from tests.e2e import cli_process
+from tests.e2e.operated_run import run_own, wait_for_successes
 
 pytestmark = pytest.mark.processes
 
@@ -33,28 +34,32 @@ def explain_recording(runtime, recording, arguments):
         return claims, RawRun(events, load_observed_run(opened).at_us).verify(claims)
 
 
-def explain_run(runtime, *arguments, script=""):
+def explain_run(runtime, operate, *arguments):
     recording = str(runtime / "my run.flt")
-    options = ["--headless", "-n", "2", "--rate", "100", "--record", recording, *(["--script", "-"] if script else [])]
-    state = str(runtime / "state")
-    done = cli_process.faultline(
-        runtime, "own", *options, *arguments, stdin=script.encode(), within_s=90, XDG_STATE_HOME=state
-    )
+    options = ["--headless", "-n", "2", "--rate", "100", "--record", recording]
+    done = run_own(runtime, operate, *options, *arguments, within_s=90, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 1, done.stderr
     (command,) = [shlex.split(line) for line in done.stdout.splitlines() if line.startswith("explain")]
     return explain_recording(runtime, recording, command[2:])
 
 
 def test_stale_read_is_explained_by_its_requests_and_responses(runtime):
-    claims, checked = explain_run(runtime, "--for", "1s", "--", sys.executable, tiny_node.__file__, "local")
+    async def operate(lab):
+        await lab.until(lambda view: any(check.state == "violated" for check in view.checks.values()))
+
+    claims, checked = explain_run(runtime, operate, "--", sys.executable, tiny_node.__file__, "local")
     operations = [claim for claim in claims if "client" in claim]
     assert checked["message_cited"] == 2 * len(operations) > 0
 
 
 @pytest.mark.exhaustive
 def test_lost_value_is_explained_by_the_dropped_message_that_carried_it(runtime):
-    arguments = ("-w", "broadcast", "--for", "2s", "--", sys.executable, GOSSIP, "--no-retry")
-    claims, checked = explain_run(runtime, *arguments, script="at 0.5 partition n0 | n1 for 1s")
+    async def operate(lab):
+        await lab.order("partition n0 | n1")
+        await lab.until(lambda view: view.traffic.counts.dropped)
+        await wait_for_successes(lab, 50)  # the first dropped message may be only an acknowledgement
+
+    claims, checked = explain_run(runtime, operate, "-w", "broadcast", "--", sys.executable, GOSSIP, "--no-retry")
     assert [claim["fault"] for claim in claims if claim.get("cause") == "cut"][:1] == [1]
     assert checked["fault_dropped"] == 1
 

@@ -13,6 +13,7 @@ from cluster.processes.environment import server_environment
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.telemetry.roster import find_running_leader
 from tests.e2e import cli_process
+from tests.e2e.operated_run import wait_for_successes
 from tests.e2e.test_own import KILL_ROUNDS, VICTIMS
 from tests.e2e.test_servers import finish, kill_and_check, list_failed_checks, start
 
@@ -38,9 +39,11 @@ async def etcdctl(server, *arguments, within="30s"):
     return process.returncode, output.decode().split()
 
 
-async def wait_for_successes(lab, count):
-    before = lab.view.ops.ok if lab.view.ops else 0
-    await lab.until(lambda view: view.ops and view.ops.ok >= before + count)
+def copy_without_failover(path, folder):
+    """Copy a server file. Sentinel would take a stall of the machine for a failure, and a failover loses writes."""
+    copy = folder / path.name
+    copy.write_text(path.read_text().replace("down-after-milliseconds main 1000", "down-after-milliseconds main 60000"))
+    return copy
 
 
 @needs_etcd
@@ -110,7 +113,7 @@ async def test_redis_loses_the_old_primarys_writes_after_a_failover(labs):
 async def test_redis_passes_without_faults(labs, monkeypatch, is_embedded):
     if is_embedded:
         monkeypatch.setenv("PATH", os.fspath(labs.base))
-    view = await finish(await start(labs, REDIS_FILE))
+    view = await finish(await start(labs, copy_without_failover(REDIS_FILE, labs.base)))
     assert (list_failed_checks(view), view.traffic.result.vacuous_reason) == ([], "")
     assert not is_embedded or "valkey-server" in view.servers[0].command
 

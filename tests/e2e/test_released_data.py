@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cli_process import faultline
-from tests.e2e.test_real_server_files import needs_etcd, needs_redis
+from tests.e2e.operated_run import run_own, until_successes
+from tests.e2e.test_real_server_files import copy_without_failover, needs_etcd, needs_redis
 from tests.released.samples import SECOND, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
@@ -39,13 +40,16 @@ def test_value_stored_by_release_is_read(archive, folder, runtime):
 
 
 def test_released_lab_script_runs(runtime):
-    script = copied(SECOND / "lab-script.txt", runtime)
-    done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "3s", "--script", script, "--json")
+    """The outcomes depend on windows as short as 200 ms, so only a run in virtual time can check them."""
+    options = ("-n", "3", "--script", copied(SECOND / "lab-script.txt", runtime), "--json")
+    done = faultline(runtime, "sim", "--calm", "--seeds", "0", "--out", str(runtime), *options)
     assert done.returncode == 0, done.stdout + done.stderr
-    report = json.loads(done.stdout)
-    assert [fault["what"].split()[0] for fault in report["faults"]] == ["crash", "every", "pause", "pause"]
-    assert [expectation["met"] for expectation in report["expectations"]] == [True]
-    assert report["linearizable"] is True
+    simulated = json.loads(done.stdout)["script"]
+    assert [line["counts"] for line in simulated] == [{"done": 1}] * 3 + [{"met": 1}, {"done": 2}]
+    report = json.loads(faultline(runtime, "live", "--headless", "--for", "3s", *options).stdout)
+    assert [line["text"] for line in report["script"]] == [line["text"] for line in simulated]
+    assert "every" in [fault["what"].split()[0] for fault in report["faults"]]
+    assert (len(report["expectations"]), report["linearizable"]) == (1, True)
 
 
 @pytest.mark.exhaustive
@@ -65,8 +69,8 @@ def test_released_tuning_script_runs(runtime):
     [pytest.param("etcd.toml", 3, marks=needs_etcd), pytest.param("redis.toml", 5, marks=needs_redis)],
 )
 def test_released_server_file_passes(name, servers, runtime):
-    arguments = (copied(THIRD / name, runtime), "--headless", "--for", "5s", "--json")
-    done = faultline(runtime, "own", *arguments, XDG_STATE_HOME=str(runtime / "state"))
+    arguments = (str(copy_without_failover(THIRD / name, runtime)), "--headless", "--json")
+    done = run_own(runtime, until_successes(100), *arguments, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
     assert (len(report["servers"]), report["verdict"]) == (servers, "pass")

@@ -12,6 +12,7 @@ import pytest
 
 from tests.cluster.example_nodes.challenges import Bug, install_node
 from tests.e2e import cli_process
+from tests.e2e.operated_run import until_successes, wait_for_successes
 
 pytestmark = pytest.mark.processes
 slow = pytest.mark.slow
@@ -26,7 +27,13 @@ TUTORIAL_FIX = Bug("start=len(log) - 1", "start=acked[peer]", check="")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", ["gossip.py", pytest.param("broadcast.mjs", marks=needs_node_js)])
 def test_broadcast_survives_a_partition(name, own, tmp_path):
-    report = own(install_node(tmp_path, name), BROADCAST, PARTITION)
+    async def operate(lab):
+        await lab.order("partition n0 n1 | rest")
+        await lab.until(lambda view: view.traffic.counts.dropped)
+        await lab.order("heal")
+        await wait_for_successes(lab, 100)
+
+    report = own(install_node(tmp_path, name), BROADCAST, operate=operate)
     assert report["verdict"] == "pass", report["reason"]
 
 
@@ -48,7 +55,8 @@ def test_tutorial_fix_stops_the_loss(fix, violated, own, tmp_path):
 
 @needs_node_js
 def test_javascript_echo_passes(own, tmp_path):
-    assert own(install_node(tmp_path, "echo.mjs"), "-w echo -n 1 --rate 200 --for 0.5s")["verdict"] == "pass"
+    report = own(install_node(tmp_path, "echo.mjs"), "-w echo -n 1 --rate 200", operate=until_successes(10))
+    assert report["verdict"] == "pass"
 
 
 @slow
@@ -90,9 +98,12 @@ def test_raft_remembers_its_vote_after_a_torn_write(tmp_path):
 
 @pytest.mark.exhaustive
 def test_gossip_node_reproduces_its_output_from_exported_input(own, runtime, tmp_path):
+    async def operate(lab):
+        await lab.until(lambda view: any(node.node == "n3" and node.sent >= 50 for node in view.traffic.counts.nodes))
+
     program = install_node(tmp_path, "gossip.py")
     recording = str(tmp_path / "run.flt")
-    own(program, f"{BROADCAST} --record {recording} -- --no-retry")
+    own(program, f"{BROADCAST} --record {recording} -- --no-retry", operate=operate)
     exported = cli_process.faultline(runtime, "export", recording, "--to", "stdin", "--node", "n3").stdout
     events = map(json.loads, cli_process.faultline(runtime, "export", recording).stdout.splitlines())
     records = {record["id"]: record for event in events for record in event.get("records", ())}

@@ -8,17 +8,19 @@ import pytest
 
 from tests.cluster.example_nodes.challenges import Bug, install_node
 from tests.cluster.example_nodes.planted_bugs import BUGS, RUNS
+from tests.e2e.operated_run import until_successes
 
 pytestmark = pytest.mark.processes
 
+# These runs end after a number of successful operations, so that a busy machine cannot hide the bug.
 QUICK = {
-    "echo-shares-payload-between-handlers",
-    "unique-ids-uses-millisecond-clock",
-    "g-set-merge-overwrites",
-    "lin-kv-cas-ignores-from",
-    "kafka-poll-ignores-offset",
-    "txn-list-append-commits-each-operation",
-    "txn-rw-register-retries-only-the-cas",
+    "echo-shares-payload-between-handlers": 150,
+    "unique-ids-uses-millisecond-clock": 800,
+    "g-set-merge-overwrites": 200,
+    "lin-kv-cas-ignores-from": 300,
+    "kafka-poll-ignores-offset": 400,
+    "txn-list-append-commits-each-operation": 300,
+    "txn-rw-register-retries-only-the-cas": 700,
 }
 
 
@@ -30,7 +32,8 @@ def test_planted_bug_is_caught(name, own, tmp_path):
     run = RUNS[bug.run]
     check = "linearizable" if run.workload == "lin-kv" else run.workload
     program = install_node(tmp_path, run.node, Bug(bug.old, bug.new, check))
-    report = own(program, f"-w {run.workload} {run.options}", run.script)
+    operate = until_successes(QUICK[name]) if name in QUICK else None
+    report = own(program, f"-w {run.workload} {run.options}", run.script, operate)
     assert (report["exit_code"], report["violated"]) == (1, [check]), report["reason"]
     assert report["witness"]
     if bug.anomalies:
