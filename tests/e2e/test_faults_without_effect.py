@@ -15,6 +15,8 @@ pytestmark = pytest.mark.processes
 @pytest.mark.parametrize(("script", "expected"), CASES, ids=["no effect", "effect", "effect after a restart"])
 def test_faults_without_effect_are_warnings(runtime, script, expected):
     arguments = ("live", "--headless", "-n", "3", "--for", "6s", "--json", "--script", "-")
+    if expected:  # an election would write to the hung disk, so use long election timeouts and do not crash the leader
+        arguments += ("--profile", "wan", "--seed", "3")
     done = faultline(runtime, *arguments, stdin=script.encode())
     assert done.returncode == 0, done.stderr
     assert faults_without_effect(json.loads(done.stdout)) == sorted(expected)

@@ -17,6 +17,7 @@ from cluster.processes import rundir
 from cluster.telemetry.control import Hello, SubmitCommand
 from cluster.telemetry.events import NodeWarning, ProcessChanged
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.specs import LabSpec
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener
 
 pytestmark = pytest.mark.processes
@@ -24,6 +25,8 @@ pytestmark = pytest.mark.processes
 MB = 1024 * 1024
 GROWTH_BYTES_MAX = 32 * MB
 RNG = random.Random(20)
+# With the default election timeout, a stall of 150 ms can replace the leader.
+STEADY = LabSpec(nodes=3, seed=7, profile="wan")
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Connect = Callable[[], Awaitable[Streams]]
@@ -105,7 +108,7 @@ async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str 
 
 
 async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader, memory = find_running_leader(lab.view), _memory(lab)
     connectors = _connectors(lab)
     await asyncio.gather(
@@ -118,7 +121,7 @@ async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
 @pytest.mark.exhaustive
 async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> None:
     """A restarted node rejoins while there are twice as many slow connections as a node allows."""
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader = find_running_leader(lab.view)
     connectors = _connectors(lab)
     slow_clients = asyncio.gather(
@@ -140,7 +143,7 @@ async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> Non
 @pytest.mark.exhaustive
 async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
     """Each client announces the largest frame and sends part of it, in total far more than the memory limit."""
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader, memory = find_running_leader(lab.view), _memory(lab)
     partial_frame = (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(MB)
     await asyncio.gather(
@@ -151,7 +154,7 @@ async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
 
 @pytest.mark.exhaustive
 async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader, memory = find_running_leader(lab.view), _memory(lab)
     kinds = [
         b"",
@@ -172,7 +175,7 @@ async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
 
 
 async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> None:
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     greeting = wire.CONTROL.encode(Hello("seat", "guest"))
@@ -189,7 +192,7 @@ async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> No
 
 
 async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     flood = b"".join(wire.CONTROL.encode(SubmitCommand(number, "undo")) for number in range(10_000))
@@ -203,7 +206,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
 
 @pytest.mark.exhaustive
 async def test_clients_that_never_read_do_not_grow_supervisor_memory(labs: Labs) -> None:
-    lab = await labs.open()
+    lab = await labs.open(STEADY)
     leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     non_readers: list[socket.socket] = []

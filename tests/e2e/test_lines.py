@@ -14,7 +14,7 @@ pytestmark = pytest.mark.processes
 @pytest.mark.exhaustive
 def test_piped_script_is_run_and_checked(runtime: Path) -> None:
     done = faultline(
-        runtime, "live", "--lines", "-n", "3", stdin=b"at 0.5 crash leader\nat 2 restart all\nat 3 get colour\n"
+        runtime, "live", "--lines", "-n", "3", stdin=b"at 0.5 crash n1\nat 2 restart all\nat 3 get colour\n"
     )
     lines = done.stdout.splitlines()
     assert done.returncode == 0, done.stderr
@@ -28,7 +28,7 @@ def test_piped_script_is_run_and_checked(runtime: Path) -> None:
 
 @pytest.mark.exhaustive
 def test_failed_expectation_exits_with_1(runtime: Path) -> None:
-    done = faultline(runtime, "live", "--lines", "-n", "3", stdin=b"at 0 expect no leader within 200ms\n")
+    done = faultline(runtime, "live", "--lines", "-n", "3", stdin=b"at 0 expect n1 down within 200ms\n")
     assert done.returncode == 1
     assert "Expectation failed" in done.stdout
 
