@@ -102,7 +102,7 @@ async def run_and_kill(labs: Labs, data: Path, number: int, kept: dict[str, str]
     writers = [asyncio.create_task(write(client, f"{number}-{writer}", fresh)) for writer in range(WRITERS)]
     before, began_s = completed_ops(await lab.until(completed_ops)), time.monotonic()
     many = before + random.Random(number).randrange(100, 300)  # vary the moment of the kill
-    await lab.until(lambda view: completed_ops(view) > many)
+    await lab.until(lambda view: completed_ops(view) > many and fresh)
     rate = (completed_ops(lab.view) - before) / (time.monotonic() - began_s)
     await kill_all(lab)
     for writer in writers:

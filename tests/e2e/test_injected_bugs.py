@@ -16,6 +16,9 @@ import msgspec
 import pytest
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
+from cluster.session.live import LiveSession
+from tests.cluster.supervisor.labs import Listener, standing
+from tests.e2e.test_unexpected_exits import held
 
 pytestmark = pytest.mark.processes
 
@@ -68,8 +71,19 @@ def test_same_faults_pass_without_injected_bug(script: str) -> None:
     assert run.report["clean_exit"]
 
 
-def test_ack_before_fsync_loses_acked_writes() -> None:
-    run = headless(LOST_DISKS, "ack_before_fsync")
+async def test_ack_before_fsync_loses_acked_writes(runtime: Path) -> None:
+    """Inject the faults of `LOST_DISKS`. With the `wan` profile, the leader stays in office for 12 s without a disk."""
+    async with held(runtime, "--break", "ack_before_fsync", "--profile", "wan", "--rate", "100") as held_run:
+        lab = Listener(await LiveSession.attach(held_run.observer.session.run_dir, "operator"))
+        await lab.order("disk all hang")
+        for _ in range(10):  # each client may have had one write on disk already
+            await lab.order("expect writes within 60s")
+        await lab.order("crash all")
+        await lab.until(lambda view: all(node.process == "down" for node in view.nodes.values()))
+        await lab.order("heal")
+        await lab.until(standing)
+        await lab.session.close()
+        run = Run(*await held_run.release())
     assert run.code == VIOLATION
     assert run.report["acked_lost"] > 0
     assert run.report["mistakes"] == ["ack_before_fsync"]

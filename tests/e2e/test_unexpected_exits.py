@@ -36,17 +36,22 @@ class HeldRun:
         os.kill(pid, signum)
         await self.observer.until(lambda view: view.exits)
 
-    async def finish(self) -> tuple[int, Any, str]:
-        """Let the run finish. Return its exit code, the report's only unexpected exit, and standard error."""
+    async def release(self) -> tuple[int, Any, str]:
+        """Let the run finish. Return its exit code, its report and standard error."""
         output, errors = await asyncio.to_thread(self._process.communicate, "continue\n")
-        (entry,) = json.loads(output)["unexpected_exits"]
-        return self._process.returncode, entry, errors
+        return self._process.returncode, json.loads(output), errors
+
+    async def finish(self) -> tuple[int, Any, str]:
+        """Like `release`, but return the report's only unexpected exit."""
+        code, report, errors = await self.release()
+        (entry,) = report["unexpected_exits"]
+        return code, entry, errors
 
 
 @asynccontextmanager
-async def held(runtime: Path) -> AsyncIterator[HeldRun]:
+async def held(runtime: Path, *arguments: str) -> AsyncIterator[HeldRun]:
     process = subprocess.Popen(  # noqa: ASYNC220 - blocks briefly, and the deadlines are seconds
-        [sys.executable, "-P", "-m", "tests.e2e.held_run", "-n", "3"],
+        [sys.executable, "-P", "-m", "tests.e2e.held_run", "-n", "3", *arguments],
         cwd=ROOT,
         env=environment(runtime),
         stdin=subprocess.PIPE,
@@ -71,7 +76,7 @@ async def held(runtime: Path) -> AsyncIterator[HeldRun]:
 @pytest.mark.exhaustive
 async def test_externally_killed_node_is_reported_without_failing_the_run(runtime: Path) -> None:
     async with held(runtime) as run:
-        victim = find_running_leader(run.observer.view)
+        victim = find_running_leader(await run.observer.until(find_running_leader))
         assert victim is not None
         pid = run.observer.view.nodes[victim].pid
         await run.kill_and_wait(pid, signal.SIGKILL)
