@@ -78,6 +78,8 @@ def test_dashboard_does_not_load_the_table(runtime, search_path, tmp_path):
     try:
         terminal.start("live", "-n", "3", PYTHONPATH=search_path)
         terminal.until("3/3", r"n\d +★ ?(L|leader)")
+        terminal.press("q", "q")  # a killed lab could still be using its directory while the fixture removes it
+        terminal.wait_for_exit()
     finally:
         terminal.close()
     imported = read_imports(tmp_path)

@@ -277,7 +277,7 @@ def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t.start("live", "-n", "3")
     t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
     t.press(":", *"isolate", "Space", *"n2", "Space", *"for", "Space", *"1s", "Enter")
-    t.until("1 fault")
+    t.until("last isolate n2")  # the fault may end before a frame shows it
     t.press("C-z")
     t.until("Stopped")
     t.type_line("sleep 2; echo by  then")
