@@ -101,6 +101,8 @@ def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[SweepTot
         with Client(here.tcp, set_as_default=False) as client:
             names = {address: worker["name"] for address, worker in client.scheduler_info()["workers"].items()}
             chunks, address = max((len(keys), address) for address, keys in client.processing().items())
+        if not chunks:  # the workers have finished every submitted chunk, and the sweep submits more when this returns
+            return
         victim = here.workers[names[address]]
         victim.kill()
         victim.wait(DEADLINE_S)
@@ -124,7 +126,6 @@ def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
         progress, had = make_worker_killer(here, after_seeds=8)
         far = sweep(SMALL, 0, SEEDS - 1, cluster_engine(here.address), progress=progress)
     assert had
-    assert had[0] > 0
     near = sweep(SMALL, 0, SEEDS - 1)
     assert far.seed_count == near.seed_count == SEEDS
     assert far.trace_hash == near.trace_hash
