@@ -173,7 +173,7 @@ def test_forked_process_cannot_use_the_lab_or_keep_it_alive(project, runtime):
 
 
 MEASURE_LEAKS = """
-    import asyncio, gc, json, sys, tracemalloc
+    import asyncio, gc, json, sys, threading, tracemalloc
     import psutil
     import faultline
 
@@ -188,6 +188,9 @@ MEASURE_LEAKS = """
             kept.append((lab, open(__file__)))
 
     def measure():
+        for thread in threading.enumerate():
+            if thread.name == "faultline":  # it refers to its connection for a moment after the lab has stopped
+                thread.join()
         gc.collect()
         process = psutil.Process()
         return {
