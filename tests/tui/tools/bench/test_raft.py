@@ -6,6 +6,7 @@ import struct
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from tests.cluster.node.lab import poll_until
 from tests.tui.tools.bench import http2_server
 from tui.tools.bench.baselines import etcd
 from tui.tools.bench.baselines.faultline import Faultline
@@ -102,8 +103,7 @@ async def test_faultline_cluster_serves_load_and_cleans_up(monkeypatch: pytest.M
     async def measure_with_first_response(counter, pids, duration_s):
         """Count from the start. On a busy machine, no put may complete within a given period."""
         counter.counting = True
-        while not (counter.succeeded or counter.failed):  # noqa: ASYNC110 - the counter has no event
-            await asyncio.sleep(0.01)
+        await poll_until(lambda: counter.succeeded or counter.failed)
         return await measure_load(counter, pids, duration_s, warm_up_s=0)
 
     monkeypatch.setattr(f"{Faultline.__module__}.measure_load", measure_with_first_response)
