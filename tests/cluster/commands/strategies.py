@@ -112,7 +112,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Workload: st.builds(model.Workload, st.one_of(st.none(), st.integers(0, 100_000))),
     model.Rumour: st.builds(
         model.Rumour, st.one_of(st.sampled_from(("", "from n2 x")), texts), st.sampled_from(("", "n3", "leader"))
-    ),
+    ).filter(lambda rumour: not (rumour.origin and rumour.text.startswith(","))),  # "from n3 , n4" is all text
     model.SetSetting: toggle_settings(),
     model.Tune: tunings(),
     model.Repeat: st.tuples(
