@@ -37,9 +37,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    # Only `--all` searches for new examples. Otherwise a commit could pass once and then fail.
+    changes = {"derandomize": not config.getoption("--all")}
     if not tiers.Selection.from_config(config).exhaustive:
-        hypothesis.settings.register_profile("quick", hypothesis.settings.get_profile("faultline"), max_examples=25)
-        hypothesis.settings.load_profile("quick")
+        changes["max_examples"] = 25
+    hypothesis.settings.register_profile("tier", hypothesis.settings.get_profile("faultline"), **changes)
+    hypothesis.settings.load_profile("tier")
 
 
 @pytest.hookimpl(wrapper=True)
