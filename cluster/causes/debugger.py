@@ -272,7 +272,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         since = f" after step {self.step:,}" if self.step else ""
         text = f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
         earlier = next(self.run.find_matches(pattern, 0), None) if self.step else None
-        return text if earlier is None else f"{text}; the first is at step {earlier.step:,}"
+        return text if earlier is None else f"{text}; the first match is at step {earlier.step:,}"
 
     # ---- questions ----------------------------------------------------------------------------------------------
 

@@ -368,7 +368,7 @@ def test_search_from_the_end_names_the_first_match() -> None:
     debugger = debugger_after()
     first = debugger.execute("find RequestVote").text[0].partition(", ")[0]
     debugger.execute("to end")
-    assert debugger.execute("find RequestVote").text[0].endswith(f"; the first is at {first}")
+    assert debugger.execute("find RequestVote").text[0].endswith(f"; the first match is at {first}")
     assert debugger.execute("find crash").text[0].endswith(")")
 
 

@@ -64,6 +64,7 @@ def _export_stdin(file: str, node: str, start_number: int) -> int:
     """
     with closing(open_recording(file)) as recording:
         lab = recording.event(0) if recording.event_count else None
+        # A simulated run does not record its nodes' input.
         if not isinstance(lab, LabOpened) or lab.kind != KIND_USER_NODES or lab.run == "sim":
             raise UsageError(f"--to stdin: {file} was not recorded by `faultline own`")
         if lab.servers:
