@@ -134,11 +134,14 @@ class VerdictRule(SpecTable, frozen=True):
         violation_rule (key `rule`): The name of the rule that the broken variant violates, such as "duplicate_charge".
         min_violations: The fewest violations with which a run of the broken variant counts as reproducing the incident.
         max_violations: The most violations that a passing run may have.
+        timing_rules: The rules that only assert a timing bound, which a correct system can miss if the host stalls.
+            A rule about lost, duplicated, stale or wrong data does not belong here.
     """
 
     violation_rule: str = msgspec.field(default="", name="bad")
     min_violations: int = msgspec.field(default=1, name="at_least")
     max_violations: int = 0
+    timing_rules: tuple[str, ...] = ()
 
 
 class Observable(SpecTable, frozen=True):
