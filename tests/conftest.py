@@ -16,7 +16,7 @@ from xdist.scheduler import Scheduling
 # Test the sources, in child processes too, even if modules are compiled. FAULTLINE_NATIVE=1 tests the compiled modules.
 os.environ.setdefault("FAULTLINE_NATIVE", "0")
 
-from tests import tiers, workers
+from tests import programs, tiers, workers
 
 # A per-example deadline would fail on a busy machine. Each test still has pytest's timeout.
 hypothesis.settings.register_profile("faultline", deadline=None, print_blob=True)
@@ -37,6 +37,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "needs(*programs): requires external programs; see tests/programs.py")
     # Only `--all` searches for new examples. Otherwise a commit could pass once and then fail.
     changes = {"derandomize": not config.getoption("--all")}
     if not tiers.Selection.from_config(config).exhaustive:
@@ -79,6 +80,12 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Scheduling | None:
     return workers.ByKind(config, log) if config.getoption("dist") == "load" else None
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    for mark in item.iter_markers("needs"):
+        for name in mark.args:
+            programs.require(name)
 
 
 def pytest_sessionstart() -> None:

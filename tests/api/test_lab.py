@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import json
-import shutil
 import socket
 import sys
 from itertools import takewhile
@@ -17,6 +16,7 @@ import faultline
 from cluster.core import errors
 from faultline._engine.lab import EngineLab
 from tests.api.projects import EXAMPLES, assert_nothing_left, find_process, processes_of, run_directories
+from tests.programs import needs
 
 pytestmark = pytest.mark.processes
 
@@ -226,7 +226,7 @@ def test_log_that_the_report_names_is_kept(tmp_path, monkeypatch):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
+@needs("redis-server")
 async def test_servers_are_named_and_reachable(runtime, tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     async with faultline.Lab(servers=EXAMPLES / "redis.toml", workload="none") as lab:

@@ -6,23 +6,19 @@ import re
 import shlex
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from tests.api.projects import CHECKOUT, COLLIDING_LAYOUTS, Project, assert_nothing_left, write_colliding_project
 from tests.architecture.source import paths
 from tests.e2e.test_lowest_versions import Installation
+from tests.programs import needs
 
 pytestmark = pytest.mark.processes
 
 PAGE = (CHECKOUT / "docs" / "python-api.md").read_text(encoding="utf-8")
 RELEASED_PAGE = (CHECKOUT / "tests/released/8989f0a1/python-api.md").read_text(encoding="utf-8")
 (SETUP,) = re.findall(r"^```sh\nfaultline (.*)\n```", PAGE, re.M)
-HAS_SERVER = {
-    "test_etcd.py": shutil.which("etcd"),
-    "test_timeouts.py": any(Path("/usr/lib/postgresql").glob("*/bin/postgres")) or shutil.which("postgres"),
-}
 ANYIO_TEST = """
     import anyio, faultline, pytest
 
@@ -61,7 +57,7 @@ def run_examples(project, names):
     project.run("-c", path + start, *shlex.split(SETUP))
     for script in (name for name in names if not name.startswith("test_")):
         project.run("-Werror", script)
-    tests = [name for name in names if name.startswith("test_") and HAS_SERVER.get(name, True)]
+    tests = [name for name in names if name.startswith("test_")]
     assert re.search(r"= \d+ passed in ", project.run(*project.pytest_command(*tests), deadline_s=500))
 
 
@@ -75,6 +71,7 @@ def check_types(project, names):
 
 @pytest.mark.exhaustive
 @pytest.mark.timeout(600)
+@needs("etcd", "postgres")
 def test_examples_run_against_the_checkout(project, runtime):
     run_examples(project, write_examples(project))
     assert_nothing_left(runtime)
@@ -89,6 +86,7 @@ def test_examples_pass_mypy_against_the_checkout(project):
 @pytest.mark.slow
 @pytest.mark.timeout(1_500)
 @pytest.mark.parametrize("source", ["wheel", "git"])
+@needs("etcd", "postgres", "git")
 def test_examples_run_and_pass_mypy_in_an_installation(source, tmp_path, runtime):
     """This test needs a package index."""
     repository = tmp_path / "repository"

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import glob
-import shutil
 import time
 from contextlib import suppress
 
@@ -19,10 +17,9 @@ from tests.cluster.node.lab import poll_until
 from tests.cluster.supervisor.labs import DEADLINE_S
 from tests.e2e.test_servers import describe_server, finish, request, start_text
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
+from tests.programs import needs
 
 pytestmark = pytest.mark.processes
-needs_redis = pytest.mark.skipif(shutil.which("redis-server") is None, reason="Redis is not installed")
-needs_postgres = pytest.mark.skipif(not glob.glob("/usr/lib/postgresql/*/bin"), reason="PostgreSQL is not installed")
 
 ONE_REDIS = """
 [server.db]
@@ -96,10 +93,11 @@ async def test_blackhole_on_macos_blocks_data_and_names_its_limit(labs):
 # ---- real clients ---------------------------------------------------------------------------------------------------
 
 
-@needs_redis
+@needs("redis-server")
 @pytest.mark.slow
 async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
-    redis = pytest.importorskip("redis")
+    import redis
+
     async with faultline.Lab(servers=write_file(ONE_REDIS)) as lab:
         db = lab.endpoints["db"]
         retry = redis.retry.Retry(redis.backoff.NoBackoff(), -1)
@@ -116,11 +114,12 @@ async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
             assert await increment == int(observer.get("n")) >= 2
 
 
-@needs_postgres
+@needs("postgres")
 @pytest.mark.slow
 @pytest.mark.skipif(not supports_packet_drops(), reason="needs IP_MINTTL")
 async def test_psycopg_sees_latency_and_its_keepalive_detects_a_blackhole():
-    psycopg = pytest.importorskip("psycopg")
+    import psycopg
+
     async with faultline.Lab(servers=EXAMPLES / "postgres.toml", workload="none") as lab:
         address = f"host=127.0.0.1 port={lab.endpoints['db'].proxy_ports['client']} user=postgres"
         keepalive = "keepalives_idle=1 keepalives_interval=1 keepalives_count=1"
@@ -138,10 +137,11 @@ async def test_psycopg_sees_latency_and_its_keepalive_detects_a_blackhole():
         assert (await lab.finish()).passed
 
 
-@needs_redis
+@needs("redis-server")
 @pytest.mark.slow
 async def test_sentinel_client_that_is_cut_off_from_its_primary_finds_the_new_one():
-    redis = pytest.importorskip("redis")
+    import redis
+
     async with faultline.Lab(servers=EXAMPLES / "redis.toml", workload="none") as lab:
         addresses = {name: (each.host, each.proxy_ports["client"]) for name, each in lab.endpoints.items()}
         sentinel = redis.Sentinel([addresses[f"sentinel{index}"] for index in (1, 2, 3)], socket_timeout=1)

@@ -1,7 +1,6 @@
 """The compatibility table is loaded only by a process that uses an old name."""
 
 import os
-import shutil
 import subprocess
 import sys
 
@@ -9,6 +8,7 @@ import pytest
 
 from tests.e2e.cli_process import ROOT, environment, faultline
 from tests.e2e.terminal import Terminal
+from tests.programs import needs
 
 pytestmark = [pytest.mark.processes]
 
@@ -72,7 +72,7 @@ def test_headless_lab_does_not_load_the_table(runtime, search_path, tmp_path):
 
 
 @pytest.mark.terminal
-@pytest.mark.skipif(shutil.which("tmux") is None, reason="needs tmux")
+@needs("tmux")
 def test_dashboard_does_not_load_the_table(runtime, search_path, tmp_path):
     terminal = Terminal(runtime, 120, 36)
     try:

@@ -8,21 +8,20 @@ import os
 import shutil
 import subprocess
 import sys
-import sysconfig
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from cluster.runtime import native
+from tests.programs import needs
 
 EACH_THIRD = True  # run with every `--third`, so that compiled and interpreted code cannot drift apart
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.processes,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(shutil.which("cc") is None and shutil.which("gcc") is None, reason="no C compiler"),
-    pytest.mark.skipif(not (Path(sysconfig.get_path("include")) / "Python.h").is_file(), reason="no headers of Python"),
+    needs("cc", "Python.h"),
 ]
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import signal
 import sys
 from collections.abc import Callable, Iterator
@@ -15,11 +14,12 @@ import pytest
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
 from tests.marks import exhaustive_except
+from tests.programs import needs
 
 pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+    needs("tmux"),
 ]
 
 OpenTerminal = Callable[[int, int], Terminal]

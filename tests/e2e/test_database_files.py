@@ -13,31 +13,24 @@ from pathlib import Path
 
 import pytest
 
-from cluster.core.errors import EnvironmentFailed
 from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import PHASE_RUNNING, PHASE_STARTING
 from tests.e2e import cli_process
 from tests.e2e.operated_run import wait_for_successes
-from tests.e2e.test_real_server_files import needs_redis
 from tests.e2e.test_servers import finish, list_failed_checks, start, start_text
+from tests.programs import needs, require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
 
 EXAMPLES = cli_process.ROOT / "cluster/examples"
 FAILOVER_DEADLINE_S = 300
+needs_patroni = needs("patroni", "postgres", "etcd")
 
 
-def build_spec_or_skip(name, **options):
-    try:
-        return build_server_spec(str(EXAMPLES / name), **options)
-    except EnvironmentFailed as error:
-        pytest.skip(str(error))
-
-
+@needs("postgres")
 async def test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash(labs):
-    build_spec_or_skip("postgres.toml")
     lab = await start(labs, EXAMPLES / "postgres.toml", seed=1, ready_timeout_us=60_000_000)
     for epoch, verb in enumerate(("stop", "crash"), 2):
         await wait_for_successes(lab, 50)
@@ -48,7 +41,7 @@ async def test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash(lab
     assert (labs.base / "logs/db.log").read_text().count("automatic recovery in progress") == 1
 
 
-@needs_redis
+@needs("redis-server")
 async def test_redis_client_authenticates_and_the_report_names_the_commonest_error(labs):
     lab = await start_text(
         labs,
@@ -69,8 +62,7 @@ async def test_redis_client_authenticates_and_the_report_names_the_commonest_err
 
 
 async def start_redis_cluster(labs, **params):
-    if not shutil.which("redis-cli"):
-        pytest.skip("Redis is not installed")
+    require("redis-cli")
     lab = await start(labs, EXAMPLES / "redis-cluster.toml", params=params, ready_timeout_us=60_000_000)
     assert lab.view.traffic.phase == PHASE_RUNNING, lab.view.traffic.failure
     return lab
@@ -95,11 +87,12 @@ async def test_redis_cluster_loses_the_writes_of_an_isolated_primary(labs):
     assert [name for name in view.traffic.result.metrics if name.startswith("lost_writes")] == ["lost_writes.n1"]
 
 
+@needs_patroni
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("mode", ["asynchronous", "synchronous"])
 async def test_patroni_loses_writes_only_with_asynchronous_replication(labs, mode):
-    spec = build_spec_or_skip("patroni.toml", rate=100, params={"synchronous": mode == "synchronous"})
+    spec = build_server_spec(str(EXAMPLES / "patroni.toml"), rate=100, params={"synchronous": mode == "synchronous"})
     lab = await labs.open(spec, stand=False)
     await lab.until(lambda view: view.traffic.phase != PHASE_STARTING, FAILOVER_DEADLINE_S)
     assert lab.view.traffic.phase == PHASE_RUNNING, lab.view.traffic.failure
@@ -117,11 +110,11 @@ async def test_patroni_loses_writes_only_with_asynchronous_replication(labs, mod
         assert view.traffic.result.metrics[f"lost_writes.{old}"] > 0
 
 
+@needs_patroni
 @pytest.mark.slow
 @pytest.mark.timeout(1_800)
 @pytest.mark.skipif(os.geteuid() != 0, reason="the test above already runs as an ordinary user")
 def test_patroni_behaves_the_same_for_an_ordinary_user():
-    build_spec_or_skip("patroni.toml")
     # This interpreter may be in root's home directory.
     python = shutil.which(f"python3.{sys.version_info.minor}", path="/usr/bin:/usr/local/bin") or sys.executable
     with tempfile.TemporaryDirectory(dir="/tmp") as home:

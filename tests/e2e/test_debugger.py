@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 
 import pytest
@@ -11,11 +10,12 @@ from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tests.e2e.terminal import Terminal
+from tests.programs import needs
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.terminal,
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+    needs("tmux"),
 ]
 
 

@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import json
-import shutil
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.terminal import Terminal
+from tests.programs import needs
 
 pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
     pytest.mark.slow,
     pytest.mark.timeout(300),
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+    needs("tmux"),
 ]
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -11,12 +10,13 @@ import pytest
 
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
+from tests.programs import needs
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+    needs("tmux"),
 ]
 
 OpenTerminal = Callable[[int, int], Terminal]

@@ -11,10 +11,8 @@ import shlex
 import shutil
 import subprocess
 import sys
-import sysconfig
 import zipfile
 from contextlib import ExitStack, closing
-from pathlib import Path
 
 import click
 import pytest
@@ -22,9 +20,9 @@ from packaging.requirements import Requirement
 
 from cluster.runtime import native
 from tests.bootstrap.test_locks import CHECKOUT, PROJECT
-from tests.cluster.backends.etcd.real import needs_etcd
 from tests.cluster.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
+from tests.programs import needs
 from tui.cli import LazyCommandGroup
 
 pytestmark = [pytest.mark.slow, pytest.mark.processes, pytest.mark.timeout(1_200)]
@@ -112,6 +110,7 @@ def command_lines(group, words=()):
             yield from command_lines(group.get_command(context, name), (*words, name))
 
 
+@needs("git")
 def test_wheel_has_type_markers_and_every_file_of_the_packages(wheel):
     with zipfile.ZipFile(wheel) as archive:
         names = archive.namelist()
@@ -145,7 +144,7 @@ def test_every_module_can_be_imported(full):
 
 
 @pytest.mark.terminal
-@pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed")
+@needs("tmux")
 @pytest.mark.parametrize("extras", ["base", "full"])
 def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
     installation = request.getfixturevalue(extras)
@@ -175,7 +174,7 @@ def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
     [
         pytest.param(("outbox-double-publish",), id="mqtt"),
         pytest.param(("rate-limit-bypass",), id="redis"),
-        pytest.param(("stale-lock-holder", "--backend", "kv=etcd"), id="etcd", marks=needs_etcd),
+        pytest.param(("stale-lock-holder", "--backend", "kv=etcd"), id="etcd", marks=needs("etcd")),
     ],
 )
 def test_incident_fails_when_broken_and_passes_when_fixed(full, arguments):
@@ -198,7 +197,6 @@ def test_benchmark_runs_beside_pysyncobj(full):
     )
 
 
-@pytest.mark.skipif(shutil.which("cc") is None, reason="no C compiler")
-@pytest.mark.skipif(not (Path(sysconfig.get_path("include")) / "Python.h").is_file(), reason="no Python headers")
+@needs("cc", "Python.h")
 def test_hot_path_compiles(full):
     assert full.report("compile")["modules"] == len(native.MODULES)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import sys
 
 import pytest
@@ -10,11 +9,12 @@ import pytest
 from tests.cluster.external.router import tiny_node
 from tests.e2e import cli_process
 from tests.e2e.terminal import Terminal
+from tests.programs import needs
 
 pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+    needs("tmux"),
 ]
 
 NODE = (sys.executable, tiny_node.__file__)

@@ -10,7 +10,8 @@ import pytest
 
 from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes
-from tests.e2e.test_real_server_files import copy_without_failover, needs_etcd, needs_redis
+from tests.e2e.test_real_server_files import copy_without_failover
+from tests.programs import needs
 from tests.released.samples import SECOND, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
@@ -66,7 +67,7 @@ def test_released_tuning_script_runs(runtime):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("name", "servers"),
-    [pytest.param("etcd.toml", 3, marks=needs_etcd), pytest.param("redis.toml", 5, marks=needs_redis)],
+    [pytest.param("etcd.toml", 3, marks=needs("etcd")), pytest.param("redis.toml", 5, marks=needs("redis-server"))],
 )
 def test_released_server_file_passes(name, servers, runtime):
     arguments = (str(copy_without_failover(THIRD / name, runtime)), "--headless", "--json")

@@ -6,7 +6,6 @@ import asyncio
 import os
 import re
 import shlex
-import shutil
 import signal
 import socket
 from collections.abc import Iterator
@@ -20,6 +19,7 @@ import pytest
 from tests.architecture.source import CHECKOUT
 from tests.e2e.terminal import Terminal
 from tests.e2e.test_lowest_versions import BASE, EXTRAS, Installation, pin_lower_bounds, wheel  # noqa: F401
+from tests.programs import needs
 from tests.tui.web.browser import open_browser, wait_for_state, wait_for_text
 from tests.tui.web.client import connect
 from tui.web.messages import CloseCode
@@ -28,7 +28,7 @@ pytestmark = [
     pytest.mark.exhaustive,
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+    needs("tmux"),
 ]
 
 LINK = r"│ (http://127\.0\.0\.1:\d+/#[0-9a-f]{32})"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -18,12 +17,12 @@ from scenarios.catalog import load_specs
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, children_of
 from tests.e2e import cli_process, test_drill_resume
 from tests.marks import exhaustive_except
+from tests.programs import needs
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import SEED, RealRuns
 from tests.scenarios.test_attacks import paused_run
 
 pytestmark = [pytest.mark.processes, pytest.mark.usefixtures("emulated")]
-needs_tmux = pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed")
 
 # This incident pauses a process and needs to see the pause end. The other pairs are slow tests.
 PAUSING_INCIDENT = "stale-lock-holder"
@@ -99,7 +98,7 @@ def test_paused_worker_and_redis_server_do_not_outlive_sigkill(victim, tmp_path)
 
 @pytest.mark.slow
 @pytest.mark.terminal
-@needs_tmux
+@needs("tmux")
 @pytest.mark.parametrize("how", ["console", "lines", "SIGHUP ignored"])
 def test_drill_resumes_after_its_terminal_is_lost(how, scratch):
     test_drill_resume.test_drill_resumes_in_another_terminal(how, scratch)

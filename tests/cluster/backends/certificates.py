@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-import shutil
 import socket
 import subprocess
 import time
 from pathlib import Path
 from urllib.parse import urlsplit
 
-import pytest
-
-OPENSSL = shutil.which("openssl")
+from tests.programs import require
 
 
 def certificates(folder: Path) -> dict[str, str]:
     """Return the paths `cacert`, `cert`, `key`, `server` and `server_key`. Skip the test if openssl is missing."""
-    if OPENSSL is None:
-        pytest.skip("openssl is not installed")
+    openssl = require("openssl")
 
     def made(*words: str) -> None:
-        subprocess.run([str(OPENSSL), *words], cwd=folder, check=True, capture_output=True, timeout=30)
+        subprocess.run([openssl, *words], cwd=folder, check=True, capture_output=True, timeout=30)
 
     new_key = ("-newkey", "rsa:2048", "-nodes")
     made("req", "-x509", *new_key, "-days", "2", "-subj", "/CN=authority", "-keyout", "ca.key", "-out", "ca.pem")

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import importlib
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Coroutine, Iterator
@@ -16,7 +15,6 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import pytest
 from redis import Redis
 from redis.exceptions import ResponseError
 
@@ -24,11 +22,9 @@ from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt import local
 from cluster.processes import ports
 from cluster.processes.environment import server_environment
+from tests.programs import require
 
 ROOT = Path(__file__).resolve().parents[3]
-# Debian installs servers outside a user's PATH.
-MOSQUITTO = shutil.which("mosquitto", path=f"{os.environ.get('PATH', '')}:/usr/sbin")
-REDIS = shutil.which("redis-server")
 ANSWERS_S = 20
 
 
@@ -63,8 +59,7 @@ def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
 @contextmanager
 def mosquitto(folder: Path, *lines: str) -> Iterator[str]:
     """Start mosquitto, or skip if it is missing. Configuration `lines` replace the default anonymous access."""
-    if MOSQUITTO is None:
-        pytest.skip("mosquitto is not installed")
+    program = require("mosquitto")
     allocated = ports.allocate(1)
     config = folder / "mosquitto.conf"
     wanted = (
@@ -74,20 +69,19 @@ def mosquitto(folder: Path, *lines: str) -> Iterator[str]:
         *(lines or ("allow_anonymous true",)),
     )
     config.write_text("\n".join(wanted) + "\n", encoding="utf-8")
-    with _running([MOSQUITTO, "-c", str(config)], allocated, " running") as port:
+    with _running([program, "-c", str(config)], allocated, " running") as port:
         yield f"mqtt://127.0.0.1:{port}"
 
 
 @contextmanager
 def redis_server(folder: Path, *lines: str) -> Iterator[str]:
     """Start a Redis server with additional configuration `lines`, or skip if it is missing."""
-    if REDIS is None:
-        pytest.skip("redis-server is not installed")
+    program = require("redis-server")
     allocated = ports.allocate(1)
     wanted = ("bind 127.0.0.1", f"port {allocated.ports[0]}", f"dir {folder}", 'save ""', "appendonly no", *lines)
     config = folder / "redis.conf"
     config.write_text("\n".join(wanted) + "\n", encoding="utf-8")
-    with _running([REDIS, str(config)], allocated, "Ready to accept connections") as port:
+    with _running([program, str(config)], allocated, "Ready to accept connections") as port:
         yield f"redis://127.0.0.1:{port}/0"
 
 

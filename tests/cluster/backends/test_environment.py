@@ -15,8 +15,8 @@ from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt.client import check
 from cluster.processes import ports
 from cluster.processes.environment import bypass_proxy_for_loopback
-from tests.cluster.backends.etcd.real import needs_etcd
 from tests.cluster.backends.servers import ROOT, embedded
+from tests.programs import needs
 from tui.tools.bench.baselines.etcd import Etcd
 
 PROXY_VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "ALL_PROXY", "mqtt_proxy")
@@ -74,13 +74,13 @@ def test_server_inherits_only_what_it_needs_to_run(kind, program, configured, mo
 
 @pytest.mark.exhaustive
 @pytest.mark.processes
-@pytest.mark.parametrize(("kind", "program"), [pytest.param("etcd", "etcd", marks=needs_etcd), ("redis", "")])
+@pytest.mark.parametrize(("kind", "program"), [pytest.param("etcd", "etcd", marks=needs("etcd")), ("redis", "")])
 def test_real_server_starts_despite_the_users_settings(kind, program, configured, tmp_path):
     with embedded(kind, tmp_path, program):
         assert not list(tmp_path.glob("users-*"))
 
 
-@needs_etcd
+@needs("etcd")
 @pytest.mark.processes
 async def test_benchmark_etcd_elects_a_leader_despite_the_users_settings(configured, monkeypatch, tmp_path):
     monkeypatch.setattr(urllib.request, "_opener", None)  # urlopen caches the proxies of its first call

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 
@@ -13,10 +12,10 @@ import pytest
 from tests.cluster.example_nodes.challenges import Bug, install_node
 from tests.e2e import cli_process
 from tests.e2e.operated_run import until_successes, wait_for_successes
+from tests.programs import needs
 
 pytestmark = pytest.mark.processes
 slow = pytest.mark.slow
-needs_node_js = pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js")
 
 BROADCAST = "-w broadcast --rate 100 --for 2s"
 PARTITION = "at 0.3 partition n0 n1 | rest for 500ms"
@@ -25,7 +24,7 @@ TUTORIAL_FIX = Bug("start=len(log) - 1", "start=acked[peer]", check="")
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("name", ["gossip.py", pytest.param("broadcast.mjs", marks=needs_node_js)])
+@pytest.mark.parametrize("name", ["gossip.py", pytest.param("broadcast.mjs", marks=needs("node"))])
 def test_broadcast_survives_a_partition(name, own, tmp_path):
     async def operate(lab):
         await lab.order("partition n0 n1 | rest")
@@ -53,7 +52,7 @@ def test_tutorial_fix_stops_the_loss(fix, violated, own, tmp_path):
     assert (report["exit_code"], report["violated"]) == (len(violated), violated)
 
 
-@needs_node_js
+@needs("node")
 def test_javascript_echo_passes(own, tmp_path):
     report = own(install_node(tmp_path, "echo.mjs"), "-w echo -n 1 --rate 200", operate=until_successes(10))
     assert report["verdict"] == "pass"

@@ -15,8 +15,9 @@ import pytest
 from scenarios.catalog import load_incident
 from scenarios.election.stale_lock_holder import oracle
 from scenarios.records.lines import Line
-from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
+from tests.cluster.backends.etcd.real import etcd_running
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, state_of, zygote_of
+from tests.programs import needs
 from tests.scenarios.faultline_runs import ROOT, faultline
 from tests.scenarios.real_runs import RealRuns
 
@@ -68,7 +69,7 @@ def test_multi_run_commands_report_their_results(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@needs_etcd
+@needs("etcd")
 def test_external_etcd_lock_behaves_like_the_built_in_one(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         for fencing, verdict, code, charges in (("off", "FAIL", 1, 20), ("on", "PASS", 0, 10)):
@@ -98,7 +99,7 @@ ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
         pytest.param(signal.SIGTERM, (), 4, marks=pytest.mark.exhaustive),
         pytest.param(signal.SIGINT, (), 4, marks=pytest.mark.exhaustive),
         # three etcd members and their proxies replace the Redis server
-        pytest.param(signal.SIGKILL, ON_ETCD, 9, marks=[needs_etcd, pytest.mark.exhaustive]),
+        pytest.param(signal.SIGKILL, ON_ETCD, 9, marks=[needs("etcd"), pytest.mark.exhaustive]),
     ],
 )
 def test_terminated_runner_leaves_nothing_behind(

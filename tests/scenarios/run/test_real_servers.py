@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 
 import pytest
@@ -21,28 +21,20 @@ from scenarios.spec.backends import needed_backends
 from scenarios.spec.model import IncidentSpec
 from scenarios.watch.request import RunOptions
 from tests.cluster.backends.etcd.guarded import ENCODED, PASSWORD, USER, guard_server
-from tests.cluster.backends.etcd.real import DEFAULT_TIMERS, ETCD, etcd_running
-from tests.cluster.backends.servers import MOSQUITTO, REDIS, mosquitto, redis_server
+from tests.cluster.backends.etcd.real import DEFAULT_TIMERS, etcd_running
+from tests.cluster.backends.servers import mosquitto, redis_server
+from tests.programs import needs, require
 from tests.scenarios.faultline_runs import faultline
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 
-PROGRAMS = {"etcd": ETCD, "mosquitto": MOSQUITTO, "redis-server": REDIS}
 VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
-
-
-@contextmanager
-def etcd(folder: Path) -> Iterator[str]:
-    if ETCD is None:
-        pytest.skip("etcd is not installed")
-    with etcd_running(folder) as url:
-        yield url
 
 
 REAL: dict[str, Callable[[Path], AbstractContextManager[str]]] = {
     "redis": redis_server,
     "mqtt": mosquitto,
-    "etcd": etcd,
+    "etcd": etcd_running,
 }
 
 
@@ -91,8 +83,6 @@ def test_default_etcd_works_by_hostname_with_a_password_and_an_http_proxy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The run is slowed to etcd's minimum lease of 2 s. No request goes to the proxy, and no password is recorded."""
-    if ETCD is None:
-        pytest.skip("etcd is not installed")
     with etcd_running(tmp_path, "127.0.0.1", *DEFAULT_TIMERS) as url, socket.create_server(("127.0.0.1", 0)) as proxy:
         guard_server(url)
         for name in ("http_proxy", "https_proxy", "grpc_proxy"):
@@ -120,8 +110,7 @@ def test_default_etcd_works_by_hostname_with_a_password_and_an_http_proxy(
     ],
 )
 def test_program_can_replace_the_built_in_server(slug: str, backend: str, servers: set[str], tmp_path: Path) -> None:
-    if PROGRAMS[backend.partition("=")[2]] is None:
-        pytest.skip(f"{backend.partition('=')[2]} is not installed")
+    require(backend.partition("=")[2])
     code, outcome = faultline("run", slug, "--variant", "canonical", "--backend", backend, "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (0, "PASS"), outcome
     assert servers <= {
@@ -129,7 +118,7 @@ def test_program_can_replace_the_built_in_server(slug: str, backend: str, server
     }
 
 
-@pytest.mark.skipif(ETCD is None, reason="etcd is not installed")
+@needs("etcd")
 @pytest.mark.parametrize(
     ("slug", "variant", "code"),
     [
@@ -150,8 +139,7 @@ def test_etcd_members_are_partitioned_like_built_in_ones(slug: str, variant: str
 
 
 def test_real_redis_primary_and_replica_are_partitioned_like_built_in_ones(tmp_path: Path) -> None:
-    if REDIS is None:
-        pytest.skip("redis-server is not installed")
+    require("redis-server")
     code, outcome = faultline("run", "split-brain-scheduler", "--backend", "redis=redis-server", "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (1, "FAIL"), outcome
     assert all(outcome["coverage"].values())

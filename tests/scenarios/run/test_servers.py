@@ -18,7 +18,7 @@ from scenarios.run.backend_overrides import check_packages, parse_backend_overri
 from scenarios.run.servers import PeerLinkInjector, Servers, prepare_servers
 from scenarios.spec.backends import Backend
 from scenarios.spec.link_rules import LinkRule
-from tests.cluster.backends.etcd.real import ETCD
+from tests.programs import needs
 
 PARAMS = RunParams("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)
 KV = Backend(description="x", kind="etcd", count=3, timers_ms={"election": "$election_ms", "heartbeat": 20})
@@ -109,7 +109,7 @@ def test_every_backend_kind_implements_the_module_interface(kind: str) -> None:
     assert callable(module.prepare)
 
 
-@pytest.mark.skipif(ETCD is None, reason="no etcd on the path")
+@needs("etcd")
 def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
     with ExitStack() as stack:
         card = msgspec.structs.replace(KV, builtin_only=("lock=lease",))

@@ -9,7 +9,7 @@ import pytest
 from scenarios.records import Records
 from scenarios.watch.client import RunSession
 from scenarios.watch.request import RunOptions, RunRequest
-from tests.cluster.backends.etcd.real import needs_etcd
+from tests.programs import needs
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.watch.test_client import watch
@@ -50,7 +50,7 @@ async def test_paused_raft_leader_does_not_delay_decisions_for_long(tmp_path: Pa
     assert (run.outcome.verdict, run.outcome.manual_action_log) == ("PASS", (f"pause {leader}",)), run.outcome
 
 
-@needs_etcd
+@needs("etcd")
 def test_recovery_is_as_fast_with_decisions_in_etcd(tmp_path: Path) -> None:
     code, outcome = faultline("run", SLUG, "--variant", "canonical", "--backend", "kv=etcd", "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (0, "PASS"), outcome

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.backends import servers
-from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
+from tests.cluster.backends.etcd.real import etcd_running
+from tests.programs import needs
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns
 
@@ -33,7 +34,7 @@ def test_incident_reproduces_on_mosquitto(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@needs_etcd
+@needs("etcd")
 def test_saga_log_works_on_etcd(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         code, outcome = faultline(

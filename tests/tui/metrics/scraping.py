@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import http.client
-import shutil
 import subprocess
 from collections.abc import Iterable
 from contextlib import closing
 
-import pytest
 from prometheus_client import generate_latest
 from prometheus_client.parser import text_string_to_metric_families
 
@@ -16,7 +14,6 @@ from tui.metrics.series import Sample
 from tui.metrics.server import ADDRESS, SourceCollector
 
 Series = dict[tuple[str, ...], float]  # by the metric's name, followed by its label values in the order of their names
-needs_promtool = pytest.mark.skipif(shutil.which("promtool") is None, reason="needs promtool")
 
 
 def request(port: int, path: str = "/metrics", **headers: str) -> tuple[int, str]:

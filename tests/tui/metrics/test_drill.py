@@ -33,8 +33,9 @@ from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.watch.messages import RecordLines
+from tests.programs import needs
 from tests.scenarios.drill.fakes import FakeSession
-from tests.tui.metrics.scraping import decreased_counters, needs_promtool, parse, promtool_problems, render
+from tests.tui.metrics.scraping import decreased_counters, parse, promtool_problems, render
 from tui.metrics import drill as metrics
 from tui.metrics.server import SourceCollector
 
@@ -175,7 +176,7 @@ def test_values_are_the_consoles_in_base_units() -> None:
     }
 
 
-@needs_promtool
+@needs("promtool")
 def test_promtool_accepts_the_metrics() -> None:
     assert not promtool_problems(render(metrics.sample_drill(build_active_session(), SPEC.drill)))
 
@@ -189,7 +190,7 @@ async def test_counters_continue_when_the_drill_is_repeated() -> None:
     assert parse(generate_latest(collector).decode())[metrics.EVENTS.name, "charged", "payd"] == 20
 
 
-@needs_promtool
+@needs("promtool")
 @pytest.mark.slow
 @pytest.mark.processes
 @each_drill

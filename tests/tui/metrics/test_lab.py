@@ -15,12 +15,12 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.view import EMPTY, ClusterView
+from tests.programs import needs
 from tests.scenarios.faultline_runs import ROOT
 from tests.tui import sample_views
 from tests.tui.metrics.scraping import (
     Series,
     decreased_counters,
-    needs_promtool,
     parse,
     promtool_problems,
     render,
@@ -35,7 +35,7 @@ def test_lab_that_has_not_opened_has_no_metrics() -> None:
     assert not [*lab.sample_lab(EMPTY)]
 
 
-@needs_promtool
+@needs("promtool")
 @pytest.mark.parametrize("build", [sample_views.fresh, sample_views.fifty, sample_views.violated_check])
 def test_promtool_accepts_the_metrics(build: Callable[[], ClusterView]) -> None:
     assert not promtool_problems(render(lab.sample_lab(build())))
@@ -101,7 +101,7 @@ def scrape_until(process: subprocess.Popen[str], port: int, is_done: Callable[[S
             process.wait(0.2)
 
 
-@needs_promtool
+@needs("promtool")
 @pytest.mark.processes
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
@@ -125,7 +125,7 @@ def test_real_lab_is_scraped_across_a_restart_and_kill_leaves_no_listener(
         socket.create_connection((ADDRESS, port), timeout=60).close()
 
 
-@needs_promtool
+@needs("promtool")
 @pytest.mark.processes
 @pytest.mark.exhaustive
 def test_scripted_drill_is_scraped(tmp_path: Path) -> None:

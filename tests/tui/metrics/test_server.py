@@ -9,7 +9,8 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from tests.tui.metrics.scraping import needs_promtool, parse, promtool_problems, render, request
+from tests.programs import needs
+from tests.tui.metrics.scraping import parse, promtool_problems, render, request
 from tui.cli import metrics_option, run
 from tui.cli.exits import ENVIRONMENT, USAGE
 from tui.metrics.series import LABEL_CHARS_MAX, SERIES_MAX, Metric, Sample, SeriesStore
@@ -60,14 +61,14 @@ def test_series_and_labels_are_bounded(metric: Metric) -> None:
     assert [len(label) for (label,) in store.read()[metric]] == [LABEL_CHARS_MAX] * SERIES_MAX
 
 
-@needs_promtool
+@needs("promtool")
 def test_label_value_stays_text() -> None:
     text = render([TERM.sample(1, 'a"} 1\nforged 2\\ \x1b \udc80')])
     assert [key[0] for key in parse(text)] == [TERM.name]
     assert not promtool_problems(text)
 
 
-@needs_promtool
+@needs("promtool")
 def test_promtool_check_catches_a_unit_that_is_not_a_base_unit() -> None:
     assert promtool_problems(render([Metric("test_latency_ms", "Latency.").sample(1)]))
 

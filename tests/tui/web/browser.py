@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from urllib.parse import urlsplit
@@ -10,7 +9,8 @@ from urllib.parse import urlsplit
 from playwright.async_api import Browser as Chromium
 from playwright.async_api import ConsoleMessage, Page, async_playwright, expect
 
-CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
+from tests.programs import require
+
 TIMEOUT_MS = 90_000  # only for hangs
 FLAGS = (
     "--disable-background-networking",
@@ -60,8 +60,9 @@ class Browser:
 @asynccontextmanager
 async def open_browser() -> AsyncIterator[Browser]:
     """Run the system's Chromium, which can reach only loopback, for the duration of the block."""
+    program = require("chromium")
     async with async_playwright() as playwright:
-        chromium = await playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS, timeout=TIMEOUT_MS)
+        chromium = await playwright.chromium.launch(executable_path=program, args=FLAGS, timeout=TIMEOUT_MS)
         try:
             yield Browser(chromium)
         finally:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+
+from tests.programs import require
 
 if TYPE_CHECKING:
     from tests.tui.web.browser import Browser
@@ -17,10 +18,8 @@ if TYPE_CHECKING:
 @pytest.fixture
 async def browser() -> AsyncIterator[Browser]:
     """Headless Chromium. The test fails if a page has a script error or loads anything from another host."""
-    from tests.tui.web.browser import CHROMIUM, open_browser
+    from tests.tui.web.browser import open_browser
 
-    if CHROMIUM is None:
-        pytest.skip("needs chromium on PATH")
     async with open_browser() as opened:
         yield opened
     assert opened.problems == []
@@ -29,8 +28,7 @@ async def browser() -> AsyncIterator[Browser]:
 @pytest.fixture(scope="session")
 def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     """The paths of a self-signed certificate for loopback, and of its private key."""
-    if shutil.which("openssl") is None:
-        pytest.skip("needs openssl on PATH")
+    require("openssl")
     folder = tmp_path_factory.mktemp("tls")
     command = (
         "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=localhost "

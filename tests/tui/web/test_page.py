@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import io
-import os
 import re
-import shutil
 import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -18,6 +16,7 @@ from playwright.async_api import Page as BrowserPage
 from rich.style import Style
 
 from tests.architecture.source import CHECKOUT
+from tests.programs import needs, require
 from tests.tui.web.browser import Browser, screen_lines, wait_for_state, wait_for_text
 from tests.tui.web.sample_screen import SampleScreen
 from tui.web.limits import Limits
@@ -29,7 +28,6 @@ pytestmark = [pytest.mark.exhaustive, pytest.mark.processes]
 
 PATIENT = Limits(pending_s=600)
 MARKUP = "<img src=x onerror=alert(1)>"
-NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 
 
 async def wait_until_fitted(page: BrowserPage) -> None:
@@ -154,7 +152,7 @@ async def run_nginx(folder: Path, server: str) -> AsyncIterator[None]:
         f"http {{ access_log {folder}/access.log; {temporary} {server} }}"
     )
     process = await asyncio.create_subprocess_exec(
-        NGINX, "-p", folder, "-e", "stderr", "-c", folder / "nginx.conf", stderr=asyncio.subprocess.PIPE
+        require("nginx"), "-p", folder, "-e", "stderr", "-c", folder / "nginx.conf", stderr=asyncio.subprocess.PIPE
     )
     try:
         await process.stderr.readuntil(b"nginx/")  # it logs its version once it is listening
@@ -165,7 +163,7 @@ async def run_nginx(folder: Path, server: str) -> AsyncIterator[None]:
         await process.communicate()
 
 
-@pytest.mark.skipif(NGINX is None, reason="needs nginx")
+@needs("nginx")
 @pytest.mark.parametrize("upstream_path", ["", "/"], ids=["prefix kept", "prefix removed"])
 async def test_documented_nginx_configuration_works_and_logs_no_token(
     upstream_path: str, browser: Browser, certificate: tuple[Path, Path], tmp_path: Path

@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-import pytest
-
 from cluster.processes import ports
 from cluster.processes.environment import server_environment
-
-ETCD = shutil.which("etcd")
-needs_etcd = pytest.mark.skipif(ETCD is None, reason="no etcd on the path")
-
+from tests.programs import require
 
 DEFAULT_TIMERS = ("--heartbeat-interval", "100", "--election-timeout", "1000")
 
@@ -26,16 +20,16 @@ def etcd_running(folder: Path, host: str = "127.0.0.1", *options: str) -> Iterat
 
     `options` come last, so they override the defaults. A certificate among them enables TLS.
     """
+    program = require("etcd")
     allocated = ports.allocate(2)
     client, peer = (
         f"http{'s' * ('--cert-file' in options)}://{host}:{allocated.ports[0]}",
         f"http://127.0.0.1:{allocated.ports[1]}",
     )
-    assert ETCD is not None
     with (folder / "log").open("wb") as log:
         process = subprocess.Popen(
             [
-                ETCD,
+                program,
                 "--data-dir",
                 str(folder / "data"),
                 "--name",

@@ -16,10 +16,11 @@ from tests.cluster.backends.certificates import certificates, wait_until_listeni
 from tests.cluster.backends.etcd.checks import CHECKS
 from tests.cluster.backends.etcd.group import ROOT
 from tests.cluster.backends.etcd.guarded import ENCODED, USER, guard_server
-from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
+from tests.cluster.backends.etcd.real import etcd_running
 from tests.marks import exhaustive_except
+from tests.programs import needs
 
-pytestmark = [pytest.mark.processes, needs_etcd]
+pytestmark = [pytest.mark.processes, needs("etcd")]
 
 
 @pytest.fixture(scope="module")

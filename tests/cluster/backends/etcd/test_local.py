@@ -19,7 +19,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import ports
 from cluster.processes.zygote import Exited, Started
 from tests.cluster.backends.etcd.group import ROOT
-from tests.cluster.backends.etcd.real import needs_etcd
+from tests.programs import needs
 
 pytestmark = pytest.mark.processes
 
@@ -84,7 +84,7 @@ def members(tmp_path: Path) -> Iterator[Members]:
 
 
 @pytest.mark.exhaustive
-@needs_etcd
+@needs("etcd")
 def test_three_members_form_a_cluster_and_survive_losing_one(members: Members) -> None:
     for name in NAMES:
         members.start(name)
@@ -113,7 +113,7 @@ def test_three_members_form_a_cluster_and_survive_losing_one(members: Members) -
     assert pid_file(members.folder, "kv1").read_text() == str(members.processes["kv1"].pid)
 
 
-@needs_etcd
+@needs("etcd")
 def test_leader_is_taken_from_the_members_own_status(members: Members) -> None:
     async def leader_but(*others: str) -> str:
         """Wait for a leader other than the given members."""
@@ -192,7 +192,7 @@ asyncio.run(main())
 """
 
 
-@needs_etcd
+@needs("etcd")
 @pytest.mark.exhaustive
 def test_client_fails_over_when_its_member_dies(members: Members) -> None:
     for name in NAMES:

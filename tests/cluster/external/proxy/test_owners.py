@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shlex
-import shutil
 import socket
 import subprocess
 import sys
@@ -16,6 +15,7 @@ from cluster.external.proxy import owners
 from cluster.external.proxy.owners import NonNodeOwner, find_owner
 from cluster.runtime.platform.socket_owners import supports_socket_lookup
 from tests.cluster.external.proxy.network import process_group_holding
+from tests.programs import needs
 
 pytestmark = pytest.mark.processes
 
@@ -82,7 +82,8 @@ with socket.socket() as held, subprocess.Popen(["cat"], stdin=-1, pass_fds=[held
 """
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root on Linux")
+@needs("setpriv")
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can switch users")
 def test_root_without_ptrace_capability_finds_another_users_socket():
     command = ["setpriv", "--bounding-set", "-sys_ptrace", sys.executable, "-c", _FIND_OTHER_USERS_SOCKET]
     assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.split() == ["True"]

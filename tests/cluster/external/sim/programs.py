@@ -3,18 +3,13 @@
 from __future__ import annotations
 
 import os
-import shutil
 import sys
 import textwrap
-
-import pytest
 
 from cluster.external.sim.process import NodeProcess
 from cluster.external.sim.runtimes import resolve_runtime
 
 PYTHON = os.environ.get("NODE_PYTHON", sys.executable)
-needs_node = pytest.mark.skipif(shutil.which("node") is None, reason="needs Node.js")
-needs_go = pytest.mark.skipif(not (shutil.which("go") and shutil.which("node")), reason="needs Go and Node.js")
 
 
 def write_program(folder, name, source):

@@ -7,10 +7,11 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.external.sim.process import NodeExited, NodeHung, NodeRefused
 from cluster.external.sim.runtimes import resolve_runtime
-from tests.cluster.external.sim.programs import needs_go, needs_node, run, write_program
+from tests.cluster.external.sim.programs import run, write_program
 from tests.marks import exhaustive_except
+from tests.programs import needs
 
-pytestmark = [pytest.mark.processes, needs_node]
+pytestmark = [pytest.mark.processes, needs("node")]
 
 READERS = {
     "readline.js": "require('readline').createInterface({ input: process.stdin }).on('line', console.log);",
@@ -126,7 +127,7 @@ GO_NODE = """
 """
 
 
-@needs_go
+@needs("go")
 @pytest.mark.slow
 def test_go_program_runs_in_virtual_time(tmp_path):
     runtime = write_program(tmp_path, "main.go", GO_NODE)
@@ -141,7 +142,7 @@ def test_go_program_runs_in_virtual_time(tmp_path):
     assert "main." in hang.value.stack[0]
 
 
-@needs_go
+@needs("go")
 @pytest.mark.slow
 def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
     (tmp_path / "go.mod").write_text("module node\ngo 1.21\n")
@@ -153,7 +154,7 @@ def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
     assert resolve_runtime([str(tmp_path)]).name == "go"
 
 
-@needs_go
+@needs("go")
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
+from tests.programs import needs
 from tui.tools.bench.baselines.interface import LoadResult
 from tui.tools.bench.proxy_overhead import SERVER_FILE, Overhead, Round, compare, without_proxies
 from tui.tools.bench.suites.own import measure_client_proxy, measure_proxy
-
-needs_etcd = pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd is not installed")
 
 
 def load(done: int = 1, latency_us: int = 1_000, failed: int = 0) -> LoadResult:
@@ -53,7 +51,7 @@ def test_missing_etcd_is_skipped(monkeypatch: pytest.MonkeyPatch, tmp_path: Path
     assert len([line for line in report.lines if line]) == 1
 
 
-@needs_etcd
+@needs("etcd")
 def test_only_one_lab_has_proxies() -> None:
     proxied = build_server_spec(str(SERVER_FILE), workload=NO_WORKLOAD)
     for spec, has_proxies in ((proxied, True), (without_proxies(proxied), False)):
@@ -62,7 +60,7 @@ def test_only_one_lab_has_proxies() -> None:
             assert ("{peer.proxy}" in server.each["member"].text) is has_proxies
 
 
-@needs_etcd
+@needs("etcd")
 @pytest.mark.slow
 @pytest.mark.processes
 def test_both_labs_are_measured() -> None:

@@ -1,0 +1,97 @@
+"""The external programs that tests need. Python packages are in the development requirements, and are just imported.
+
+A test whose program is missing is skipped, with advice on what to install. With FAULTLINE_TEST_REQUIRE_PROGRAMS=1,
+which `.ci/run` sets, it fails instead.
+"""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+import shutil
+import subprocess
+import sysconfig
+import tomllib
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+REQUIRE_VARIABLE = "FAULTLINE_TEST_REQUIRE_PROGRAMS"
+_GO_MINOR_MIN = 21  # the first release that compiles for WASI
+
+# `@needs("etcd", "etcdctl")` calls `require` for each program, before the test's fixtures are set up.
+needs = pytest.mark.needs
+
+
+def _find_server(name: str) -> str | None:
+    return shutil.which(name) or shutil.which(name, path="/usr/sbin")  # outside an ordinary user's PATH on Debian
+
+
+def _find_chromium(name: str) -> str | None:
+    return shutil.which(name) or shutil.which("chromium-browser") or shutil.which("google-chrome")
+
+
+def _find_postgres(name: str) -> str | None:
+    example = Path(__file__).parents[1] / "cluster/examples/postgres.toml"
+    patterns = tomllib.loads(example.read_text(encoding="utf-8"))["server"]["db"]["path"]
+    folders = [folder for pattern in patterns for folder in glob.glob(pattern)]
+    return shutil.which(name, path=os.pathsep.join([*os.get_exec_path(), *folders]))
+
+
+def _find_go(name: str) -> str | None:
+    path = shutil.which(name)
+    if path is None:
+        return None
+    output = subprocess.run([path, "version"], capture_output=True, text=True, check=False).stdout
+    version = re.search(r"go1\.(\d+)", output)
+    return path if version and int(version[1]) >= _GO_MINOR_MIN else None
+
+
+def _find_python_header(name: str) -> str | None:
+    path = Path(sysconfig.get_path("include"), name)
+    return str(path) if path.is_file() else None
+
+
+class Program(NamedTuple):
+    """How to install a program on each system, and how to find its path from its name."""
+
+    debian: str
+    macos: str
+    find: Callable[[str], str | None] = shutil.which
+
+
+_INSTALL_PATRONI = "pipx install 'patroni[etcd3,psycopg3]'"
+PROGRAMS = {
+    "Python.h": Program("apt-get install python3-dev", "brew install python", _find_python_header),
+    "cc": Program("apt-get install gcc libc6-dev", "xcode-select --install"),
+    "chromium": Program("apt-get install chromium", "brew install --cask chromium", _find_chromium),
+    "etcd": Program("apt-get install etcd-server", "brew install etcd"),
+    "etcdctl": Program("apt-get install etcd-client", "brew install etcd"),
+    "git": Program("apt-get install git", "xcode-select --install"),
+    "go": Program(f"install Go 1.{_GO_MINOR_MIN} or later from go.dev", "brew install go", _find_go),
+    "mosquitto": Program("apt-get install mosquitto", "brew install mosquitto", _find_server),
+    "nginx": Program("apt-get install nginx-light", "brew install nginx", _find_server),
+    "node": Program("apt-get install nodejs", "brew install node"),
+    "openssl": Program("apt-get install openssl", "brew install openssl"),
+    "patroni": Program(_INSTALL_PATRONI, _INSTALL_PATRONI),
+    "postgres": Program("apt-get install postgresql", "brew install postgresql@17", _find_postgres),
+    "promtool": Program("apt-get install prometheus", "brew install prometheus"),
+    "redis-cli": Program("apt-get install redis-tools", "brew install redis"),
+    "redis-server": Program("apt-get install redis-server", "brew install redis"),
+    "setpriv": Program("apt-get install util-linux", "not available"),
+    "tmux": Program("apt-get install tmux", "brew install tmux"),
+}
+
+
+def require(name: str) -> str:
+    """Return the path of a program in `PROGRAMS`. If it is missing, skip or fail the test."""
+    program = PROGRAMS[name]
+    if path := program.find(name):
+        return path
+    message = f"needs {name} (Debian: {program.debian}; macOS: {program.macos})"
+    if os.environ.get(REQUIRE_VARIABLE) == "1":
+        pytest.fail(message, pytrace=False)
+    pytest.skip(message)

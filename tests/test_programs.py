@@ -1,0 +1,55 @@
+"""A missing program skips a test on a user's machine, and fails it in CI."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from tests.architecture.source import CHECKOUT
+from tests.programs import PROGRAMS, REQUIRE_VARIABLE
+
+TESTS = """
+import pytest
+from tests.programs import needs, require
+
+@pytest.fixture(scope="module")
+def server():
+    raise AssertionError("set up without its program")
+
+@needs("node", "tmux")
+def test_mark(server): pass
+
+def test_call(): require("tmux")
+
+@needs("node")
+def test_installed(): assert require("node").endswith("/node")
+"""
+
+
+@pytest.mark.parametrize(("required", "summary"), [("", "1 passed, 2 skipped"), ("1", "1 failed, 1 passed, 1 error")])
+def test_missing_program_is_reported_with_what_to_install(tmp_path, required, summary):
+    (tmp_path / "node").touch(0o700)
+    (tmp_path / "test_it.py").write_text(TESTS)
+    (tmp_path / "conftest.py").write_text("from tests.conftest import pytest_runtest_setup")
+    settings = {"PATH": str(tmp_path), "PYTHONPATH": str(CHECKOUT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "-ra", "-o", "markers=needs"],
+        cwd=tmp_path,
+        env=os.environ | settings | {REQUIRE_VARIABLE: required},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert summary in done.stdout, done.stdout + done.stderr
+    assert "needs tmux (Debian: apt-get install tmux; macOS: brew install tmux)" in done.stdout
+
+
+@pytest.mark.parametrize(("version", "is_found"), [("1.9", False), ("1.20.14", False), ("1.21.0", True)])
+def test_go_without_wasi_counts_as_missing(tmp_path, monkeypatch, version, is_found):
+    (tmp_path / "go").touch(0o700)
+    (tmp_path / "go").write_text(f"#!/bin/sh\necho go version go{version} linux/amd64\n")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert bool(PROGRAMS["go"].find("go")) == is_found
