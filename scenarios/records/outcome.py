@@ -114,6 +114,38 @@ class FaultWarning(msgspec.Struct, frozen=True):
     code: str = "fault_without_effect"
 
 
+class Stall(msgspec.Struct, frozen=True):
+    """A period in which the host did not run `process`.
+
+    Attributes:
+        at_s: The time since the run started.
+        explains_verdict: Whether the stall can be the reason for a VACUOUS verdict or for missed timing bounds.
+    """
+
+    process: str
+    at_s: float
+    duration_s: float
+    explains_verdict: bool
+
+    @property
+    def description(self) -> str:
+        return f"the host stalled for {self.duration_s:.2f} s at {self.at_s:.1f} s"
+
+
+class RepeatedRun(msgspec.Struct, frozen=True):
+    """A run that was repeated at a larger time scale. Without a stall, its workload did not finish in time."""
+
+    verdict: Verdict
+    scale: float
+    run_dir: str
+    stall: Stall | None
+
+    @property
+    def description(self) -> str:
+        cause = "the workload did not finish" if self.stall is None else self.stall.description
+        return f"{self.verdict} at scale {self.scale:g}, where {cause}"
+
+
 class Outcome(msgspec.Struct, frozen=True):
     """The result of a run. A field's `name=` is its key in `verdict.json`.
 
@@ -126,6 +158,9 @@ class Outcome(msgspec.Struct, frozen=True):
         write_error: Why `verdict.json` could not be written; otherwise empty. Without that file, the verdict is still
             valid but cannot be verified later.
         warnings: They do not change the verdict, which rests on the oracle's coverage conditions.
+        scheduling_delays_ms: The worst scheduling delay of each process, apart from pauses and freezes.
+        stall: The longest stall that can have affected the run.
+        repeated_runs: The earlier attempts that this run replaces. Only the command that made them knows of them.
     """
 
     slug: str
@@ -145,13 +180,30 @@ class Outcome(msgspec.Struct, frozen=True):
     unexpected_exits: tuple[UnexpectedExit, ...] = ()
     alerts: tuple[AlertFired, ...] = ()
     warnings: tuple[FaultWarning, ...] = ()
+    scheduling_delays_ms: dict[str, float] = {}
+    stall: Stall | None = None
+    repeated_runs: tuple[RepeatedRun, ...] = ()
+
+    @property
+    def is_explained_by_stall(self) -> bool:
+        return self.stall is not None and self.stall.explains_verdict
+
+    def describe_stall(self) -> str:
+        """Describe the stall and what it means for the verdict, or return "" if there was none."""
+        if self.stall is None:
+            return ""
+        if self.stall.explains_verdict:
+            return f"{self.stall.description}, which can explain this verdict"
+        if self.verdict != "PASS" and self.violations.count:
+            return f"{self.stall.description}, which does not excuse the violations"
+        return self.stall.description
 
     def labelled_coverage(self) -> dict[str, bool]:
         """Return `coverage` with the labels that people read instead of the stored keys."""
         return keys_to_labels(self.slug, self.coverage)
 
     def problems(self) -> tuple[str, ...]:
-        """Return messages for the run's error, a failure to store the verdict, unexpected exits and warnings.
+        """Return messages for the run's error, a failure to store the verdict, unexpected exits, warnings and a stall.
 
         If a process crash ended the run, `error` already describes that crash, so it is not listed again as an exit.
         """
@@ -162,6 +214,7 @@ class Outcome(msgspec.Struct, frozen=True):
             *filter(None, [self.error, self.write_error]),
             *(exit.description for exit in exits),
             *(warning.text for warning in self.warnings),
+            *([self.describe_stall()] if self.stall is not None and self.verdict != "PASS" else []),
         )
 
     def format_manual_actions(self) -> tuple[str, ...]:

@@ -11,6 +11,7 @@ The directory contains these files. Each line of a `.jsonl` file is one record, 
     faults.jsonl        the injected faults
     supervisor.jsonl    process starts, stops and exits, as observed by their parent
     phases.jsonl        the phases of the run
+    delays.jsonl        the scheduling delays of the processes and the runner
     ledger/NAME.jsonl   the side effects that a service performed; each record has the hash of the previous one
     history/NAME.jsonl  a client's requests and responses
     trace/NAME.jsonl    events that a process reports about itself; never used as proof of a violation
@@ -40,6 +41,10 @@ from scenarios.records.version import check_version
 
 MANUAL_TRIGGER = "hand"  # the value of a fault's trigger field, `on`, if the user injected the fault manually
 SIGKILL_STATUS = -9  # the exit status after SIGKILL
+DELAYS_FILE = "delays.jsonl"
+RUNNER = "(runner)"  # the runner's name in that file, which no process of an incident can have
+# The signals that suspend or resume a whole run reach all of its processes within this time.
+_SUSPENSION_SKEW_NS = 250_000_000
 T = TypeVar("T")
 
 
@@ -81,7 +86,34 @@ class Records:
 
     def fault_log(self) -> list[Line]:
         """Return the lines of `faults.jsonl`, which `scenarios.faults.log` describes."""
-        return list(self._read_lines("faults.jsonl"))
+        return [line for line in self._read_lines("faults.jsonl") if not self._is_part_of_suspension(line)]
+
+    def _is_part_of_suspension(self, fault: Line) -> bool:
+        """Return whether a pause from outside stopped the runner too, as Ctrl-Z does. That is a stall, not a fault."""
+        if (fault.get("do"), fault.get("on"), fault.get("ms")) != ("pause", MANUAL_TRIGGER, None):
+            return False
+        return any(
+            delay["since_ns"] - _SUSPENSION_SKEW_NS < fault["mono_ns"] < delay["mono_ns"] + _SUSPENSION_SKEW_NS
+            for delay in self._read_lines(DELAYS_FILE)
+            if delay["process"] == RUNNER and delay["delay_ns"] > 2 * _SUSPENSION_SKEW_NS
+        )
+
+    def scheduling_delays(self) -> list[Line]:
+        """Return the recorded scheduling delays, except those in which the process was paused."""
+        stops = [line for line in self.supervisor_log() if line["event"] == "stopped"]
+        return [
+            delay
+            for delay in self._read_lines(DELAYS_FILE)
+            if not any(
+                stop["process"] == delay["process"] and delay["since_ns"] <= stop["mono_ns"] <= delay["mono_ns"]
+                for stop in stops
+            )
+        ]
+
+    def ran_as_specified(self) -> bool:
+        """Return whether the run had the spec's faults and workload, and no manual action."""
+        is_partial = any(line.get("partial") for line in self._read_ending_phase_lines())
+        return not is_partial and not self.manual_action_log()
 
     def fault_injected(self, kind: str = "") -> bool:
         """Return whether a fault of this type, such as "latency", took effect. By default, any type counts."""
@@ -167,7 +199,7 @@ class Records:
                 continue
             if line["event"] == "stopped":
                 found.append(Pause(line["mono_ns"], None))
-            elif line["event"] == "continued" and found:
+            elif line["event"] == "continued" and found and found[-1].until_ns is None:
                 found[-1] = Pause(found[-1].from_ns, line["mono_ns"])
         return found
 

@@ -22,12 +22,15 @@ from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.zygote import fork_zygote
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records.outcome import Outcome, UnexpectedExit
+from scenarios.records.reader import DELAYS_FILE
+from scenarios.run.delay_probe import ProbeConfig
 from scenarios.run.orchestrator import Orchestrator, RunEnvironment
 from scenarios.run.plan import RunPlan
 from scenarios.run.proxies import PROXY_APP, Proxies, prepare_proxies
 from scenarios.run.servers import modules_to_preload, prepare_servers
 from scenarios.spec.backends import server_names
 from scenarios.spec.model import IncidentSpec
+from scenarios.verdict.stalls import stall_threshold_ns
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import RunFinished
 from scenarios.watch.request import Accepted
@@ -118,7 +121,9 @@ def _prepare_environment(plan: RunPlan, records_dir: Path, stack: ExitStack) -> 
     proxies = prepare_proxies(
         spec.links, plan.params, names, servers.urls, work_dir, stack, servers.peer_addresses_to_proxy
     )
-    return RunEnvironment(records_dir, work_dir, servers, proxies, clock_path)
+    LineFile(records_dir / DELAYS_FILE).close()  # creates the file with the permissions of a record
+    probe = ProbeConfig(str(records_dir / DELAYS_FILE), clock_path, stall_threshold_ns(plan.params.scale))
+    return RunEnvironment(records_dir, work_dir, servers, proxies, clock_path, probe)
 
 
 def _create_work_dir(stack: ExitStack) -> Path:

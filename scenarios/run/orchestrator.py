@@ -37,6 +37,8 @@ from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records.outcome import UnexpectedExit
+from scenarios.records.reader import RUNNER
+from scenarios.run.delay_probe import PROBED_ENTRY_POINT, DelayProbe, ProbeConfig, ProbedLaunch
 from scenarios.run.fault_prompt import FaultPrompt
 from scenarios.run.freeze import RunFreezer
 from scenarios.run.plan import RunPlan
@@ -66,6 +68,7 @@ class RunEnvironment(msgspec.Struct, frozen=True):
     servers: Servers
     proxies: Proxies
     clock_path: str
+    probe: ProbeConfig
 
 
 class _RunEnded(Exception):
@@ -95,6 +98,8 @@ class Orchestrator:
         self._settings = dict(params.settings)
         self._workload = plan.workload
         self._environment = environment
+        self._is_partial = bool(plan.options.without) or plan.options.is_manual
+        self._probe = DelayProbe(RUNNER, environment.probe)
         self._started: set[str] = set()
         self._ready: set[str] = set()
         self._armed: set[str] = set()
@@ -165,6 +170,7 @@ class Orchestrator:
             if signal.getsignal(signum) is not signal.SIG_IGN:  # respect nohup
                 asyncio.get_running_loop().add_signal_handler(signum, self.interrupt)
         asyncio.get_running_loop().set_exception_handler(self._handle_loop_exception)
+        self._probe.start()
         try:
             await self._processes.open(zygote_pid, channel)
             async with asyncio.TaskGroup() as tasks:
@@ -183,10 +189,14 @@ class Orchestrator:
             self._ending = True
             self._ended_ns = now_ns()
             self._record_phase(
-                "ending", done=not self._unfinished_clients(), warnings=self._timeline.describe_ineffective_steps()
+                "ending",
+                done=not self._unfinished_clients(),
+                partial=self._is_partial,
+                warnings=self._timeline.describe_ineffective_steps(),
             )
             clean = await self._processes.close()
             self._environment.servers.close()
+            self._probe.stop()
         if self._failure == ZYGOTE_GONE:
             return f"{ZYGOTE_GONE}: {self._processes.zygote_exit_reason}"
         return self._failure or ("" if clean else "a process did not exit at the end of the run")
@@ -278,7 +288,11 @@ class Orchestrator:
         launch = servers.launch_parameters(
             name, self._environment.proxies.proxied_urls(name, {**servers.urls, **servers.peer_addresses_to_proxy})
         )
-        self._processes.start(name, launch.entry, launch.payload)
+        self._start_probed(name, launch.entry, launch.payload)
+
+    def _start_probed(self, name: str, entry: str, payload: bytes) -> None:
+        launch = ProbedLaunch(name, entry, payload, self._environment.probe)
+        self._processes.start(name, PROBED_ENTRY_POINT, msgspec.msgpack.encode(launch))
 
     def _start_app_process(self, proc: ProcessSpec) -> None:
         self._start_process(
@@ -304,7 +318,7 @@ class Orchestrator:
             scale=self._params.scale,
         )
         self._started.add(name)
-        self._processes.start(name, _PROCESS_ENTRY_POINT, msgspec.msgpack.encode(start))
+        self._start_probed(name, _PROCESS_ENTRY_POINT, msgspec.msgpack.encode(start))
 
     def _restart(self, name: str) -> bool:
         """Start a process again with its data on disk. Return False if it is still running."""
@@ -410,16 +424,19 @@ class Orchestrator:
     async def _wait_for_workload(self) -> None:
         """Wait until all started clients are done and no fault is pending, or until the run's time limit."""
         # Reaching the time limit does not fail the run: the records show what was left undone.
-        ends_ns = now_ns() + round(self._spec.scenario.duration_s * self._params.scale * 1e9)
+        ends_ns = self._unstalled_now_ns() + round(self._spec.scenario.duration_s * self._params.scale * 1e9)
         while (
             (self._unfinished_clients() & self._started or self._timeline.pending_steps)
             and not self._failure
-            and (left_ns := ends_ns - now_ns()) > 0
+            and (left_ns := ends_ns - self._unstalled_now_ns()) > 0
         ):
             self._state_changed.clear()
-            with suppress(TimeoutError):  # after a freeze, some of the run's time may remain
+            with suppress(TimeoutError):  # after a freeze or a stall, some of the run's time may remain
                 async with asyncio.timeout(left_ns / 1e9):
                     await self._state_changed.wait()
+
+    def _unstalled_now_ns(self) -> int:
+        return now_ns() - self._probe.stalled_ns()
 
     def _unfinished_clients(self) -> set[str]:
         """Return the clients that have not finished, including those that have not started."""

@@ -20,7 +20,7 @@ from cluster.text.wrapping import wrap_words
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
-from scenarios.verdict.run_summary import violations_by_rule
+from scenarios.verdict.run_summary import list_stall_notes, violations_by_rule
 
 _LINE_WIDTH = 80
 _NBSP = "\N{NO-BREAK SPACE}"  # joins words that must not be wrapped
@@ -170,6 +170,9 @@ def format_matrix(results: Sequence[RunResult], skipped: Mapping[str, str], tabl
         )
     for settings, reason in skipped.items():
         lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {reason}")
+    for run in results:
+        for note in list_stall_notes(run.outcome):
+            lines += wrap_words(f"! {variant_name(run.run_name)}: {note}", _LINE_WIDTH, next_prefix="  ")
     return "\n".join(lines + (_format_table(table) if table is not None else []))
 
 

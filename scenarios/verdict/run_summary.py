@@ -34,6 +34,8 @@ def format_run(outcome: Outcome) -> str:
     lines += [f"  {_format_settings(outcome.settings)}   seed {outcome.seed}"]
     lines += [f"  manual actions: {', '.join(outcome.format_manual_actions())}"] if outcome.manual_action_log else []
     lines += [f"  ! {problem}" for problem in outcome.problems()]
+    lines += [f"  {outcome.describe_stall()}"] if outcome.stall is not None and outcome.verdict == "PASS" else []
+    lines += [f"  {note}" for note in describe_repeats(outcome)]
     lines += [f"  ▲ {alert.name} fired at {alert.at_s:.1f} s: {alert.message}" for alert in outcome.alerts]
     lines += [f"  {count} × {rule}" for rule, count in violations_by_rule(outcome)]
     for evidence in outcome.violations.evidence[:_VIOLATIONS_SHOWN_MAX]:
@@ -45,6 +47,21 @@ def format_run(outcome: Outcome) -> str:
         lines.append(f"  metrics: {'  '.join(f'{name} {value:g}' for name, value in outcome.metrics.items())}")
     lines.append(f"  records: {outcome.run_dir}")
     return mask_controls_by_line("\n".join(lines))
+
+
+def describe_repeats(outcome: Outcome) -> list[str]:
+    """Describe each earlier attempt that the run replaces."""
+    scales = [*(run.scale for run in outcome.repeated_runs), outcome.scale]
+    return [
+        f"repeated at scale {scale:g} after {run.description}"
+        for run, scale in zip(outcome.repeated_runs, scales[1:], strict=True)
+    ]
+
+
+def list_stall_notes(outcome: Outcome) -> list[str]:
+    """Return what a table of runs says about one run's repeats, and about a stall that may still affect its verdict."""
+    is_in_doubt = outcome.is_explained_by_stall or outcome.verdict in ("VACUOUS", "ERROR")
+    return [*describe_repeats(outcome), *([outcome.describe_stall()] if outcome.stall and is_in_doubt else [])]
 
 
 def format_pair(pair: PairResult) -> str:
@@ -68,7 +85,7 @@ def format_cases(cases: Iterable[CaseResult]) -> str:
         )
         actual = f"{case.outcome.verdict}, {format_count(case.outcome.violations.count, 'violation')}"
         lines.append(f"{_CHECK_MARKS[case.as_expected]} {case.name}: {actual} (expected {expected})")
-        lines.append(f"    {case.reason}")
+        lines += [f"    {note}" for note in (case.reason, *list_stall_notes(case.outcome))]
     return "\n".join(lines)
 
 

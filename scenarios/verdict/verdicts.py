@@ -8,6 +8,8 @@ first of these cases that applies gives the verdict:
 4. VACUOUS: some work did not finish, or a fix is enabled but the records do not show it taking effect.
 5. PASS.
 
+The module `stalls` makes one exception to the second case, for wrong data in a run during which the host stalled.
+
 The verdict is stored in `verdict.json`, together with the SHA-256 of every record file. Later, `verify` can detect a
 modified file and recompute the verdict from the files.
 """
@@ -42,6 +44,7 @@ from scenarios.records.outcome import (
 from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
 from scenarios.verdict.metrics import find_fired_alerts
+from scenarios.verdict.stalls import with_stall
 
 VERDICT_FILE = "verdict.json"
 
@@ -80,7 +83,7 @@ def compute_verdict(
         error_message = error_message or f"the oracle cannot read the records: {type(error).__name__}: {error}"
     coverage = labels_to_keys(params.slug, {**oracle_result.coverage, **oracle_result.fixed, **oracle_result.finished})
     status = _choose_verdict(oracle_result, incident.spec.verdict.max_violations, error_message)
-    return Outcome(
+    outcome = Outcome(
         slug=params.slug,
         variant=params.variant,
         settings=params.settings,
@@ -98,6 +101,10 @@ def compute_verdict(
         alerts=alerts,
         warnings=warnings,
     )
+    try:
+        return with_stall(incident.spec, outcome, records)
+    except (RecordsDamaged, TypeError) as damage:
+        return msgspec.structs.replace(outcome, verdict="ERROR", error=error_message or str(damage))
 
 
 def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str) -> Verdict:

@@ -8,7 +8,9 @@ from typing import Any
 import msgspec
 
 from scenarios.record_writer import GENESIS_HASH, digest, encode
+from scenarios.records.reader import DELAYS_FILE, RUNNER
 
+SECOND_NS = 1_000_000_000
 ORDERS = ("order-1", "order-2")
 TOGGLES = {"fencing": "off", "lock": "redis", "ttl_ms": "1000", "watchdog": "off", "check_before_write": "off"}
 
@@ -43,6 +45,27 @@ def charged(order: str, caller: str, kind: str = "charged") -> dict[str, Any]:
         "caller": caller,
         "request": 1,
     }
+
+
+CHARGED_ONCE = [charged(order, "w2") for order in ORDERS]
+CHARGED_TWICE = CHARGED_ONCE + [charged(order, "w1") for order in ORDERS]
+
+
+def with_delays(root: Path, *delays: tuple[str, float, float], done: bool = True, partial: bool = False) -> Path:
+    """Add delays, each as (process, start, length) in seconds, to a run whose workload lasts from 10 s to 20 s."""
+    lines = [
+        {
+            "process": process,
+            "since_ns": round(at_s * SECOND_NS),
+            "delay_ns": round(duration_s * SECOND_NS),
+            "mono_ns": round((at_s + duration_s) * SECOND_NS),
+        }
+        for process, at_s, duration_s in ((RUNNER, 0, 0), *delays)
+    ]
+    write_lines(root / DELAYS_FILE, lines)
+    ending = {"mono_ns": 20 * SECOND_NS, "phase": "ending", "done": done, "partial": partial}
+    write_lines(root / "phases.jsonl", [{"mono_ns": 10 * SECOND_NS, "phase": "running"}, ending])
+    return root
 
 
 def stale_lock_run(

@@ -84,11 +84,14 @@ def _convert_outcome(outcome: Outcome) -> IncidentReport:
         "VACUOUS": f"the run did not exercise the failure; not met: {'; '.join(unmet)}",
         "ERROR": outcome.error,
     }
+    warnings = [warning.text for warning in outcome.warnings]
+    if outcome.is_explained_by_stall:
+        warnings.append(outcome.describe_stall())
     return IncidentReport(
         verdict=_VERDICTS[outcome.verdict],
         reason=reasons.get(outcome.verdict, ""),
         details=msgspec.json.decode(msgspec.json.encode(outcome)),
-        warnings=tuple(warning.text for warning in outcome.warnings),
+        warnings=tuple(warnings),
         violations=violations,
         metrics=outcome.metrics,
         seed=outcome.seed,

@@ -78,7 +78,7 @@ _RUN_OPTIONS = (
     click.option(
         "--scale",
         type=DecimalNumber(0.1, 20.0),
-        help="Multiply all durations by this factor.  [default: 1, higher on a busy machine]",
+        help="Multiply all durations by this factor.  [default: 1, higher on a busy machine or after a stall]",
     ),
     click.option("--backend", "backends", multiple=True, metavar="NAME=URL", help=_BACKENDS_HELP),
     RUNS_OPTION,

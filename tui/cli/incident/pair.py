@@ -21,7 +21,7 @@ from tui.cli.incident.options import (
     report_unexpected_exits,
     run_options,
 )
-from tui.cli.incident.run_in_series import run_one
+from tui.cli.incident.run_in_series import run_one, run_with_repeats
 from tui.cli.wrapping import output_width, wrap_report
 
 if TYPE_CHECKING:
@@ -51,12 +51,15 @@ def command(
 
     incident = load_incident(slug)
     runs_path = ensure_runs_dir(runs)
+    run_incident = run_with_repeats if scale is None else run_one
     urls, scale = probe_backends(backends, incident.spec, map(incident.spec.variant_settings, VARIANTS), scale)
     seed = choose_seed(seed)
     outcomes: list[Outcome] = []
     for variant in VARIANTS:
         print_progress(f"{slug}: {variant_name(variant)} …")
-        outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), runs_path, is_first=not outcomes))
+        options = RunOptions(variant, (), seed, scale, urls)
+        outcomes.append(run_incident(incident, options, runs_path, is_first=not outcomes))
+        scale = max(scale, outcomes[-1].scale)
     pair = compare_pair(incident.spec, *outcomes)
     differing = _compare_records(incident.spec, outcomes)
 

@@ -17,6 +17,7 @@ from tui.cli.incident.options import (
     report_unexpected_exits,
     run_options,
 )
+from tui.cli.incident.run_in_series import run_one, run_with_repeats
 from tui.cli.wrapping import wrap_report
 
 
@@ -62,7 +63,7 @@ def command(
     """
     from scenarios.catalog import load_incident
     from scenarios.records.outcome import outcome_without_run, variant_name
-    from scenarios.run.runner import RunOptions, run
+    from scenarios.run.runner import RunOptions
     from scenarios.spec.backends import needed_backends
     from scenarios.spec.settings import resolve_settings
     from scenarios.verdict.run_summary import format_run
@@ -83,6 +84,7 @@ def command(
         if watch
         else [resolved_settings]
     )
+    may_repeat = scale is None
     try:
         urls, scale = probe_backends(backends, incident.spec, settings_per_run, scale)
     except EnvironmentFailed as error:
@@ -105,10 +107,11 @@ def command(
     if lines:
         from tui.cli.incident.run_lines import run_with_announcements
 
-        return run_with_announcements(slug, options, ensure_runs_dir(runs))
+        return run_with_announcements(slug, options, ensure_runs_dir(runs), may_repeat=may_repeat)
     if not as_json:
         print_progress(f"{slug}: {variant_name(variant)} …")
-    outcome = run(incident, options, ensure_runs_dir(runs))
+    run_incident = run_with_repeats if may_repeat else run_one
+    outcome = run_incident(incident, options, ensure_runs_dir(runs), is_first=True)
     print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
     if as_json:
         report_unexpected_exits([outcome])

@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from scenarios.records.outcome import Outcome
 from scenarios.watch.request import RunOptions
 from scenarios.watch.run_view import RunView
 from scenarios.watch.window import is_window_open
+from tui.cli.incident.run_in_series import Repeats
 from tui.cli.incident.watch_summary import summarize_session
 from tui.cli.lab.lines import print_line
 from tui.modes.incidents.panes.progress_text import describe_progress
@@ -48,12 +50,16 @@ def _identify_run_state(run: RunView) -> tuple[object, ...]:
     )
 
 
-def run_with_announcements(slug: str, options: RunOptions, runs_dir: Path) -> int:
+def run_with_announcements(slug: str, options: RunOptions, runs_dir: Path, *, may_repeat: bool = False) -> int:
     """Run an incident with live announcements, and return the exit code of its verdict."""
-    return asyncio.run(_run_and_announce(slug, options, runs_dir))
+    repeats = Repeats(options)
+    while True:
+        code, outcome = asyncio.run(_run_and_announce(slug, repeats.options, runs_dir))
+        if not (may_repeat and outcome and outcome.is_explained_by_stall and repeats.prepare_next(outcome)):
+            return code
 
 
-async def _run_and_announce(slug: str, options: RunOptions, runs_dir: Path) -> int:
+async def _run_and_announce(slug: str, options: RunOptions, runs_dir: Path) -> tuple[int, Outcome | None]:
     announcer = RunAnnouncer(options.variant)
     incident_runs = IncidentRuns(
         runs_dir,
@@ -72,4 +78,4 @@ async def _run_and_announce(slug: str, options: RunOptions, runs_dir: Path) -> i
     lines, code = summarize_session(slug, incident_runs.latest_runs)
     for line in "\n".join(lines).splitlines():
         print_line(spell_out_symbols(line.strip()))
-    return code
+    return code, incident_runs.latest_runs.get((slug, options.variant), RunView()).outcome

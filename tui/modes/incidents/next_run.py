@@ -29,12 +29,12 @@ def seed_to_reuse(view: IncidentView, variants: Sequence[str]) -> int:
 
 
 def retry_time_scale(view: IncidentView) -> float:
-    """Return the factor by which to stretch all timers when retrying runs that timed out, or 0 if none did."""
+    """Return the factor by which to stretch all timers when retrying runs that timed out or stalled, or else 0."""
     return max(
         (
             retry_scale(run.description.scale)
             for run in view.runs.values()
-            if run.timed_out and run.description is not None
+            if run.description is not None and (run.timed_out or (run.outcome and run.outcome.is_explained_by_stall))
         ),
         default=0.0,
     )

@@ -105,7 +105,8 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> S
         return f"Fixed run: {message[0].lower()}{message[1:]}", style
     if fixed.verdict == "FAIL":
         failed = f"The fixed run {'also ' if broken.verdict == 'FAIL' else ''}{_describe_result(fixed)}"
-        return f"{failed}, which is unexpected: this machine may be overloaded. Press v to rerun both.", "warn"
+        cause = fixed.describe_stall() or "this machine may be overloaded"
+        return f"{failed}, which is unexpected: {cause}. Press v to rerun both.", "warn"
     return None
 
 
@@ -194,6 +195,8 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             "You skipped the fault, and the run had no violations. Press v to run both variants with the fault.",
             "text",
         )
+    if outcome.stall is not None and outcome.stall.explains_verdict:
+        return f"Inconclusive: {outcome.stall.description}. Press v to retry with more time.", "warn"
     if run.timed_out:
         return (
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
