@@ -24,6 +24,8 @@ hypothesis.settings.load_profile("faultline")
 
 # With Python's default of 700 allocations, garbage collection takes a fifth of the CPU time of the dashboard tests.
 _GC_THRESHOLD = 50_000
+_PLAN_FILE = "plan.json"
+_SCHEDULER = pytest.StashKey[workers.StagedScheduling]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -79,7 +81,17 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Scheduling | None:
-    return workers.ByKind(config, log) if config.getoption("dist") == "load" else None
+    if config.getoption("dist") != "load":
+        return None
+    plan_path = config._tmp_path_factory.getbasetemp() / _PLAN_FILE
+    config.stash[_SCHEDULER] = workers.StagedScheduling(config, log, plan_path)
+    return config.stash[_SCHEDULER]
+
+
+@pytest.hookimpl(tryfirst=True)  # before the worker reports its collection
+def pytest_collection_finish(session: pytest.Session) -> None:
+    if getattr(session.config, "workerinput", {}).get("workerid") == "gw0":
+        workers.write_plan(Path(session.config.option.basetemp).with_name(_PLAN_FILE), session.items)
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -88,8 +100,10 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
             programs.require(name)
 
 
-def pytest_sessionstart() -> None:
-    workers.lower_priority_if_cpu_bound()
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if _SCHEDULER in config.stash:
+        for line in config.stash[_SCHEDULER].describe_stages():
+            terminalreporter.write_line(line)
 
 
 @pytest.fixture(scope="session")

@@ -25,7 +25,6 @@ def selected(options, arguments):
         make_item("plain"),
         make_item("matrix", "exhaustive"),
         make_item("slow", "slow"),
-        make_item("daily", "slow", EACH_THIRD=True),
         make_item("third0", "slow", SLUG=slug_in[0]),
         make_item("third1", "slow", SLUG=slug_in[1]),
     ]
@@ -41,9 +40,9 @@ def selected(options, arguments):
         ({"--exhaustive": True}, [], "plain matrix"),
         ({}, ["tests/test_x.py"], "plain matrix"),
         ({}, ["tests/test_x.py::slow"], "plain matrix slow"),
-        ({"--third": "0"}, [], "plain matrix daily third0"),
-        ({"--third": "1", "--all": True}, [], "plain matrix slow daily third1"),
-        ({"--all": True}, [], "plain matrix slow daily third0 third1"),
+        ({"--third": "0"}, [], "plain matrix third0"),
+        ({"--third": "1", "--all": True}, [], "plain matrix slow third1"),
+        ({"--all": True}, [], "plain matrix slow third0 third1"),
     ],
 )
 def test_options_select_tiers(options, arguments, expected):

@@ -1,101 +1,129 @@
-"""The scheduler runs every test once, on a worker of its kind, and leaves no worker idle while tests remain."""
+"""The scheduler runs every test once, stage by stage, and keeps a group on one worker."""
 
-from __future__ import annotations
-
+import json
+import os
+import random
+import subprocess
+import sys
 from types import SimpleNamespace
 
+import pytest
 from xdist.remote import Producer
 
 from scenarios.catalog import load_specs
 from tests.scenarios.faultline_runs import ROOT
-from tests.thirds import assign_thirds, select_incidents
-from tests.workers import CPU_WORKERS, FIRST, LABS, ByKind
+from tests.thirds import select_incidents
+from tests.workers import CONCURRENCY, LONG_MODULES, Stage, StagedScheduling
 
 
 class Worker:
-    """A fake xdist worker. `given` lists the tests that it was sent, in order."""
+    """A fake xdist worker."""
 
-    def __init__(self, number: int) -> None:
-        self.gateway = SimpleNamespace(id=f"gw{number}")
-        self.given: list[int] = []
+    def __init__(self):
+        self.gateway = SimpleNamespace(id="gw")
+        self.queue = []
+        self.finished = []
         self.shutting_down = False
 
-    def send_runtest_some(self, tests: list[int]) -> None:
-        self.given += tests
+    def send_runtest_some(self, tests):
+        self.queue += tests
 
-    def shutdown(self) -> None:
+    def shutdown(self):
         self.shutting_down = True
 
-
-COMPUTE = [f"tests/tui/test_{i}.py::test" for i in range(4)]
-WAIT = [f"tests/scenarios/test_{i}.py::test" for i in range(4)]
-ALONE = [f"tests/scenarios/election/test_election_storm.py::test_{i}" for i in range(3)]
-
-
-def scheduled(workers: list[Worker], tests: list[str]) -> ByKind:
-    config = SimpleNamespace(getvalue=lambda _: ["popen"] * len(workers), getoption=lambda _: None)
-    scheduler = ByKind(config, Producer("tests", enabled=False))
-    for worker in workers:
-        scheduler.add_node(worker)
-    for worker in workers:
-        scheduler.add_node_collection(worker, tests)
-    scheduler.schedule()
-    return scheduler
+    @property
+    def is_running(self):
+        return len(self.queue) + self.shutting_down > 1
 
 
-def run_all(workers: list[Worker], tests: list[str]) -> list[list[str]]:
-    """Return the tests that each worker runs if all tests take equally long."""
-    scheduler = scheduled(workers, tests)
-    done = [0 for _ in workers]
-    while scheduler.has_pending:
-        before = sum(done)
-        for i, worker in enumerate(workers):
-            # A worker starts its last queued test only once it has another, or is shutting down.
-            if done[i] + 1 < len(worker.given) + worker.shutting_down:
-                done[i] += 1
-                scheduler.mark_test_complete(worker, worker.given[done[i] - 1])
-        assert sum(done) > before, "all wait, and there is work"
-    assert all(worker.shutting_down for worker in workers)
-    return [[tests[i] for i in worker.given] for worker in workers]
+@pytest.fixture
+def start(tmp_path, monkeypatch):
+    monkeypatch.setitem(CONCURRENCY, Stage.DETERMINISTIC, 2)
+    monkeypatch.setitem(CONCURRENCY, Stage.PROCESSES, 3)
+
+    def start_scheduler(plan, worker_count):
+        (tmp_path / "plan").write_text(json.dumps(plan))
+        config = SimpleNamespace(getvalue=lambda _: ["popen"] * worker_count, getoption=lambda _: None)
+        scheduler = StagedScheduling(config, Producer("tests", enabled=False), tmp_path / "plan")
+        for worker in [Worker() for _ in range(worker_count)]:
+            scheduler.add_node(worker)
+            scheduler.add_node_collection(worker, [f"test{number}" for number in range(len(plan))])
+        scheduler.schedule()
+        return scheduler
+
+    return start_scheduler
 
 
-def test_workers_get_tests_of_their_kind() -> None:
-    computing, waiting, last = run_all(
-        [Worker(0), Worker(CPU_WORKERS), Worker(CPU_WORKERS + 1)], [*ALONE, *WAIT, *COMPUTE, FIRST[0]]
-    )
-    assert computing[:5] == [FIRST[0], *COMPUTE]
-    assert set(waiting) <= set(WAIT)
-    assert last[-3:] == ALONE
+def run_all(scheduler, choose=lambda running: min(running, key=lambda worker: len(worker.finished))):
+    """Finish one running test at a time. Return the tests that were running at each step."""
+    steps = []
+    while not scheduler.tests_finished:
+        running = [worker for worker in scheduler.nodes if worker.is_running]
+        assert running, "all workers wait, although tests remain"
+        steps.append([worker.queue[0] for worker in running])
+        worker = choose(running)
+        worker.finished.append(worker.queue.pop(0))
+        scheduler.mark_test_complete(worker, worker.finished[-1])
+    return steps
 
 
-def test_each_test_runs_once_for_any_worker_count() -> None:
-    everything = [*ALONE, *WAIT, *COMPUTE]
-    for count in range(1, 6):
-        for first in range(len(everything)):
-            ran = run_all([Worker(i) for i in range(count)], everything[first:])
-            assert sorted(test for tests in ran for test in tests) == sorted(everything[first:])
+def test_each_test_runs_once_in_stage_order_and_within_the_limit(start):
+    rng = random.Random(1)
+    for _ in range(300):
+        plan = [(rng.choice(list(Stage)), rng.choice("abc")) for _ in range(rng.randrange(12))]
+        scheduler = start(plan, rng.randint(1, 5))
+        steps = run_all(scheduler, rng.choice)
+        assert sorted(test for worker in scheduler.nodes for test in worker.finished) == list(range(len(plan)))
+        for stage, step in zip(sorted(stage for stage, _ in plan), steps, strict=True):
+            assert {plan[test][0] for test in step} == {stage}
+            assert len(step) <= CONCURRENCY[stage]
 
 
-def test_listed_paths_and_tests_exist() -> None:
-    assert all((ROOT / folder).is_dir() for folder in LABS)
-    for test in FIRST:
-        file, _, name = test.partition("::")
-        assert f"def {name}(" in (ROOT / file).read_text(encoding="utf-8")
+def test_workers_take_whole_groups_and_fill_each_stage(start):
+    groups = [(1, "a"), (1, "b"), (2, "c"), (2, "d"), (2, "e")]
+    plan = [group for group in groups for _ in range(6)]
+    steps = ["".join(sorted(plan[test][1] for test in step)) for step in run_all(start(plan, 3))]
+    assert steps[:10] == ["ab"] * 10
+    assert steps[12] == "cde"
 
 
-def test_every_incident_has_its_third() -> None:
-    assert set(assign_thirds()) == {card.slug for card in load_specs()}
-    assert sorted(slug for third in "012" for slug, turn in select_incidents(third).items() if turn) == sorted(
-        assign_thirds()
-    )
+def test_queued_test_of_a_crashed_worker_is_reassigned(start):
+    scheduler = start([(1, "a")] * 6 + [(2, "b")], 2)
+    crashed, survivor = scheduler.nodes
+    assert scheduler.remove_node(crashed) == "test0"
+    run_all(scheduler)
+    assert sorted(survivor.finished) == [1, 2, 3, 4, 5, 6]
 
 
-def test_queued_tests_of_crashed_worker_are_reassigned() -> None:
-    workers = [Worker(0), Worker(1)]
-    scheduler = scheduled(workers, COMPUTE)
-    assert scheduler.remove_node(workers[0]) == COMPUTE[workers[0].given[0]]
-    for test in list(workers[1].given):
-        scheduler.mark_test_complete(workers[1], test)
-    while scheduler.has_pending:
-        scheduler.mark_test_complete(workers[1], workers[1].given[-len(scheduler.node2pending[workers[1]])])
-    assert sorted([workers[0].given[0], *workers[1].given]) == list(range(len(COMPUTE)))
+STAGED_TESTS = """
+import pathlib, pytest
+
+@pytest.mark.processes
+@pytest.mark.parametrize("number", range(3))
+def test_second(number):
+    assert len(list(pathlib.Path().glob("done-*"))) == 5
+
+@pytest.mark.parametrize("number", range(5))
+def test_first(number):
+    pathlib.Path(f"done-{number}").touch()
+"""
+
+
+@pytest.mark.exhaustive
+def test_real_xdist_runs_and_reports_both_stages(tmp_path):
+    (tmp_path / "test_staged.py").write_text(STAGED_TESTS)
+    command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", "-n", "3", "--basetemp", tmp_path / "temp"]
+    environment = os.environ | {"PYTHONPATH": str(ROOT)}
+    done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
+    assert "stage 1 (deterministic): 5 tests" in done.stdout
+    assert "stage 2 (processes): 3 tests" in done.stdout
+
+
+def test_long_modules_exist():
+    assert all((ROOT / module).is_file() for module in LONG_MODULES)
+
+
+def test_every_incident_is_in_exactly_one_third():
+    selected = [slug for third in "012" for slug, is_selected in select_incidents(third).items() if is_selected]
+    assert sorted(selected) == sorted(spec.slug for spec in load_specs())

@@ -1,14 +1,14 @@
-"""Divides the incidents into three groups whose slow tests take about equally long. CI runs one group per day."""
+"""Divides the incidents into three groups whose slow tests take about equally long."""
 
 from __future__ import annotations
 
 import datetime as dt
 
 from scenarios.catalog import load_incident, load_specs
-from tests.workers import WAITING_WORKERS
 
 # Runs per incident besides its metamorphic cases: both variants, no faults, no workload, and one with an extra fault.
 RUNS = 5
+_CONCURRENT_RUNS = 3  # fixed, so that the groups are the same on every machine
 
 
 def select_incidents(third: str | None) -> dict[str, bool]:
@@ -37,5 +37,5 @@ def _duration_s(slug: str) -> float:
     return (
         scenario.duration_s
         * (RUNS + len(incident.workload_module.METAMORPHIC))
-        / (1 if scenario.must_run_alone else WAITING_WORKERS)
+        / (1 if scenario.must_run_alone else _CONCURRENT_RUNS)
     )

@@ -6,8 +6,8 @@
 | `exhaustive` | with `--exhaustive`, `--third`, `--all` or `-m`, or when paths are given    |
 | `slow`       | with `--all` or `-m`, when its id is given, or when `--third` selects it    |
 
-`--third` selects the slow tests of a third of the incidents, and those of modules that set `EACH_THIRD`. Together with
-`--all`, it leaves out only the slow tests of the other incidents.
+`--third` selects the slow tests of a third of the incidents. Together with `--all`, it leaves out only the slow tests
+of the other incidents. CI uses `--exhaustive`.
 """
 
 from __future__ import annotations
@@ -50,8 +50,6 @@ class Selection(NamedTuple):
             return True
         if item.get_closest_marker("slow") is None:
             return self.exhaustive or item.get_closest_marker("exhaustive") is None
-        if self.incidents and getattr(item.module, "EACH_THIRD", False):
-            return True
         return self.incidents.get(_incident_slug(item), self.slow)
 
 

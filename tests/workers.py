@@ -1,18 +1,22 @@
-"""Assigns tests to xdist workers: one CPU-bound worker per core, and a few for tests that wait for real processes.
+"""Runs the tests in two stages: first the deterministic ones, then those with real processes in real time.
+
+The first stage keeps every core busy. The second mostly waits, and leaves CPU time for its processes to run on time.
 
 Invariants:
-- CPU-bound workers run at a lower priority, so that the processes of timing-sensitive tests are scheduled on time.
-- Incidents that must run alone all go to the last worker, because any other worker would only wait for their lock.
-- A worker is sent a test just before it runs it. It holds one more, because xdist does not start a test otherwise.
+- No test of the second stage starts before the first stage has ended.
+- The tests of a *group* share their set-up: a module's fixtures or an incident's runs. A group stays on one worker,
+  unless another worker has nothing else to do.
 """
 
 from __future__ import annotations
 
+import json
 import os
-from bisect import bisect_left
-from collections.abc import Iterable
+import time
+from collections import deque
 from enum import IntEnum
 from functools import cache
+from pathlib import Path
 
 import pytest
 from xdist.remote import Producer
@@ -23,118 +27,135 @@ from scenarios.catalog import load_specs
 
 _CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 # Each worker spends several seconds on collection, so more than this gain nothing.
-CPU_WORKERS_MAX = 8
-CPU_WORKERS = max(2, min(CPU_WORKERS_MAX, _CORES))
-WAITING_WORKERS = 3
-_NICENESS = 3  # gives a process half the CPU share of one with niceness 0
-_QUEUED_TESTS = 2
-
-# The longest tests, and those that build files for others.
-FIRST = (
-    "tests/e2e/test_compile.py::test_sweeps_are_the_same_compiled_or_not",
-    "tests/architecture/test_static.py::test_mypy_finds_nothing",
-)
-# Directories whose tests mostly wait for real processes.
-LABS = (
-    "tests/api/",
-    "tests/cluster/backends/",
-    "tests/cluster/node/",
-    "tests/cluster/processes/",
-    "tests/cluster/supervisor/",
-    "tests/e2e/",
-    "tests/macos/",
-    "tests/tui/tools/bench/",
-)
+_WORKERS_MAX = 8
 
 
-class Kind(IntEnum):
-    FIRST = 0
-    COMPUTES = 1
-    RUNS = 2  # incident runs that can overlap
-    ALONE = 3  # incident runs that must not overlap
-    LABS = 4
+class Stage(IntEnum):
+    DETERMINISTIC = 1
+    PROCESSES = 2
 
 
-_CPU_WORKER_KINDS = (Kind.FIRST, Kind.COMPUTES, Kind.LABS, Kind.RUNS)
-_WAITING_WORKER_KINDS = (Kind.RUNS, Kind.LABS)
-_LAST_WORKER_KINDS = (Kind.RUNS, Kind.ALONE, Kind.LABS, Kind.FIRST, Kind.COMPUTES)
+CONCURRENCY = {Stage.DETERMINISTIC: min(_WORKERS_MAX, _CORES), Stage.PROCESSES: min(_WORKERS_MAX, _CORES + 1)}
+# The group of all incidents that must not overlap with another. On several workers, they would wait for each other.
+_ALONE = "alone"
+# The longest groups. If one started late, the other workers would be idle at the end of its stage.
+LONG_MODULES = ("tests/e2e/test_compile.py", "tests/architecture/test_static.py")
 
 
 def count(config: pytest.Config) -> int:
     """Return the number of workers. Given paths, start only two, because each worker must first collect the tests."""
-    if config.args_source is pytest.Config.ArgsSource.ARGS:
-        return 2
-    slow = any(config.getoption(name) for name in ("--all", "--third", "-m"))
-    return CPU_WORKERS + (WAITING_WORKERS if slow else 1)
+    return 2 if config.args_source is pytest.Config.ArgsSource.ARGS else max(CONCURRENCY.values())
 
 
-def lower_priority_if_cpu_bound() -> None:
-    """Lower the priority of a CPU-bound worker and of the processes that it starts."""
-    if _number(os.environ.get("PYTEST_XDIST_WORKER", f"gw{CPU_WORKERS}")) < CPU_WORKERS:
-        os.nice(_NICENESS)
+def write_plan(path: Path, items: list[pytest.Item]) -> None:
+    """Write each test's stage and group for the scheduler, to which xdist passes only the ids."""
+    path.write_text(json.dumps([_classify(item) for item in items]))
 
 
-def _number(worker: str) -> int:
-    return int(worker.removeprefix("gw"))
-
-
-def kind(test: str) -> Kind:
-    """Classify a test by its id, which is all that the scheduler knows about it."""
-    if test in FIRST:
-        return Kind.FIRST
-    if test.startswith(("tests/scenarios/", "tests/macos/test_runs.py::test_pair")):
-        return Kind.ALONE if any(slug in test.replace("_", "-") for slug in _alone()) else Kind.RUNS
-    return Kind.LABS if test.startswith(LABS) and not test.startswith("tests/e2e/test_compile.py") else Kind.COMPUTES
+def _classify(item: pytest.Item) -> tuple[Stage, str]:
+    module = item.nodeid.partition("::")[0]
+    if "real_runs" in item.fixturenames:
+        name = item.nodeid.replace("_", "-")
+        return Stage.PROCESSES, next((group for slug, group in _group_by_slug().items() if slug in name), module)
+    is_real_time = item.get_closest_marker("processes") or item.get_closest_marker("terminal")
+    return Stage.PROCESSES if is_real_time else Stage.DETERMINISTIC, module
 
 
 @cache
-def _alone() -> tuple[str, ...]:
-    return tuple(card.slug for card in load_specs() if card.scenario.must_run_alone)
+def _group_by_slug() -> dict[str, str]:
+    return {spec.slug: _ALONE if spec.scenario.must_run_alone else spec.slug for spec in load_specs()}
 
 
-class ByKind(LoadScheduling):
-    """An xdist scheduler that gives each worker the tests of its kind. `pending` is sorted by kind."""
+class StagedScheduling(LoadScheduling):
+    """The xdist scheduler.
 
-    def __init__(self, config: pytest.Config, log: Producer) -> None:
+    A worker starts a test only when it knows the next one, or is told to shut down. A worker with one queued test is
+    therefore waiting, and the scheduler starts that test by sending another.
+    """
+
+    def __init__(self, config: pytest.Config, log: Producer, plan_path: Path) -> None:
         super().__init__(config, log)
-        self._kinds: list[Kind] = []
+        self._plan_path = plan_path
+        self._plan: list[tuple[Stage, str]] = []
+        self._unsent: dict[Stage, dict[str, deque[int]]] = {stage: {} for stage in Stage}
+        self._began_s: dict[Stage, float] = {}
+
+    @property
+    def has_pending(self) -> bool:
+        return any(self._unsent.values()) or any(self.node2pending.values())
+
+    @property
+    def tests_finished(self) -> bool:
+        return self.collection_is_completed and not self.has_pending
 
     def schedule(self) -> None:
         if self.collection is None and self._check_nodes_have_same_collection():
             self.collection = next(iter(self.node2collection.values()))
-            self._kinds = [kind(test) for test in self.collection]
-            self._add(range(len(self.collection)))
-        for node in self.nodes:
-            self.check_schedule(node)
+            self._plan = [(Stage(stage), group) for stage, group in json.loads(self._plan_path.read_text())]
+            first = (_ALONE, *LONG_MODULES)
+            self._add(sorted(range(len(self.collection)), key=lambda test: self._plan[test][1] not in first))
+        self._start_tests(self.nodes)
+
+    def check_schedule(self, node: WorkerController, duration: float = 0) -> None:
+        self._start_tests([node, *self.nodes])  # `node` has just finished a test, and has its group's set-up
 
     def remove_node(self, node: WorkerController) -> str | None:
         """Reassign a worker's queued tests. Return the test in which the worker crashed, if any."""
         crashed, *left = self.node2pending.pop(node) or [None]
         self._add(left)
-        for other in self.nodes:
-            self.check_schedule(other)
-        return None if crashed is None or self.collection is None else self.collection[crashed]
+        self._start_tests(self.nodes)
+        return None if crashed is None else self.collection[crashed]
 
-    def _add(self, tests: Iterable[int]) -> None:
-        self.pending = sorted([*self.pending, *tests], key=self._kinds.__getitem__)
+    def describe_stages(self) -> list[str]:
+        """Return the size and duration of each stage that has run."""
+        lines = []
+        for stage, began_s in self._began_s.items():
+            duration_s = self._began_s.get(stage + 1, time.monotonic()) - began_s
+            tests = sum(planned is stage for planned, _ in self._plan)
+            lines.append(f"stage {stage.value} ({stage.name.lower()}): {tests} tests in {duration_s:.0f} s")
+        return lines
 
-    def check_schedule(self, node: WorkerController, duration: float = 0) -> None:
-        while not node.shutting_down and len(self.node2pending[node]) < _QUEUED_TESTS:
-            if (at := self._next(node)) is None:
-                node.shutdown()  # after its queued tests
-            else:
-                test = self.pending.pop(at)
-                self.node2pending[node].append(test)
-                node.send_runtest_some([test])
+    def _add(self, tests: list[int]) -> None:
+        for test in tests:
+            stage, group = self._plan[test]
+            self._unsent[stage].setdefault(group, deque()).append(test)
 
-    def _next(self, node: WorkerController) -> int | None:
-        """Return the index in `pending` of the worker's next test."""
-        number = _number(node.gateway.id)
-        kinds = _CPU_WORKER_KINDS if number < CPU_WORKERS else _WAITING_WORKER_KINDS
-        if number == max(_number(other.gateway.id) for other in self.nodes):
-            kinds = (*kinds, *_LAST_WORKER_KINDS) if number < CPU_WORKERS else _LAST_WORKER_KINDS
-        for wanted in kinds:
-            at = bisect_left(self.pending, wanted, key=self._kinds.__getitem__)
-            if at < len(self.pending) and self._kinds[self.pending[at]] == wanted:
-                return at
-        return None
+    def _start_tests(self, nodes: list[WorkerController]) -> None:
+        for node in nodes:
+            queue = self.node2pending[node]
+            if self.collection is None or node not in self.node2collection or node.shutting_down:
+                continue
+            if not queue and self._may_start(self._current_stage()):
+                self._send_next(node)
+            if len(queue) == 1 and self._may_start(stage := self._plan[queue[0]][0]):
+                self._began_s.setdefault(stage, time.monotonic())
+                self._send_next(node)
+
+    def _current_stage(self) -> Stage:
+        queued = [self._plan[queue[0]][0] for queue in self.node2pending.values() if queue]
+        return min(queued or [stage for stage in Stage if self._unsent[stage]], default=Stage.PROCESSES)
+
+    def _may_start(self, stage: Stage) -> bool:
+        running = sum(len(queue) + node.shutting_down > 1 for node, queue in self.node2pending.items())
+        return stage is self._current_stage() and running < CONCURRENCY[stage]
+
+    def _send_next(self, node: WorkerController) -> None:
+        stage = next((stage for stage in Stage if self._unsent[stage]), None)
+        if stage is None:
+            node.shutdown()  # after its queued test
+            return
+        groups = self._unsent[stage]
+        group = self._choose_group(node, stage)
+        test = groups[group].popleft()
+        if not groups[group]:
+            del groups[group]
+        self.node2pending[node].append(test)
+        node.send_runtest_some([test])
+
+    def _choose_group(self, node: WorkerController, stage: Stage) -> str:
+        """Return the worker's current group, or else the first that no worker has, or else the last."""
+        groups = self._unsent[stage]
+        current = {worker: self._plan[queue[-1]][1] for worker, queue in self.node2pending.items() if queue}
+        if current.get(node) in groups:
+            return current[node]
+        return next((group for group in groups if group not in current.values()), next(reversed(groups)))

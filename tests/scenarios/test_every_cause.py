@@ -20,10 +20,16 @@ from scenarios.records import Records
 from scenarios.spec.causes import cause_names, parse_assignments, spec_for_cause
 from scenarios.verdict.metrics import replay_alerts
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 
+IN_CI = "idempotency-key-collision"  # the shortest incident
 CAUSES = [
-    pytest.param(card, cause.name, id=f"{card.slug}-{cause.name}")
+    pytest.param(
+        card,
+        cause.name,
+        id=f"{card.slug}-{cause.name}",
+        marks=pytest.mark.exhaustive if card.slug == IN_CI else pytest.mark.slow,
+    )
     for card in load_specs()
     for cause in card.drill.causes
 ]
@@ -100,25 +106,21 @@ def test_evidence_differs_from_every_sibling(card, name, real_runs):
         assert only_here or only_there, sibling.drill.cause_name
 
 
-# Without a parameter named `card`, these run only with `--all`. They need runs of their own, or an idle machine.
-each_cause_outside_the_rotation = pytest.mark.parametrize(("original", "name"), CAUSES)
-
-
-@each_cause_outside_the_rotation
-def test_fix_serves_enough_requests_for_a_clean_batch(original, name, real_runs):
-    spec = spec_for_cause(original, name)
+@each_cause
+def test_fix_serves_enough_requests_for_a_clean_batch(card, name, real_runs):
+    spec = spec_for_cause(card, name)
     assert served_share(spec, run(real_runs, spec, spec.drill.active_cause.fix)) >= SERVED_MIN
 
 
-@each_cause_outside_the_rotation
-def test_service_is_healthy_before_the_releases(original, name, real_runs):
-    spec = spec_for_cause(original, name)
+@each_cause
+def test_service_is_healthy_before_the_releases(card, name, real_runs):
+    spec = spec_for_cause(card, name)
     cause = spec.drill.active_cause
     outcome = run(real_runs, spec, (*cause.previous, *cause.innocent), spec_sections_omitted_in_baseline(spec))
     assert has_no_violations(outcome), outcome.violations.by_rule
 
 
-@each_cause_outside_the_rotation
-def test_rolling_back_the_innocent_releases_does_not_help(original, name, real_runs):
-    spec = spec_for_cause(original, name)
+@each_cause
+def test_rolling_back_the_innocent_releases_does_not_help(card, name, real_runs):
+    spec = spec_for_cause(card, name)
     assert run(real_runs, spec, spec.drill.active_cause.innocent).verdict == "FAIL"

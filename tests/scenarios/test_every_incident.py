@@ -3,13 +3,13 @@
 Under the same faults, the broken variant fails with enough violations and the fixed variant passes. A run without
 faults or workload is vacuous, every metamorphic case holds, and verification succeeds only on unmodified files.
 
-The pairs of the shortest incidents run with the ordinary tests, for at most a minute; the rest is slow.
+CI runs every pair, and the other runs of the shortest incident. That incident's pair is also among the default tests.
 """
 
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -33,43 +33,28 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.tampering import rechained, tampered_versions
 
-QUICK_S = 60.0
+QUICK = "idempotency-key-collision"
 VARIANTS = ("broken", "canonical")
 CARDS = load_specs()
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 
 
-def _quick() -> set[str]:
-    """Return the shortest incidents whose pairs fit in the time budget, at their maximum durations."""
-    left_s, found = QUICK_S, set()
-    for card in sorted(
-        (card for card in CARDS if not card.scenario.must_run_alone),
-        key=lambda card: (card.scenario.duration_s, card.scenario.number),
-    ):
-        left_s -= card.scenario.duration_s * len(VARIANTS)
-        if left_s < 0:
-            break
-        found.add(card.slug)
-    return found
-
-
-def _marks(slug: str, *, quick: Iterable[str] = ()) -> list[pytest.MarkDecorator]:
-    return [] if slug in quick else [pytest.mark.slow]
+def _tier(card: IncidentSpec) -> pytest.MarkDecorator:
+    return pytest.mark.exhaustive if card.slug == QUICK else pytest.mark.slow
 
 
 each_pair = pytest.mark.parametrize(
-    "card", [pytest.param(card, id=card.slug, marks=_marks(card.slug, quick=_quick())) for card in CARDS]
+    "card",
+    [pytest.param(card, id=card.slug, marks=() if card.slug == QUICK else pytest.mark.exhaustive) for card in CARDS],
 )
-each_card = pytest.mark.parametrize(
-    "card", [pytest.param(card, id=card.slug, marks=_marks(card.slug)) for card in CARDS]
-)
+each_card = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug, marks=_tier(card)) for card in CARDS])
 
 
 def _cases() -> Iterator[object]:
     for card in CARDS:
         for wanted in load_incident(card.slug).workload_module.METAMORPHIC:
-            yield pytest.param(card, wanted, id=f"{card.slug}-{wanted.name.replace(' ', '-')}", marks=_marks(card.slug))
+            yield pytest.param(card, wanted, id=f"{card.slug}-{wanted.name.replace(' ', '-')}", marks=_tier(card))
 
 
 @each_pair
