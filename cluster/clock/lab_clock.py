@@ -50,6 +50,11 @@ class LabClock:
         # A node reads the clock on every step, and nearly always hits this cache.
         self._real_time_entry = _NO_ENTRY, 0, 0
 
+    @property
+    def speed_changes(self) -> int:
+        """How often the clock has stopped, resumed or changed its speed."""
+        return self._words[0]
+
     def now(self, machine_us: Micros) -> Micros:
         """Convert a fresh reading of the machine clock to lab time."""
         # The machine clock is read before the page, so lab time cannot decrease even if this process is paused between

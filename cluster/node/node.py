@@ -41,6 +41,7 @@ from cluster.node.segments import SegmentedLog
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
+from cluster.processes.scheduling_delay import report_delays
 from cluster.telemetry.control import (
     MembersChanged,
     ResumeNodes,
@@ -74,6 +75,7 @@ class Node:
         self._forgotten = spec.forgotten
         self._is_recording = spec.tracing
         self._breakpoints = SetBreakpoints(())
+        self._lab_clock: LabClock
         self._driver: Driver | None = None
         self._storage: Storage | None = None
         self._transport: Transport | None = None
@@ -87,7 +89,9 @@ class Node:
                 voters = self.spec.voters if self.spec.node in self.spec.voters else ()
                 self._transport.dial(tasks, (voter for voter in voters if voter != self.spec.node))
                 states = tasks.create_task(self._report_states(), name="states")
+                delays = tasks.create_task(report_delays(self.spec.node, self._lab_clock, self._control.queue_event))
                 code = await self.ended
+                delays.cancel()
                 states.cancel()
                 self._transport.stop_dialing()
                 if code == EXIT_OK and self._storage is not None and self._driver is not None:
@@ -106,7 +110,7 @@ class Node:
         """
         spec = self.spec
         await connect(self._control, spec.control_path, spec.epoch)
-        lab_clock = _open_lab_clock(spec)
+        self._lab_clock = lab_clock = _open_lab_clock(spec)
         segments = SegmentedLog(Path(spec.data_dir))
         recovered = segments.recovered
         shim = FaultShim(spec.node, self._rng)

@@ -45,6 +45,7 @@ from cluster.telemetry.events import (
     LeaderCommit,
     NodeState,
     OpsCounted,
+    ProcessDelayed,
     ShadowSuspicion,
     SupervisorTick,
 )
@@ -68,6 +69,7 @@ _SLOW_BATCH_DELAY_S = 0.04
 _DELAYABLE_EVENTS = (
     NodeState,
     OpsCounted,
+    ProcessDelayed,
     SupervisorTick,
     DigestReported,
     LeaderCommit,

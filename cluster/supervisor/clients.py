@@ -23,6 +23,7 @@ from cluster.telemetry.control import (
     SetRate,
     VerifyAckedWrites,
 )
+from cluster.telemetry.events import ProcessDelayed
 
 _RESPONSE_MARGIN_S = 1.0
 
@@ -77,6 +78,8 @@ class ClientConnection:
         match message:
             case HistoryBatch():
                 self._clients.on_history(message)
+            case ProcessDelayed():
+                self._clients.on_delay(message)
             case AckedWritesResult(request=number) | OperationResult(request=number):
                 future = self._pending.get(number)
                 if future is not None and not future.done():
@@ -97,9 +100,15 @@ class ClientConnection:
 class WorkloadClients:
     """The connected workload clients by name. `set_rate` and `set_members` also apply to clients that connect later."""
 
-    def __init__(self, clock: LabClock, on_history: Callable[[HistoryBatch], None]) -> None:
+    def __init__(
+        self,
+        clock: LabClock,
+        on_history: Callable[[HistoryBatch], None],
+        on_delay: Callable[[ProcessDelayed], None] = lambda delay: None,
+    ) -> None:
         self.clock = clock
         self.on_history = on_history
+        self.on_delay = on_delay
         self.connected: dict[str, ClientConnection] = {}
         self._waiters: list[asyncio.Future[None]] = []  # callers of `wait_for_client` that wait for the first client
         self.rate_per_client = 0.0

@@ -75,7 +75,9 @@ class Lab:
         self.checkers = checkers = self._create_checkers(record_history)
         self.is_recorded = bool(spec.record)
         self.nodes = ConnectedNodes(self.clock, tracing=spec.tracing, traces_by_default=spec.rolling_trace)
-        self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
+        self.clients = WorkloadClients(
+            self.clock, lambda history: checkers.add_history(history, now_us()), self.event_hub.emit
+        )
         self.launcher = self.launcher_type(
             spec, resources, event_hub, self.fleet, self.fault_table, self.nodes, self.clients
         )

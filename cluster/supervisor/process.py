@@ -19,7 +19,6 @@ import resource
 import secrets
 import signal
 import sys
-import time
 import traceback
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -30,6 +29,7 @@ from typing import BinaryIO
 import msgspec
 
 from cluster.clock import lab_clock
+from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
 from cluster.external.server_file.host import switches_user
@@ -37,6 +37,7 @@ from cluster.processes import ports, rundir
 from cluster.processes.accounts import create_shared_dir
 from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_limit_error
 from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
+from cluster.processes.scheduling_delay import sleep_and_measure_delay
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.standard_streams import install_lossy_stderr
 from cluster.session.startup import STARTUP_RESPONSE, read_spec
@@ -316,6 +317,7 @@ async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server:
     """Emit ticks and counters, run the checkers and flush the recording, until cancelled."""
     tick = 0
     delay_us = 0
+    machine_clock = LabClock()  # the supervisor runs at full speed while the lab is frozen or slowed down
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
         lab.event_hub.emit(SupervisorTick(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6), delay_us))
@@ -328,16 +330,7 @@ async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server:
         if attach_server.has_had_operator:  # before that, no operator would see the event
             output_files.report_write_failures(lab.event_hub)
         tick += 1
-        delay_us = await sleep_and_measure_delay(_PERIODIC_WORK_INTERVAL_S)
-
-
-async def sleep_and_measure_delay(duration_s: float) -> int:
-    """Sleep, and return the scheduling delay in µs: the part of the oversleep that was not this thread's own work."""
-    began_us = now_us()
-    began_cpu_s = time.thread_time()
-    await asyncio.sleep(duration_s)
-    explained_s = duration_s + time.thread_time() - began_cpu_s
-    return max(0, now_us() - began_us - round(explained_s * 1e6))
+        delay_us = await sleep_and_measure_delay(_PERIODIC_WORK_INTERVAL_S, machine_clock)
 
 
 def main() -> int:

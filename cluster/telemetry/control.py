@@ -17,7 +17,7 @@ from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
-from cluster.telemetry.events import Event, NodeEvent
+from cluster.telemetry.events import Event, NodeEvent, ProcessDelayed
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import ClusterView
 
@@ -287,6 +287,7 @@ ControlMessage = (
     | RunOperation
     | OperationResult
     | HistoryBatch
+    | ProcessDelayed
     | SubmitCommand
     | Welcome
     | EventBatch

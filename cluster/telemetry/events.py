@@ -28,6 +28,7 @@ from cluster.telemetry.node_events import NodeState as NodeState
 from cluster.telemetry.node_events import NodeWarning as NodeWarning
 from cluster.telemetry.node_events import PeerProgress as PeerProgress
 from cluster.telemetry.node_events import PeerStatus as PeerStatus
+from cluster.telemetry.node_events import ProcessDelayed as ProcessDelayed
 from cluster.telemetry.node_events import RoleReported as RoleReported
 from cluster.telemetry.node_events import RumourLearned as RumourLearned
 from cluster.telemetry.node_events import ShadowSuspicion as ShadowSuspicion

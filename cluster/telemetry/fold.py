@@ -593,6 +593,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.LeaderCommit: _ignore_event,
     events.FaultPlanApplied: _ignore_event,
     events.ShadowSuspicion: _ignore_event,
+    events.ProcessDelayed: _ignore_event,
     events.SuspicionChanged: _on_suspicion_changed,
     events.TuningChanged: _on_tuning_changed,
     events.RumourLearned: _on_rumour_learned,

@@ -11,7 +11,7 @@ import msgspec
 from cluster.core.gossip.status import GossipStatus
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.reasons import RoleReason, VoteReason
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId
 
 
 class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
@@ -243,6 +243,21 @@ class ClockGap(msgspec.Struct, frozen=True, array_like=True, tag="gap"):
     gap_us: Micros
 
 
+STALL_MIN_US: Micros = 100 * MS  # the shortest scheduling delay that counts as a stall
+
+
+class ProcessDelayed(msgspec.Struct, frozen=True, array_like=True, tag="delayed"):
+    """A process woke up `delay_us` late, in lab time. The cause may be an injected pause."""
+
+    node: str  # a node, a workload client or the router
+    at_us: Micros
+    delay_us: Micros
+
+    @property
+    def began_us(self) -> Micros:
+        return self.at_us - self.delay_us
+
+
 class FaultPlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="fault-ack"):
     """The node has applied `version` of the fault plan, which lists the active link, clock and disk faults."""
 
@@ -281,6 +296,7 @@ NodeEvent = (
     | DigestReported
     | LeaderCommit
     | ClockGap
+    | ProcessDelayed
     | DiskStalled
     | FaultPlanApplied
     | TelemetryLost

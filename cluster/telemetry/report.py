@@ -24,6 +24,7 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
 from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, Skips
+from cluster.telemetry.stalls import StallReport
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, SuspicionCause
 
@@ -50,6 +51,7 @@ class Reporter:
     Attributes:
         view: The lab's state after all events so far.
         script: The submitted script lines and their results.
+        stalls: Provides the fields of the report that depend on the verdict.
         violated: Whether a check failed, a write was lost, or a node crashed because of a defect.
     """
 
@@ -74,6 +76,7 @@ class Reporter:
         self._rejected_repetitions: dict[str, ReportEntry] = {}  # the first rejection of those that never did
         self._acked_lost_max = 0
         self._skips = Skips.from_view(initial)
+        self.stalls = StallReport()
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
         self.write_errors: list[str] = []  # why the recording or the history file ended before the lab
@@ -103,6 +106,8 @@ class Reporter:
             self.view = fold(self.view, event)
             self._record_event(event)
             self._skips.feed(event)
+            if not (isinstance(event, e.ProcessDelayed) and self._is_injected_pause(event)):
+                self.stalls.feed(event)
             if self.view.tunings is not tunings_before and self.view.tunings:
                 self._tunings.begin_period(self.view, self.view.tunings[-1])
             if isinstance(event, e.CheckStatusChanged):
@@ -145,6 +150,14 @@ class Reporter:
                 record.target_ended_us.setdefault(node, event.changed_us)
         if event.kind == "every":
             self._repetitions.setdefault(repetition_client_name(event.id), False)
+
+    def _is_injected_pause(self, delay: e.ProcessDelayed) -> bool:
+        for record in self._faults.values():
+            if record.began.kind == "pause" and delay.node in record.began.targets:
+                ended_us = record.target_ended_us.get(delay.node, record.ended_us)
+                if record.began.at_us <= delay.at_us and (ended_us is None or ended_us >= delay.began_us):
+                    return True
+        return False
 
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
         self._exits.append(exit)

@@ -89,6 +89,7 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
     lab = view.lab
     assert lab is not None, "a session begins with `LabOpened`"
     shared = reporter.build_report()
+    stall_fields = reporter.stalls.document(view, exit_code)
     traffic = view.traffic
     counts = traffic.counts
     result = traffic.result
@@ -119,7 +120,8 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
         "interventions": [
             {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
         ],
-        "notes": list(result.notes) if result else [],
+        **stall_fields,
+        "notes": [*(result.notes if result else ()), *stall_fields["notes"]],
         "verdict": verdict_name(view, exit_code),
         "reason": verdict.reason,
         "vacuous": result.vacuous_reason if result else "",

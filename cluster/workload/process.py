@@ -12,6 +12,7 @@ import signal
 import msgspec
 
 from cluster.clock.lab_clock import LabClock
+from cluster.processes.scheduling_delay import report_delays
 from cluster.telemetry.specs import WorkloadSpec
 from cluster.workload.client import Client
 from cluster.workload.control_link import SupervisorLink
@@ -27,14 +28,15 @@ def run(spec: bytes) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     clock = LabClock(decoded.clock_path)
     with asyncio.Runner(loop_factory=lambda: LabLoop(clock)) as runner:
-        runner.run(_run_client(decoded))
+        runner.run(_run_client(decoded, clock))
 
 
-async def _run_client(spec: WorkloadSpec) -> None:
+async def _run_client(spec: WorkloadSpec, clock: LabClock) -> None:
     loop = asyncio.get_running_loop()
     async with asyncio.TaskGroup() as tasks:
         client = Client(spec, tasks)
         _, link = await loop.create_unix_connection(
             lambda: SupervisorLink(spec.name, client.handle_message, lambda: os._exit(0)), spec.control_path
         )
+        tasks.create_task(report_delays(spec.name, clock, link.send))
         await client.run(link)

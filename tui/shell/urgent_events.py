@@ -20,6 +20,7 @@ from cluster.telemetry.events import (
     NodeState,
     OpsCounted,
     ProcessChanged,
+    ProcessDelayed,
     RoleReported,
     RumourLearned,
     SupervisorTick,
@@ -29,7 +30,15 @@ from cluster.telemetry.events import (
 KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, FaultPlanChanged, ProcessChanged)
 # The routine counter updates, which a healthy cluster emits constantly. Delaying them does not delay role changes,
 # suspicions or violations, because other event types report those.
-COUNTER_EVENTS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedWritesVerified, SupervisorTick)
+COUNTER_EVENTS = (
+    NodeState,
+    DigestReported,
+    LeaderCommit,
+    OpsCounted,
+    AckedWritesVerified,
+    SupervisorTick,
+    ProcessDelayed,
+)
 
 
 def is_key_result(event: Event) -> bool:

@@ -27,6 +27,7 @@ def build_report(driver: LabDriver) -> Report:
     else:
         verdict = driver.derive_verdict()
         details = {**reporter.build_report(), "exit_code": int(verdict.code), "reason": verdict.reason}
+        details |= reporter.stalls.document(view, verdict.code)
     name = cast("Verdict", verdict_name(view, verdict.code))
     ops = details["ops"]
     if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
@@ -46,6 +47,8 @@ def build_report(driver: LabDriver) -> Report:
         violations = list(crashes)
     if name == "violation":
         reason = str(violations[0]) if violations else "a check was violated earlier in the run"
+    if details["stall"] and details["stall"]["explains_verdict"]:
+        reason += f"; {name_servers(view, details['notes'][-1])}"
     return Report(
         verdict=name,
         reason=reason,

@@ -17,11 +17,11 @@ class LiveClock(Clock):
             meaningless, because the server was stopped.
     """
 
-    __slots__ = ("_lab_clock", "_running", "freezes")
+    __slots__ = ("_running", "freezes", "lab_clock")
 
     def __init__(self, clock_path: str) -> None:
         super().__init__()
-        self._lab_clock = LabClock(clock_path)
+        self.lab_clock = LabClock(clock_path)
         self._running = asyncio.Event()
         self._running.set()
         self.freezes = 0
@@ -29,7 +29,7 @@ class LiveClock(Clock):
 
     def update(self) -> None:
         self.machine_us = now_us()
-        self.lab_us = self._lab_clock.now(self.machine_us)
+        self.lab_us = self.lab_clock.now(self.machine_us)
 
     @property
     def is_frozen(self) -> bool:

@@ -40,6 +40,7 @@ from cluster.external.router.pipes import NodePipes, PipeDescriptors
 from cluster.external.router.process_groups import USAGE_INTERVAL_US, UsageMeter
 from cluster.external.router.stderr_log import OutputReader, StderrLog
 from cluster.net.framing import Codec, FrameSplitter
+from cluster.processes.scheduling_delay import report_delays
 from cluster.runtime.event_loop import loop_factory
 from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
 
@@ -155,6 +156,7 @@ class Router:
         self.watch_readable(self._supervisor.fileno(), self._read_supervisor)
         self._supervisor.setblocking(True)  # uvloop makes every descriptor that it watches non-blocking
         self.tasks.create_task(self._measure_usage())
+        self.tasks.create_task(report_delays("router", self.clock.lab_clock, self.outbox.emit))
         self.wake()
         await self._stopped
         self.loop.remove_reader(self._listener.fileno())

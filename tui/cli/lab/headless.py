@@ -60,7 +60,7 @@ def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: b
         code, reason = ENVIRONMENT, failure
     else:
         code, reason = (INTERRUPTED, "") if interrupted else (int(verdict.code), verdict.reason)
-    document |= {"exit_code": code, "reason": reason}
+    document |= {**reporter.stalls.document(reporter.view, code), "exit_code": code, "reason": reason}
     for write_error in reporter.write_errors:
         print_error(write_error, GOOD)  # a failed write does not change the verdict
     if not failure:

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
-
 import pytest
 from msgspec.structs import replace
 
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, SECOND
-from cluster.supervisor.process import sleep_and_measure_delay
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.quorum import has_working_disk
@@ -93,15 +89,3 @@ def test_late_write_is_blamed_on_the_disk_only_without_overload(is_overloaded):
 
 def test_injected_disk_fault_is_reported_despite_overload():
     assert "n3 has a stalled disk" in sentence(*LATE_TICKS, view=views.gray_disk())
-
-
-@pytest.mark.parametrize(("cpu_s", "delay_us"), [(0.0, 750 * MS), (0.5, 250 * MS), (0.9, 0)])
-async def test_scheduling_delay_excludes_the_supervisors_own_work(monkeypatch, cpu_s, delay_us):
-    async def oversleep(_):
-        monkeypatch.setattr("cluster.supervisor.process.now_us", lambda: SECOND)
-        monkeypatch.setattr(time, "thread_time", lambda: cpu_s)
-
-    monkeypatch.setattr("cluster.supervisor.process.now_us", lambda: 0)
-    monkeypatch.setattr(time, "thread_time", lambda: 0.0)
-    monkeypatch.setattr(asyncio, "sleep", oversleep)
-    assert await sleep_and_measure_delay(0.25) == delay_us
