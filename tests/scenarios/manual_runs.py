@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from scenarios.records.outcome import Outcome
 from scenarios.watch.client import RunSession
 from scenarios.watch.reducer import apply_updates
@@ -11,7 +13,12 @@ from tests.scenarios.real_runs import RealRuns
 
 
 async def run_with_answer(
-    runs: RealRuns, options: RunOptions, answer: str = "", stands_s: float = 0.0, slug: str = "stale-lock-holder"
+    runs: RealRuns,
+    options: RunOptions,
+    answer: str = "",
+    stands_s: float = 0.0,
+    slug: str = "stale-lock-holder",
+    on_update: Callable[[RunView], None] = lambda run: None,
 ) -> RunView:
     """Answer each prompt after the run has been frozen for `stands_s`, and return the finished run."""
     run, told = RunView(), 0
@@ -20,6 +27,7 @@ async def run_with_answer(
         try:
             async for batch in session.updates():
                 run = apply_updates(run, batch)
+                on_update(run)
                 if run.pending_faults and told == len(run.answers) and run.frozen_ns >= stands_s * 1e9:
                     session.submit(answer)
                     told += 1

@@ -21,10 +21,20 @@ pytestmark = pytest.mark.processes
 SLUG, TTL_S = "stale-lock-holder", 1.0
 
 
-def clock_lag_s(run: RunView) -> float:
-    """Return how far a finished run's clock is behind the machine's. It is at least the duration of its freezes."""
-    assert run.ended_ns
-    return (time.monotonic_ns() - run.ended_ns) / 1e9
+class ClockCheck:
+    """Checks that a run's clock stops during a freeze of `freeze_s`, and never makes up for that time."""
+
+    def __init__(self, freeze_s: float) -> None:
+        self._freeze_ns = freeze_s * 1e9
+        self._lags_ns: list[int] = []
+
+    def record(self, run: RunView) -> None:
+        if self._lags_ns or run.frozen_ns >= self._freeze_ns:
+            self._lags_ns.append(time.monotonic_ns() - run.now_ns)
+
+    def assert_freeze_is_excluded(self) -> None:
+        # A late update overstates the lag behind the machine's clock, so the smallest lag is the most accurate.
+        assert min(self._lags_ns) >= self._freeze_ns
 
 
 @pytest.mark.exhaustive
@@ -39,11 +49,13 @@ async def test_original_fault_has_the_same_effect_after_a_long_freeze(real_runs:
 @pytest.mark.exhaustive
 async def test_freeze_alone_causes_no_violation(real_runs: RealRuns) -> None:
     """Locks expire after 1 s. If their clock ran during the freeze, the other worker would acquire all ten."""
-    run = await run_with_answer(real_runs, RunOptions(seed=7, is_manual=True), NO_FAULT, stands_s=3 * TTL_S)
+    clock = ClockCheck(3 * TTL_S)
+    options = RunOptions(seed=7, is_manual=True)
+    run = await run_with_answer(real_runs, options, NO_FAULT, stands_s=3 * TTL_S, on_update=clock.record)
     outcome = outcome_of(run)
     assert (outcome.violations.count, outcome.manual_action_log, run.faults) == (0, (), ())
     assert all(span.state != "paused" for process in run.processes.values() for span in process.spans)
-    assert clock_lag_s(run) >= 3 * TTL_S
+    clock.assert_freeze_is_excluded()
 
 
 @pytest.mark.exhaustive
@@ -60,11 +72,13 @@ async def test_chosen_fault_can_be_replayed_without_prompting(real_runs: RealRun
 async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRuns) -> None:
     """The freeze begins during the planned pause and lasts longer than the pause."""
     run, begun, stood_ns = RunView(), False, 0
+    clock = ClockCheck(4 * TTL_S)
     with real_runs.place(SLUG):
         session = await RunSession.open(RunRequest(SLUG, RunOptions(seed=7, waits_for_go=True), str(real_runs.runs)))
         try:
             async for batch in session.updates():
                 run = apply_updates(run, batch)
+                clock.record(run)
                 if run.phase == "waiting" and not begun:
                     begun = bool(session.submit(START_WORKLOAD))
                 elif run.faults and not stood_ns:
@@ -79,7 +93,7 @@ async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRu
     assert stood_ns > 1
     assert (outcome.verdict, outcome.violations.count, outcome.manual_action_log) == ("FAIL", 10, ())
     assert outcome.run_dir.endswith("-broken")
-    assert clock_lag_s(run) >= 4 * TTL_S
+    clock.assert_freeze_is_excluded()
     assert verify(Path(outcome.run_dir)).verdict == "FAIL"
 
 

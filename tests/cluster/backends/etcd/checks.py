@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
@@ -76,13 +77,17 @@ async def a_revoked_lease_takes_its_keys(kv: Kv) -> None:
 
 
 async def an_unrenewed_lease_expires(kv: Kv) -> None:
-    lease = await kv.grant(300)
-    with suppress(Refused):  # on a busy machine, the lease may have expired already
-        await kv.put("f/1", "leased", lease)
+    key_existed = False
     async with asyncio.timeout(30):
-        while await kv.get("f/1") is not None:  # poll without sleeping: leases must also expire on a busy leader
-            pass
-    assert not await kv.keep_alive(lease)
+        while not key_existed:  # a stall can use up a lease before its key is written or read
+            earliest_expiry_s = time.monotonic() + 0.3
+            lease = await kv.grant(300)
+            with suppress(Refused):
+                await kv.put("f/1", "leased", lease)
+            while await kv.get("f/1") is not None:  # poll without sleeping: leases must also expire on a busy leader
+                key_existed = True
+            assert time.monotonic() >= earliest_expiry_s, "the key was absent during its lease"
+            assert not await kv.keep_alive(lease)
 
 
 async def a_rejection_is_definite(kv: Kv) -> None:
