@@ -9,7 +9,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -65,17 +64,14 @@ class HeadlessRun:
         self.family = ProcessWatcher([self.pid, self.supervisor, self.zygote, *children_of(self.zygote)])
         return view
 
-    async def assert_no_leftovers(self, within_s: float = DEADLINE_S) -> float:
-        """Assert that no process, socket or run directory remains. Return the seconds until the last process exited."""
-        began = time.monotonic()
+    async def assert_no_leftovers(self) -> None:
+        """Assert that no process, socket or run directory remains."""
         reaping = asyncio.get_running_loop().run_in_executor(None, self.process.wait)
-        await self.family.all_gone(within_s)
-        took_s = time.monotonic() - began
+        await self.family.all_gone()
         await reaping
         self.family.close()
         assert os.listdir(self._base) == []
         assert not sockets_of(self.run_dir)
-        return took_s
 
 
 async def wait_for_run_dir(base: Path) -> Path:

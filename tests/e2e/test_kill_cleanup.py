@@ -1,6 +1,6 @@
 """Killing the CLI, supervisor or zygote leaves nothing behind, even with a paused node and a partition.
 
-Only the slow test measures how long the cleanup takes.
+`faultline bench lifecycle` measures how long the cleanup takes.
 """
 
 from __future__ import annotations
@@ -10,38 +10,21 @@ import signal
 
 import pytest
 
-from tests.cluster.supervisor.labs import SOON_S
 from tests.e2e.cli_process import HeadlessRun, faulty_headless_run
 from tests.marks import exhaustive_except
 
 pytestmark = pytest.mark.processes
 
-ROUNDS = 20
 
-
-async def _kill(run: HeadlessRun, victim: str, signum: signal.Signals = signal.SIGKILL) -> float:
+async def _kill(run: HeadlessRun, victim: str, signum: signal.Signals = signal.SIGKILL) -> None:
     os.kill({"front": run.pid, "supervisor": run.supervisor, "zygote": run.zygote}[victim], signum)
-    return await run.assert_no_leftovers()
+    await run.assert_no_leftovers()
 
 
 @pytest.mark.parametrize("victim", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
 async def test_nothing_outlives_sigkill(victim: str) -> None:
     async with faulty_headless_run() as run:
         await _kill(run, victim)
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
-async def test_cleanup_after_sigkill_is_consistently_fast(victim: str, capsys: pytest.CaptureFixture[str]) -> None:
-    took_s: list[float] = []
-    for _ in range(ROUNDS):
-        async with faulty_headless_run() as run:
-            took_s.append(await _kill(run, victim))
-    mean_ms, most_ms = 1e3 * sum(took_s) / ROUNDS, 1e3 * max(took_s)
-    assert max(took_s) < SOON_S
-    with capsys.disabled():
-        print(f"\nkill -9 {victim}, {ROUNDS} times: cleanup mean {mean_ms:.0f} ms, max {most_ms:.0f} ms")  # noqa: T201
 
 
 @pytest.mark.parametrize("signum", exhaustive_except([signal.SIGTERM, signal.SIGINT, signal.SIGHUP], [signal.SIGINT]))

@@ -26,7 +26,6 @@ from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 
 DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower
-SOON_S = 1.0  # the limit within which the processes of a stopped lab must exit
 # For tests that need no election timeout: a process that stalls for a few seconds does not change the leader.
 STABLE_LEADER = Policy(
     raft=msgspec.structs.replace(PROFILES["wan"].raft, heartbeat_us=50 * MS), freeze_gap_us=5 * SECOND

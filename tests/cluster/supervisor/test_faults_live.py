@@ -191,20 +191,14 @@ async def test_wipe_requires_a_down_node_and_empties_its_disk(labs: Labs) -> Non
     await lab.until(standing)
 
 
-@pytest.mark.parametrize(
-    "is_timed", [pytest.param(False, marks=pytest.mark.exhaustive), pytest.param(True, marks=pytest.mark.slow)]
-)
-async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs, is_timed: bool) -> None:
-    """Only the slow case, which needs an idle machine, measures the time."""
+@pytest.mark.exhaustive
+async def test_reset_gives_a_clean_cluster(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=5, seed=5))
     await lab.order("put colour blue")
     await lab.order("crash n1")
     await lab.order("cut n2 | n3 n4 n5")
     await lab.order("freeze")
-    began_us = lab.view.now_us
-    done = await lab.order("reset")
-    if is_timed:
-        assert done.at_us - began_us < 3_000_000, done.answer
+    await lab.order("reset")
     view = await lab.until(standing)
     assert not view.faults
     assert not view.frozen

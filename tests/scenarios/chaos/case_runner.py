@@ -29,7 +29,7 @@ from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, 
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
-from tests.cluster.supervisor.labs import SOON_S, ProcessWatcher, children_of
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of
 from tests.scenarios.chaos.cases import EXTERNAL_SIGNALS, OPERATOR_FAULTS, Case
 from tests.scenarios.faultline_runs import ROOT
 
@@ -210,14 +210,14 @@ def _is_time(case: Case, run: RunView) -> bool:
 
 
 def processes_left(base: Path) -> list[str]:
-    """Kill and list the processes started from `base` that do not exit soon. This also covers leaked ports."""
+    """Kill and list the processes started from `base` that do not exit. This also covers leaked ports."""
     left = []
     for path in Path("/proc").iterdir():
         with suppress(OSError):
             if path.name.isdigit() and _is_from(path, base):
                 command = (path / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
                 with closing(ProcessWatcher([int(path.name)])) as watched:
-                    if watched.still_there(SOON_S):
+                    if watched.still_there():
                         left.append(f"process {command}")
                         os.kill(int(path.name), signal.SIGKILL)
     return left

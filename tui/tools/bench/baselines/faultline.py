@@ -41,13 +41,21 @@ class Faultline:
         self._server: asyncio.Server | None = None
         self._leader_found: asyncio.Future[NodeId] | None = None
         self._members: dict[NodeId, int] = {}
+        self._control_connections: list[asyncio.BaseTransport] = []
+
+    @property
+    def pids(self) -> list[int]:
+        assert self._servers is not None, "start() must be called first"
+        return self._servers.pids
 
     async def start(self, node_count: int) -> None:
         loop = asyncio.get_running_loop()
         self._servers = servers = ServerProcesses(self.name, node_count)
         self._leader_found = leader_found = loop.create_future()
         control = str(servers.path / "control.sock")
-        self._server = await loop.create_unix_server(lambda: _LeaderListener(leader_found), control)
+        self._server = await loop.create_unix_server(
+            lambda: _LeaderListener(leader_found, self._control_connections), control
+        )
         self._members = {f"n{number}": port for number, port in enumerate(servers.ports, 1)}
         for number, node in enumerate(self._members, 1):
             spec = NodeSpec(
@@ -74,7 +82,6 @@ class Faultline:
             ) from None
 
     async def run_load(self, in_flight: int, duration_s: float) -> LoadResult:
-        assert self._servers is not None, "start() must be called first"
         assert self._leader_found is not None, "start() must be called first"
         port = self._members[self._leader_found.result()]
         counter = LoadCounter()
@@ -85,10 +92,15 @@ class Faultline:
             await load.accepted
         for load in loads:
             load.begin()
-        result = await measure_load(counter, self._servers.pids, duration_s)
+        result = await measure_load(counter, self.pids, duration_s)
         for load in loads:
             load.close()
         return result
+
+    def close_control_connections(self) -> None:
+        """Disconnect from the nodes, as a supervisor does when it dies."""
+        for connection in self._control_connections:
+            connection.close()
 
     async def stop(self) -> None:
         if self._server is not None:
@@ -100,9 +112,13 @@ class Faultline:
 class _LeaderListener(asyncio.Protocol):
     """Receives a node's control connection in place of the supervisor, and reports the first leader."""
 
-    def __init__(self, leader_found: asyncio.Future[NodeId]) -> None:
+    def __init__(self, leader_found: asyncio.Future[NodeId], connections: list[asyncio.BaseTransport]) -> None:
         self._leader_found = leader_found
+        self._connections = connections
         self._splitter = FrameSplitter()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._connections.append(transport)
 
     def data_received(self, data: bytes) -> None:
         bodies = self._splitter.feed(data)
