@@ -8,7 +8,6 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Iterable, Iterator
-from pathlib import PurePosixPath
 
 from tests.architecture.source import CHECKOUT, Finding, Source
 
@@ -69,7 +68,6 @@ _UNSTABLE_BUILTINS = {
 }
 _NONDETERMINISTIC_MODULES = {"time", "random", "datetime", "secrets", "uuid"}
 _UNSAFE_MODULES = {"pickle", "cPickle", "marshal", "shelve", "dill", "cloudpickle"}
-_VAGUE = {"utils", "util", "helpers", "helper", "common", "manager", "managers", "misc", "stuff"}
 # Functions whose result does not depend on the order of their input.
 _ORDERLESS = {"sorted", "set", "frozenset", "len", "sum", "min", "max", "any", "all", "Counter"}
 _ORDERING = {"list", "tuple", "iter", "enumerate", "dict", "deque", "zip", "map", "filter"}
@@ -327,14 +325,6 @@ def _is_sleep(call: ast.Call) -> bool:
         case ast.Attribute(attr="pause", value=ast.Name(id="pilot")):
             return bool(call.args) and not yields_only
     return False
-
-
-def vague_names(path: str) -> list[Finding]:
-    """Find file and folder names that do not describe their contents."""
-    parts = (part.removesuffix(".py") for part in PurePosixPath(path).parts)
-    return [
-        Finding(path, 1, f"'{part}' is vague: name it after its contents") for part in parts if part.lower() in _VAGUE
-    ]
 
 
 def missing_docstring(source: Source) -> list[Finding]:

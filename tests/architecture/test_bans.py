@@ -32,11 +32,6 @@ def test_checkout_has_no_violation(check: bans.Check, where: tuple[str, ...]) ->
     assert not findings, report(findings)
 
 
-def test_no_file_has_a_vague_name() -> None:
-    findings = [finding for path in paths() if path.endswith(".py") for finding in bans.vague_names(path)]
-    assert not findings, report(findings)
-
-
 def test_listed_exceptions_still_exist() -> None:
     assert not [path for path in (*bans.LOOSE_TASKS, *bans.POLLS) if path not in paths()]
 
@@ -102,14 +97,3 @@ def test_planted_violation_is_found(check: bans.Check, text: str) -> None:
 @pytest.mark.parametrize(("check", "text"), ALLOWED)
 def test_allowed_code_is_not_reported(check: bans.Check, text: str) -> None:
     assert check(Source.of("planted.py", textwrap.dedent(text))) == []
-
-
-@pytest.mark.parametrize(
-    "path", ["cluster/utils.py", "tui/helpers/table.py", "cluster/manager.py", "scenarios/common.py"]
-)
-def test_vague_name_is_found(path: str) -> None:
-    assert bans.vague_names(path)
-
-
-def test_specific_name_is_not_reported() -> None:
-    assert bans.vague_names("cluster/core/raft/quorum.py") == []

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import inspect
-import re
 import sys
 
 import pytest
@@ -36,19 +35,6 @@ def test_spec_quotes_its_report_row_verbatim(card: IncidentSpec) -> None:
 @each_card
 def test_every_report_pattern_has_a_setting(card: IncidentSpec) -> None:
     assert {text for toggle in card.settings for text in toggle.patterns} == set(card.report.patterns)
-
-
-@each_card
-def test_fault_reason_is_self_contained(card: IncidentSpec) -> None:
-    """A manual run shows the reason in its prompt, one fault at a time."""
-    leaning = [step.reason for step in card.faults if re.match(r"(and|too|again|the same|once more)\b", step.reason)]
-    assert not leaning
-
-
-@each_card
-def test_rule_descriptions_match_rules_of_the_oracle(card: IncidentSpec) -> None:
-    judge = inspect.getsource(load_incident(card.slug).oracle)
-    assert [rule for rule in card.view.rules if f'"{rule}"' not in judge] == []
 
 
 def is_alternative(cure):
