@@ -11,13 +11,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.core.types import FRAME_BYTES_MAX
+from cluster.core.types import FRAME_BYTES_MAX, SECOND
 from cluster.net import wire
 from cluster.processes import rundir
 from cluster.telemetry.control import Hello, SubmitCommand
-from cluster.telemetry.events import NodeWarning, ProcessChanged
+from cluster.telemetry.events import ClockGap, DiskStalled, NodeWarning, ProcessChanged
 from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.specs import LabSpec
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener
 
 pytestmark = pytest.mark.processes
@@ -25,8 +24,8 @@ pytestmark = pytest.mark.processes
 MB = 1024 * 1024
 GROWTH_BYTES_MAX = 32 * MB
 RNG = random.Random(20)
-# With the default election timeout, a stall of 150 ms can replace the leader.
-STEADY = LabSpec(nodes=3, seed=7, profile="wan")
+# A host can stall a node for a few seconds. A longer stall is blamed on the traffic.
+HOST_STALL_US_MAX = 5 * SECOND
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 Connect = Callable[[], Awaitable[Streams]]
@@ -99,16 +98,22 @@ def _has_warnings(lab: Listener, about: set[str]) -> bool:
 
 
 async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str | None) -> None:
-    """Assert that the lab accepts writes, has all its nodes and the same leader, and has bounded memory growth."""
-    assert (await lab.order("put still here")).answer.startswith("written by")
-    assert find_running_leader(lab.view) == leader
+    """Assert that the lab accepts writes, keeps its nodes and (barring a stall) its leader, and has bounded memory."""
+    written = await lab.order("put still here")
+    assert written.answer.startswith("written by")
+    if await lab.leader() != leader:
+        # A stalled node reports the stall only when it runs again.
+        await lab.until(lambda view: all(n.state and n.state.at_us > written.at_us for n in view.nodes.values()))
+        gaps_us = [gap.gap_us for gap in lab.all_of(ClockGap)]
+        assert gaps_us or lab.all_of(DiskStalled), "the leader changed without a stall"
+        assert max(gaps_us, default=0) < HOST_STALL_US_MAX
     assert not [event for event in lab.all_of(ProcessChanged) if event.state == "down"]
     grown = {name: now - memory[name] for name, now in _memory(lab).items()}
     assert max(grown.values()) < GROWTH_BYTES_MAX, grown
 
 
 async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
     connectors = _connectors(lab)
     await asyncio.gather(
@@ -121,7 +126,7 @@ async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
 @pytest.mark.exhaustive
 async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> None:
     """A restarted node rejoins while there are twice as many slow connections as a node allows."""
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader = find_running_leader(lab.view)
     connectors = _connectors(lab)
     slow_clients = asyncio.gather(
@@ -132,9 +137,7 @@ async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> Non
     await lab.until(lambda view: view.nodes[follower].process == "down")
     await lab.order(f"restart {follower}")
     await lab.until(
-        lambda view: (
-            (state := view.nodes[follower].state) and view.nodes[follower].epoch == 2 and state.leader == leader
-        )
+        lambda view: (state := view.nodes[follower].state) and state.epoch == 2 and state.leader is not None
     )
     await slow_clients
     assert any("too many connections" in event.message for event in lab.all_of(NodeWarning))
@@ -143,7 +146,7 @@ async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> Non
 @pytest.mark.exhaustive
 async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
     """Each client announces the largest frame and sends part of it, in total far more than the memory limit."""
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
     partial_frame = (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(MB)
     await asyncio.gather(
@@ -154,7 +157,7 @@ async def test_partial_large_frames_are_not_buffered(labs: Labs) -> None:
 
 @pytest.mark.exhaustive
 async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
     kinds = [
         b"",
@@ -175,7 +178,7 @@ async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
 
 
 async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> None:
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     greeting = wire.CONTROL.encode(Hello("seat", "guest"))
@@ -192,7 +195,7 @@ async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> No
 
 
 async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     flood = b"".join(wire.CONTROL.encode(SubmitCommand(number, "undo")) for number in range(10_000))
@@ -206,7 +209,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
 
 @pytest.mark.exhaustive
 async def test_clients_that_never_read_do_not_grow_supervisor_memory(labs: Labs) -> None:
-    lab = await labs.open(STEADY)
+    lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
     non_readers: list[socket.socket] = []

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.node.lab import Nodes, Processes, Supervisor, specs, with_fixed_leader
+from tests.cluster.node.lab import Nodes, Processes, Supervisor, specs
 
 
 @pytest.fixture
@@ -27,10 +27,9 @@ async def supervisor(run_dir: Path) -> AsyncIterator[Supervisor]:
 
 
 @pytest.fixture
-async def trio(run_dir: Path, supervisor: Supervisor, request: pytest.FixtureRequest) -> AsyncIterator[Nodes]:
-    """Start three voters in this process. n1 stays the leader, unless the test is marked `with_elections`."""
-    has_elections = getattr(request, "param", False)
-    nodes = Nodes(specs(run_dir, 3) if has_elections else with_fixed_leader(specs(run_dir, 3)))
+async def trio(run_dir: Path, supervisor: Supervisor) -> AsyncIterator[Nodes]:
+    """Start three voters in this process."""
+    nodes = Nodes(specs(run_dir, 3))
     for name in nodes.specs:
         nodes.start(name)
     for name in nodes.specs:

@@ -3,32 +3,34 @@
 from __future__ import annotations
 
 import asyncio
+import random
 import socket
 import subprocess
 import sys
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any, cast
 
 import msgspec
-import pytest
 
-from cluster.core.policy import Policy, RaftPolicy
-from cluster.core.types import MS, SECOND, NodeId
+from cluster.clock.monotonic import now_us
+from cluster.core.kv.ops import Read, Reply, Write
+from cluster.core.policy import ClientPolicy, Policy
+from cluster.core.types import SECOND, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.node import Node
 from cluster.telemetry.control import Hello, NodeEventBatch, NodeRequest, SetFaultPlan
-from cluster.telemetry.events import NodeState, RoleReported
+from cluster.telemetry.events import NodeState
 from cluster.telemetry.specs import NodeSpec
+from cluster.workload.kv_client import KeyValueClient
+from cluster.workload.router import Router
 
 SECRET = b"a secret of this run"
 PATIENCE_S = 60.0  # reached only if the awaited event never occurs
-NEVER_US = 600 * SECOND  # a timeout that no test reaches
-
-# Gives the `trio` fixture the default timeouts, for tests that replace or restart a leader.
-with_elections = pytest.mark.parametrize("trio", [True], indirect=True, ids=["elections"])
+PATIENCE_US = int(PATIENCE_S * SECOND)
 
 
 def free_ports(count: int) -> list[int]:
@@ -114,9 +116,18 @@ class Supervisor:
                 seen = len(self.events)
                 await asyncio.shield(self._news)
 
-    async def leader(self, nodes: list[NodeId], since: int = 0) -> RoleReported:
-        """Wait for the first leader role event from one of `nodes`, searching from event number `since`."""
-        return await self.wait_for_event("role", lambda e: e.role == "leader" and e.node in nodes, since)
+    async def leader(self, nodes: list[NodeId]) -> NodeState:
+        """Wait until new reports of all `nodes` agree on a term and on a leader among them. Return the leader's."""
+        began_us = now_us()
+        states: dict[NodeId, NodeState] = {}
+
+        def completes_agreement(state: NodeState) -> bool:
+            if state.node in nodes and state.at_us > began_us:
+                states[state.node] = state
+            agreeing = [each for each in states.values() if (each.term, each.leader) == (state.term, state.leader)]
+            return state.leader in nodes and len(agreeing) == len(nodes)
+
+        return states[(await self.state(completes_agreement)).leader]
 
     async def state(self, wanted: Callable[[NodeState], bool]) -> NodeState:
         return await self.wait_for_event("state", wanted, since=len(self.events))
@@ -153,22 +164,6 @@ def specs(run_dir: Path, count: int, voters: int | None = None, policy: Policy |
     }
 
 
-def with_fixed_leader(specs: dict[NodeId, NodeSpec]) -> dict[NodeId, NodeSpec]:
-    """Make n1 campaign at once and disable all other Raft timeouts, so that no stall can change the leader."""
-
-    def build_policy(node: NodeId) -> Policy:
-        raft = RaftPolicy(
-            first_election_us=MS if node == "n1" else 0,
-            election_min_us=NEVER_US,
-            election_max_us=2 * NEVER_US,
-            storage_stall_us=NEVER_US,
-            transfer_timeout_us=NEVER_US,
-        )
-        return Policy(raft=raft, freeze_gap_us=NEVER_US)  # a detected pause would cancel the first election
-
-    return {node: msgspec.structs.replace(spec, policy=build_policy(node)) for node, spec in specs.items()}
-
-
 class Nodes:
     """Nodes of one run inside this process."""
 
@@ -190,6 +185,18 @@ class Nodes:
         await self.stop(name)
         self.specs[name] = msgspec.structs.replace(self.specs[name], epoch=self.specs[name].epoch + 1)
         self.start(name)
+
+    def open_router(self) -> Router:
+        spec = self.specs["n1"]
+        return Router("c1", spec.ports, spec.voters, spec.secret, random.Random(5))
+
+    async def request(self, operation: Read | Write) -> Reply:
+        """Run an operation exactly once, following the leader through any election."""
+        with closing(self.open_router()) as router:
+            client = KeyValueClient(router, ClientPolicy(attempts=2))  # more than one attempt makes it use a session
+            send = client.read if isinstance(operation, Read) else client.write
+            reply, _ = await send(operation, PATIENCE_US)
+        return reply
 
 
 class Processes:

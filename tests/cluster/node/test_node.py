@@ -10,15 +10,19 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from cluster.clock.monotonic import now_us
 from cluster.core.effects import Effect, OperatorCommand, ReplicaInput
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Cas, Get, Put
+from cluster.core.policy import RaftPolicy
+from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK
 from cluster.telemetry.control import NodeRequest
+from cluster.telemetry.events import ClockGap, DiskStalled, RoleReported
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import Nodes, Supervisor, poll_until, with_elections
+from tests.cluster.node.lab import Nodes, Supervisor, poll_until
 from tests.marks import interpreted
 
 TRIO = ["n1", "n2", "n3"]
@@ -39,81 +43,78 @@ def isolation(version: int, node: NodeId) -> FaultPlan:
     return FaultPlan(version, tuple(links))
 
 
+def has_stalled(supervisor: Supervisor, since: int) -> bool:
+    """Return whether a node has reported a stall, which can cause an election, from event number `since` on."""
+    return any(isinstance(event, ClockGap | DiskStalled) for event in supervisor.events[since:])
+
+
 async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
-    with client_of(trio, leader.node) as client:
-        assert (await client.request(Put("k", "1"), 5 * SECOND)).outcome == "ok"
-        assert (await client.request(Get("k"), 5 * SECOND)).value == "1"
-        assert (await client.request(Cas("k", "0", "2"), 5 * SECOND)).swapped is False
+    assert (await trio.request(Put("k", "1"))).outcome == "ok"
+    assert (await trio.request(Get("k"))).value == "1"
+    assert (await trio.request(Cas("k", "0", "2"))).swapped is False
     for node in TRIO:
         ready = await supervisor.wait_for_event("ready", lambda e, n=node: e.node == n)
         assert (ready.epoch, ready.recovered) == (1, 0)
-        state = await supervisor.state(lambda s, n=node: s.node == n and s.applied >= 2 and s.rtt != ())
-        assert state.leader == leader.node
+        state = await supervisor.state(lambda s, n=node: s.node == n and s.applied > leader.last_index and s.rtt != ())
         assert len(state.peer_statuses) == 2
         assert state.cpu_us > 0
+    assert (await supervisor.leader(TRIO)).term == leader.term or has_stalled(supervisor, since=0)
 
 
 async def test_follower_redirects_the_client(trio: Nodes, supervisor: Supervisor) -> None:
-    leader = await supervisor.leader(TRIO)
-    follower = next(node for node in TRIO if node != leader.node)
-    await supervisor.wait_for_event("role", lambda e: e.node == follower and e.leader == leader.node)
-    with client_of(trio, follower) as client:
-        reply = await client.request(Put("k", "1"), 5 * SECOND)
+    while True:
+        leader = await supervisor.leader(TRIO)
+        follower = next(node for node in TRIO if node != leader.node)
+        since = len(supervisor.events)
+        with client_of(trio, follower) as client:
+            reply = await client.request(Put("k", "1"), 5 * SECOND)
+        await supervisor.leader(TRIO)
+        if not any(isinstance(event, RoleReported) for event in supervisor.events[since:]):
+            break  # the roles were the same throughout the request
     assert (reply.outcome, reply.leader) == ("fail", leader.node)
 
 
-@with_elections
 async def test_isolated_leader_is_replaced_and_its_writes_are_discarded(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
-    since = len(supervisor.events)
     await supervisor.plan(isolation(1, old.node))
     with client_of(trio, old.node) as client:
         lost = await client.request(Put("k", "lost"), 5 * SECOND)
     assert lost.outcome in ("unknown", "fail")
-    new = await supervisor.leader([node for node in TRIO if node != old.node], since)
+    new = await supervisor.leader([node for node in TRIO if node != old.node])
     assert new.term > old.term
     state = await supervisor.state(lambda s: s.node == old.node and s.dropped != ())
     assert {peer for peer, _ in state.dropped} == set(TRIO) - {old.node}
     await supervisor.plan(FaultPlan(2))
-    with client_of(trio, new.node) as client:
-        assert (await client.request(Get("k"), 5 * SECOND)).value is None
-    await supervisor.state(lambda s: s.node == old.node and s.leader == new.node)
+    assert (await supervisor.leader(TRIO)).term >= new.term
+    read = await trio.request(Get("k"))
+    assert (read.outcome, read.value) == ("ok", None)
 
 
-@with_elections
 async def test_restarted_node_recovers_from_disk(trio: Nodes, supervisor: Supervisor) -> None:
+    for number in range(20):
+        assert (await trio.request(Put(f"k{number}", "v"))).outcome == "ok"
     leader = await supervisor.leader(TRIO)
-    with client_of(trio, leader.node) as client:
-        for number in range(20):
-            assert (await client.request(Put(f"k{number}", "v"), 5 * SECOND)).outcome == "ok"
     # A majority may have acknowledged before the leader's own disk was done.
-    await supervisor.state(lambda e: e.node == leader.node and e.applied >= 21 and not e.disk_busy_us)
+    await supervisor.state(lambda e: e.node == leader.node and e.applied >= leader.last_index and not e.disk_busy_us)
     since = len(supervisor.events)
     await trio.restart(leader.node)
     ready = await supervisor.wait_for_event("ready", lambda e: e.node == leader.node and e.epoch == 2, since)
-    assert ready.recovered >= 21
+    assert ready.recovered >= leader.last_index > 20
     assert ready.term >= leader.term
-    await supervisor.state(lambda s: s.node == leader.node and s.epoch == 2 and s.applied >= 21)
+    await supervisor.state(lambda s: s.node == leader.node and s.epoch == 2 and s.applied >= leader.last_index)
 
 
-@with_elections
 async def test_whole_cluster_restarts_from_disk(trio: Nodes, supervisor: Supervisor) -> None:
-    leader = await supervisor.leader(TRIO)
-    with client_of(trio, leader.node) as client:
-        assert (await client.request(Put("k", "kept"), 5 * SECOND)).outcome == "ok"
+    assert (await trio.request(Put("k", "kept"))).outcome == "ok"
     for node in TRIO:
         await trio.stop(node)
-    since = len(supervisor.events)
     for node in TRIO:
         trio.specs[node] = msgspec.structs.replace(trio.specs[node], epoch=2)
         trio.start(node)
-    leader = await supervisor.leader(TRIO, since)
-    with client_of(trio, leader.node) as client:
-        assert (await client.request(Get("k"), 5 * SECOND)).value == "kept"
+    assert (await trio.request(Get("k"))).value == "kept"
 
 
-@with_elections
 async def test_leader_with_a_hung_disk_is_replaced(trio: Nodes, supervisor: Supervisor) -> None:
     old = await supervisor.leader(TRIO)
     since = len(supervisor.events)
@@ -121,11 +122,10 @@ async def test_leader_with_a_hung_disk_is_replaced(trio: Nodes, supervisor: Supe
     with client_of(trio, old.node) as client:
         await client.request(Put("k", "v"), 2 * SECOND)
     await supervisor.wait_for_event("stall", lambda e: e.node == old.node, since)
-    new = await supervisor.leader([node for node in TRIO if node != old.node], since)
+    new = await supervisor.leader([node for node in TRIO if node != old.node])
     await supervisor.plan(FaultPlan(2))
-    with client_of(trio, new.node) as client:
-        assert (await client.request(Put("k", "after"), 5 * SECOND)).outcome == "ok"
-    await supervisor.state(lambda s: s.node == old.node and s.disk_busy_us == 0 and s.leader == new.node)
+    assert (await trio.request(Put("k", "after"))).outcome == "ok"
+    await supervisor.state(lambda s: s.node == old.node and s.disk_busy_us == 0 and s.applied > new.last_index)
 
 
 async def test_follower_with_a_failing_disk_warns_and_catches_up_when_healed(
@@ -135,13 +135,12 @@ async def test_follower_with_a_failing_disk_warns_and_catches_up_when_healed(
     ill = next(node for node in TRIO if node != leader.node)
     since = len(supervisor.events)
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault(ill, disk="fail"),)))
-    with client_of(trio, leader.node) as client:
-        reply = await client.request(Put("k", "v"), 5 * SECOND)
-    assert reply.outcome == "ok", "a majority has working disks"
+    assert (await trio.request(Put("k", "v"))).outcome == "ok", "a majority has working disks"
+    last_index = (await supervisor.leader([node for node in TRIO if node != ill])).last_index
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == ill, since)
     assert "input/output" in complaint.message
     await supervisor.plan(FaultPlan(2))
-    await supervisor.state(lambda s: s.node == ill and s.applied >= reply.revision + 1 and s.disk_busy_us == 0)
+    await supervisor.state(lambda s: s.node == ill and s.applied >= last_index and s.disk_busy_us == 0)
 
 
 async def test_slow_links_raise_round_trip_times(trio: Nodes, supervisor: Supervisor) -> None:
@@ -206,11 +205,19 @@ async def test_rejected_command_causes_a_warning_not_a_crash(trio: Nodes, superv
 
 
 async def test_leadership_is_transferred_on_command(trio: Nodes, supervisor: Supervisor) -> None:
-    old = await supervisor.leader(TRIO)
-    target = next(node for node in TRIO if node != old.node)
-    await supervisor.state(lambda s: s.node == old.node and s.commit >= 1)
-    supervisor.tell(old.node, NodeRequest("transfer", target))
-    await supervisor.leader([target])
+    while True:
+        since = len(supervisor.events)
+        old = await supervisor.leader(TRIO)
+        target = next(node for node in TRIO if node != old.node)
+        supervisor.tell(old.node, NodeRequest("transfer", target))
+        aborted_us = now_us() + RaftPolicy().transfer_timeout_us
+        await supervisor.state(lambda s, term=old.term, until_us=aborted_us: s.term > term or s.at_us > until_us)
+        new = await supervisor.leader(TRIO)
+        roles = [event for event in supervisor.events[since:] if isinstance(event, RoleReported)]
+        transfers = [(e.node, e.term) for e in roles if e.cause and e.cause.code is RoleEvent.LEADERSHIP_TRANSFER]
+        if new.node == target and (target, new.term) in transfers:
+            break
+        assert has_stalled(supervisor, since), "only a stall can abort or overtake a transfer"
 
 
 async def test_port_in_use_stops_the_node_with_a_one_line_error(trio: Nodes, supervisor: Supervisor) -> None:
@@ -231,9 +238,7 @@ async def test_full_disk_stops_the_node_and_is_reported(trio: Nodes, supervisor:
     full = os.open("/dev/full", os.O_WRONLY)
     os.dup2(full, storage._segments._tail.fd)
     os.close(full)
-    supervisor.tell(
-        old, NodeRequest("transfer", next(node for node in TRIO if node != old))
-    )  # the new term must be persisted
+    await trio.request(Put("k", "v"))
     assert await trio.runs.pop(old) == EXIT_ENVIRONMENT
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == old)
     assert complaint.message == f"{trio.specs[old].data_dir}: No space left on device"

@@ -18,9 +18,13 @@ from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.storage import wal
 from cluster.telemetry.events import NodeState, RoleReported
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import NEVER_US, Processes, Supervisor, specs, wait_for_exit, with_fixed_leader
+from tests.cluster.node.lab import PATIENCE_US, Processes, Supervisor, specs, wait_for_exit
 
 pytestmark = pytest.mark.processes
+
+TRIO = ["n1", "n2", "n3"]
+# A single voter steps down only if its disk stalls.
+PATIENT_WITH_DISK = Policy(raft=RaftPolicy(storage_stall_us=PATIENCE_US))
 
 
 def flip(directory: Path, offset: int) -> Path:
@@ -61,7 +65,7 @@ async def test_sigterm_stops_the_node_and_sigint_does_not(
 
 
 async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
-    spec = with_fixed_leader(specs(run_dir, 1))["n1"]
+    spec = specs(run_dir, 1, policy=PATIENT_WITH_DISK)["n1"]
     process = processes.start(spec)
     await supervisor.leader(["n1"])
     client = Connection("c1", spec.ports["n1"], spec.secret)
@@ -98,36 +102,36 @@ async def test_paused_follower_detects_the_pause_and_starts_no_election(
     run_dir: Path, supervisor: Supervisor, processes: Processes
 ) -> None:
     """After a pause of several election timeouts, a node must read the queued heartbeats before it campaigns."""
-    nodes, raft = with_fixed_leader(specs(run_dir, 3)), RaftPolicy()
-    for node in ("n1", "n2"):
-        processes.start(nodes[node])
-    await supervisor.state(lambda s: s.node == "n2" and s.leader == "n1")
-    follower = processes.start(msgspec.structs.replace(nodes["n3"], policy=Policy(raft=raft)))
+    raft = RaftPolicy()
+    for spec in specs(run_dir, 3).values():
+        processes.start(spec)
+    leader = (await supervisor.leader(TRIO)).node
+    paused = next(node for node in TRIO if node != leader)
+    follower = processes.running[paused]
 
     def is_follower_alive(state: NodeState) -> bool:
-        return any(peer.node == "n3" and peer.alive and peer.heartbeat for peer in state.peer_statuses)
+        return any(peer.node == paused and peer.alive and peer.heartbeat for peer in state.peer_statuses)
 
-    await supervisor.state(lambda s: s.node == "n3" and s.leader == "n1")
-    await supervisor.state(lambda s: s.node == "n1" and is_follower_alive(s))
+    await supervisor.state(lambda s: s.node == leader and is_follower_alive(s))
     follower.send_signal(signal.SIGSTOP)
     await asyncio.to_thread(os.waitpid, follower.pid, os.WUNTRACED)
     timed_out_us = now_us() + 2 * raft.election_max_us
-    await supervisor.state(lambda s: s.node == "n1" and s.at_us > timed_out_us and not is_follower_alive(s))
+    await supervisor.state(lambda s: s.node == leader and s.at_us > timed_out_us and not is_follower_alive(s))
     resumed_us = now_us()
     follower.send_signal(signal.SIGCONT)
-    gap = await supervisor.wait_for_event("gap", lambda e: e.node == "n3" and e.at_us >= resumed_us)
+    gap = await supervisor.wait_for_event("gap", lambda e: e.node == paused and e.at_us >= resumed_us)
     assert gap.gap_us >= 2 * raft.election_max_us
-    await supervisor.state(lambda s: s.node == "n1" and is_follower_alive(s))
+    await supervisor.state(lambda s: s.node == leader and is_follower_alive(s))
     # From then on, the follower rightly campaigns if the leader has stalled.
     earliest_timeout_us = gap.at_us + raft.election_min_us
-    await supervisor.state(lambda s: s.node == "n3" and s.leader == "n1" and s.at_us > earliest_timeout_us)
+    await supervisor.state(lambda s: s.node == paused and s.leader is not None and s.at_us > earliest_timeout_us)
     campaigns = [e for e in supervisor.events if isinstance(e, RoleReported) and e.role != "follower"]
-    assert [e for e in campaigns if resumed_us <= e.at_us < earliest_timeout_us] == []
+    assert [e for e in campaigns if e.node == paused and resumed_us <= e.at_us < earliest_timeout_us] == []
 
 
 async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
     """With a single voter, the writes can only come from its own disk."""
-    spec = specs(run_dir, 1, policy=Policy(raft=RaftPolicy(storage_stall_us=NEVER_US)))["n1"]
+    spec = specs(run_dir, 1, policy=PATIENT_WITH_DISK)["n1"]
     acked: dict[str, str] = {}
     for epoch in (1, 2, 3):
         process = processes.start(msgspec.structs.replace(spec, epoch=epoch))
@@ -167,13 +171,11 @@ async def test_nodes_run_when_forked_from_a_preloaded_parent(
 ) -> None:
     """Start nodes as the zygote does: import once, then fork without exec."""
     paths: list[str] = []
-    for spec in with_fixed_leader(specs(run_dir, 3)).values():
+    for spec in specs(run_dir, 3).values():
         paths.append(str(run_dir / f"{spec.node}.spec"))
         (run_dir / f"{spec.node}.spec").write_bytes(msgspec.msgpack.encode(spec))
     parent = processes.start_command("parent", ["-c", FORKING, *paths])
-    leader = await supervisor.leader(["n1", "n2", "n3"])
-    for node in ("n1", "n2", "n3"):
-        await supervisor.state(lambda s, n=node: s.node == n and s.leader == leader.node)
-    for node in ("n1", "n2", "n3"):
+    await supervisor.leader(TRIO)
+    for node in TRIO:
         supervisor.hang_up(node)
     assert await wait_for_exit(parent) == (0, "")
