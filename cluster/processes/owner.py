@@ -25,6 +25,7 @@ from cluster.runtime.process_tree import signal_trees
 
 ZYGOTE_GONE: Final = "the zygote process exited"
 _KILL_TIMEOUT_S = 2.0
+_ZYGOTE_WAIT_SLICES = 10
 
 
 class ShutdownResult(NamedTuple):
@@ -133,8 +134,10 @@ class ProcessOwner:
         self._connection.close()
         await self._disconnected.wait()
         reaping = asyncio.get_running_loop().run_in_executor(None, _reap, self._zygote_pid)
-        done, _ = await asyncio.wait({reaping}, timeout=timeout_s)
-        if not done:  # a stopped zygote would keep its children alive and block `waitpid` forever
+        # A stall of the host stops the zygote too. However long it lasts, it uses up only one slice of the timeout.
+        for _ in range(_ZYGOTE_WAIT_SLICES):
+            await asyncio.wait({reaping}, timeout=timeout_s / _ZYGOTE_WAIT_SLICES)
+        if not reaping.done():  # a stopped zygote would keep its children alive and block `waitpid` forever
             os.kill(self._zygote_pid, signal.SIGKILL)
             self._kill_orphans()
         return await reaping

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
+import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import pytest
+
+from cluster.processes.owner import ProcessOwner
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -74,3 +79,21 @@ def test_unwritable_log_of_one_child_does_not_affect_another(log: str) -> None:
         check=False,
     )
     assert (done.stdout, done.stderr) == (b"2\n-15\n", b"")
+
+
+@pytest.mark.processes
+async def test_zygote_is_not_killed_because_the_host_stalled_during_shutdown(tmp_path, monkeypatch):
+    async def run_ready_callbacks():
+        for _ in range(20):
+            await asyncio.sleep(0)
+
+    ours, theirs = socket.socketpair()
+    with theirs, subprocess.Popen(["cat"], stdin=subprocess.PIPE) as zygote:  # noqa: ASYNC220 - blocks briefly
+        owner = ProcessOwner(zygote.pid, ours, tmp_path / "log")
+        await owner.connect(lambda report: None, lambda: None)
+        shutdown = asyncio.create_task(owner.shut_down(grace_s=0, zygote_grace_s=60))
+        await run_ready_callbacks()
+        monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: time.monotonic() + 600)
+        await run_ready_callbacks()
+        zygote.stdin.close()
+        assert (await shutdown).zygote.code == 0
