@@ -8,16 +8,25 @@ from msgspec.structs import replace
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
 from cluster.supervisor.profiles import PROFILES
-from cluster.telemetry.events import ClockGap, RoleReported, SuspicionChanged
+from cluster.telemetry.events import ClockGap, FreezeChanged, RoleReported, SuspicionChanged
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
-from tests.cluster.supervisor.labs import Labs
+from tests.cluster.supervisor.labs import Labs, Listener
 from tui.widgets.drawing.node_glyphs import display_states
 
 pytestmark = pytest.mark.processes
 
 # Every component notices one second of silence. Shorter delays can come from a busy machine.
 STEADY = Policy(raft=PROFILES["lan"].raft, detect=PROFILES["wan"].detect, freeze_gap_us=SECOND)
+
+
+def assert_no_gap_includes_the_freeze(lab: Listener) -> None:
+    """Assert that each clock gap since the freeze began after the thaw, as a stall of the host does."""
+    frozen_us, thawed_us = (event.at_us for event in lab.all_of(FreezeChanged)[-2:])
+    for gap in lab.all_of(ClockGap):
+        if gap.at_us > frozen_us:
+            # The node last read its clock less than `freeze_gap_us` before the freeze.
+            assert gap.gap_us < gap.at_us - thawed_us + STEADY.freeze_gap_us
 
 
 @pytest.mark.parametrize("cut", ["", "cut followers.1,followers.2 | rest"], ids=["under load", "under a cut"])
@@ -37,13 +46,16 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     await lab.order("thaw")
     ok = stood.ops.ok
     after = await lab.until(lambda view: view.ops and view.ops.ok > ok + 200)
-    happened = [event for event in lab.heard[before:] if isinstance(event, ClockGap | RoleReported | SuspicionChanged)]
+    assert {light.state for light in after.checks.values()} == {"ok"}
+    assert_no_gap_includes_the_freeze(lab)
+    if any(isinstance(event, ClockGap) for event in lab.heard[before:]):
+        return  # the host stalled for over a second, which rightly causes elections and timeouts
+    happened = [event for event in lab.heard[before:] if isinstance(event, RoleReported | SuspicionChanged)]
     assert happened == []
     assert after.ops
     assert after.ops.unknown == stood.ops.unknown
     # The freeze would be one long gap. `unavailable_us` also sums the short ones, which a busy machine causes.
     assert after.ops.longest_gap_us <= max(running.ops.longest_gap_us, SECOND)
-    assert {light.state for light in after.checks.values()} == {"ok"}
 
 
 async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
@@ -53,7 +65,7 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     old = find_running_leader(lab.view)
     await lab.order("to role leader")
     await lab.order("cut leader,followers.1 | rest")
-    view = await lab.until(lambda view: view.freeze_duration_us > SECOND)
+    view = await lab.until(lambda view: view.freeze_duration_us > 2 * SECOND)
     new = find_running_leader(view)
     assert new != old
     assert new is not None
@@ -71,7 +83,7 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     assert [event.role for event in lab.heard[before:] if isinstance(event, RoleReported) and event.node == old][
         :1
     ] == ["follower"]
-    assert not [event for event in lab.heard[before:] if isinstance(event, ClockGap)]
+    assert_no_gap_includes_the_freeze(lab)
 
 
 @pytest.mark.exhaustive

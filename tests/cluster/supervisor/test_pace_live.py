@@ -6,15 +6,17 @@ rightly reports a clock gap or starts an election.
 
 from __future__ import annotations
 
+from itertools import pairwise
+from statistics import median
+
 import pytest
 
 from cluster.core.policy import DetectPolicy, Policy, RaftPolicy
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.events import ClockGap, NodeState, RoleReported, SuspicionChanged
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
-from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener, standing
 
 pytestmark = pytest.mark.processes
@@ -27,22 +29,25 @@ POLICY = Policy(
 )
 
 
-def states(view: ClusterView) -> dict[NodeId, NodeState]:
-    return {node: seen.state for node, seen in view.nodes.items() if seen.state is not None}
-
-
 async def message_rate(lab: Listener, for_us: Micros) -> float:
     """Return the messages sent per second of lab time: heartbeats, gossip and their responses.
 
-    Measured between two states of each node, because at a slow pace a state arrives sooner in lab time.
+    Measured between the states that each node reports. A node sends nothing while the host stalls, so an interval
+    that ends with an overdue report does not count.
     """
-    before = states(await lab.until(lambda view: states(view).keys() == view.nodes.keys()))
+    since = len(lab.heard)
     await run_for(lab, for_us)
-    after = lab.view
-    return sum(
-        (state.sent - before[node].sent) * SECOND / (lab_us(after, state.at_us) - lab_us(after, before[node].at_us))
-        for node, state in states(after).items()
-    )
+    rate = 0.0
+    for node in lab.view.nodes:
+        states = [event for event in lab.heard[since:] if isinstance(event, NodeState) and event.node == node]
+        intervals = [
+            (after.sent - before.sent, lab_us(lab.view, after.at_us) - lab_us(lab.view, before.at_us))
+            for before, after in pairwise(states)
+        ]
+        overdue_us = 3 * median(length_us for _, length_us in intervals)
+        on_time = [(sent, length_us) for sent, length_us in intervals if length_us < overdue_us]
+        rate += SECOND * sum(sent for sent, _ in on_time) / sum(length_us for _, length_us in on_time)
+    return rate
 
 
 async def run_for(lab: Listener, for_us: Micros) -> None:
