@@ -91,6 +91,8 @@ class UsageTracer:
     async def admit(self, user: str, now_ms: float) -> bool:
         if not await self._get_limiter().admit(user, now_ms):
             return False
+        if not self._admitted:
+            self._process.trace("quota.first_request")
         self._admitted[user] += 1
         if self._admitted[user] % TRACE_EVERY_REQUESTS == 0:
             limiter = self._process.setting("limiter")

@@ -30,6 +30,8 @@ _POLL_S = 0.05
 async def main(process: Process) -> None:
     customers = Customers(process)
     await process.wait_for_start()
+    await customers.read_product_pages()
+    process.trace("customers.arrived")
     polling = process.tasks.create_task(customers.poll_product_pages())
     await customers.place_orders()
     await customers.wait_for_sync()

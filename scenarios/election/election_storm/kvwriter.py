@@ -43,6 +43,7 @@ class Writer:
     def __init__(self, process: Process, kv: Kv) -> None:
         self._process = process
         self._kv = kv
+        self._has_written = False
         self._interval_s = process.args["every_ms"] / 1_000
         self._operations = [
             operation for operation in process.args["operations"] if operation["writer"] == process.name
@@ -69,6 +70,9 @@ class Writer:
             history.fail(index, "put", {**value, "error": str(error)})
         else:
             history.ok(index, "put", {**value, "revision": revision})
+            if not self._has_written:
+                self._has_written = True
+                self._process.trace("writer.first_ack")
 
     async def _get(self, operation: dict[str, Any]) -> None:
         history = self._process.history

@@ -8,19 +8,23 @@ still unavailable at the deadline does not count as stale.
 Process args:
     carts: The carts to read, in order.
     nodes: The coordinator nodes, used round-robin.
-    from_ms, every_ms: The time of the first read and the interval between reads.
+    from_ms: The delay before the customers start to wait for the restarted nodes.
+    lead_ms: The time for those nodes to exchange hints, and then again for the coordinator's pause to take effect.
+    every_ms: The interval between reads.
     timeout_ms, patience_ms: The timeout per attempt and the total time allowed per read.
 """
 
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 
 from cluster.core.ringstore.messages import Reply
 from scenarios.kit.process import Process
 from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
+RESTART_TIMEOUT_S = 5.0  # an operator may have stopped a node for good
 
 
 async def main(process: Process) -> None:
@@ -41,14 +45,24 @@ class Customers:
     async def run(self) -> None:
         args = self._process.args
         loop = asyncio.get_running_loop()
+        await asyncio.sleep(args["from_ms"] / 1_000)
+        await self._wait_for_all_nodes()
+        await asyncio.sleep(args["lead_ms"] / 1_000)
+        self._process.trace("visitors.returning")
         start_s = loop.time()
         async with asyncio.TaskGroup() as reads:
             for number, cart in enumerate(args["carts"]):
                 await asyncio.sleep(
-                    max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
+                    max(0.0, start_s + (args["lead_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
                 )
                 node = self._nodes[number % len(self._nodes)]
                 reads.create_task(self._read_cart(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
+
+    async def _wait_for_all_nodes(self) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(RESTART_TIMEOUT_S * self._process.scale):
+                while len(await self._store.responsive_nodes(self._timeout_ms)) < len(self._store.nodes):
+                    await self._store.back_off()
 
     async def _read_cart(self, node: str, cart: str, deadline_s: float) -> None:
         history = self._process.history

@@ -8,8 +8,9 @@ is retried with the same timestamp, and is reported as successful only once the 
 Process args:
     carts: The carts to save.
     node: The coordinator node.
-    from_ms, every_ms: The start of the second round of saves and the interval between them.
-    timeout_ms, patience_ms: The timeout per attempt and the deadline for all saves.
+    lead_ms: The time for a fault to take effect, between the event that triggers it and the next save.
+    every_ms: The interval between the saves of the second round.
+    timeout_ms, patience_ms: The timeout per attempt and the time allowed for the second round.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
+UPDATES_BEFORE_SALE = 25  # the start of the sale triggers the partition
 
 
 async def main(process: Process) -> None:
@@ -39,20 +41,26 @@ class Shop:
         self._timeout_ms: float = process.args["timeout_ms"]
 
     async def run(self) -> None:
-        args = self._process.args
-        loop = asyncio.get_running_loop()
-        start_s = loop.time()
+        carts = [cart["cart"] for cart in self._process.args["carts"]]
+        for cart in carts:
+            await self._save_cart(cart, 1)
         try:
-            async with asyncio.timeout_at(start_s + args["patience_ms"] / 1_000), asyncio.TaskGroup() as saves:
-                for cart in args["carts"]:
-                    await self._save_cart(cart["cart"], 1)
-                for number, cart in enumerate(args["carts"]):
-                    await asyncio.sleep(
-                        max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
-                    )
-                    saves.create_task(self._save_cart(cart["cart"], 2))
+            async with asyncio.timeout(self._process.args["patience_ms"] / 1_000), asyncio.TaskGroup() as saves:
+                self._process.trace("shop.carts_created")
+                await self._start_updates(carts[:UPDATES_BEFORE_SALE], saves)
+                self._process.trace("shop.sale_started")
+                await self._start_updates(carts[UPDATES_BEFORE_SALE:], saves)
         except TimeoutError:
             self._process.trace("shop.gave_up")
+
+    async def _start_updates(self, carts: list[str], saves: asyncio.TaskGroup) -> None:
+        args = self._process.args
+        clock = asyncio.get_running_loop().time
+        await asyncio.sleep(args["lead_ms"] / 1_000)
+        start_s = clock()
+        for number, cart in enumerate(carts, 1):
+            saves.create_task(self._save_cart(cart, 2))
+            await asyncio.sleep(start_s + number * args["every_ms"] / 1_000 - clock())
 
     async def _save_cart(self, cart: str, version: int) -> None:
         history = self._process.history

@@ -4,7 +4,9 @@ Runs as the process `admin`.
 
 This process is the same in the incident's broken and fixed variants.
 
-Process args: `second_ms` (the time of the second write, in milliseconds after the start).
+Process args:
+    rollout_ms: The time from the first write to the event that triggers the partition.
+    lead_ms: The time from that event to the second write.
 """
 
 from __future__ import annotations
@@ -38,7 +40,9 @@ async def main(process: Process) -> None:
                 return
 
     await process.wait_for_start()
-    start_s = asyncio.get_running_loop().time()
     await write_version(1)
-    await asyncio.sleep(max(0.0, start_s + process.args["second_ms"] / 1_000 - asyncio.get_running_loop().time()))
+    await asyncio.sleep(process.args["rollout_ms"] / 1_000)
+    process.trace("config.rollout_started")
+    await asyncio.sleep(process.args["lead_ms"] / 1_000)
     await write_version(2)
+    process.trace("config.updated")

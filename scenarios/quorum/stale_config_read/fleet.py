@@ -1,6 +1,6 @@
 """Services that start one after another and read their configuration once, each on its own connection.
 
-Runs as the process `fleet`.
+Runs as the process `fleet`, which starts once version 2 is committed.
 
 The store has five members, kv1 to kv5, one per rack. The `admin` process writes configuration version 1, and then
 version 2 while kv5 is partitioned. Each service records the version that it starts with, for the oracle.
