@@ -114,7 +114,14 @@ class Payd:
         self._idempotency_guard = guard
 
     async def status(self, args: dict[str, Any]) -> StatusAndBody:
-        """Report whether `args["order"]` has been charged, as the body `{"charged": bool}`."""
+        """Report whether `args["order"]` has been charged, as the body `{"charged": bool}`.
+
+        With fencing on, register the optional `args["token"]`. Otherwise a former lock holder could charge the order
+        between this read and the caller's own charge.
+        """
+        if "token" in args and self._process.setting("fencing", "off") == "on":
+            with transaction(self._db):
+                fence.admit(self._db, args["order"], args["token"])
         row = self._db.execute(
             "SELECT count(*) FROM entries WHERE kind = 'charged' AND about = ?", (args["order"],)
         ).fetchone()

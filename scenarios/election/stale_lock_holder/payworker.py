@@ -93,7 +93,7 @@ class PaymentWorker:
     async def _charge_under_lock(self, order: dict[str, Any], owner: str, token: int) -> bool:
         """Check and charge an order whose lock this worker has acquired. Return True if the order is now charged."""
         name = order["id"]
-        if (await self._payd.call_until_answered("status", order=name)).body["charged"]:
+        if (await self._payd.call_until_answered("status", order=name, token=token)).body["charged"]:
             return True
         async with self._keep_lock_alive(name, owner):
             await self._fraud.call_until_answered("check", order=name)

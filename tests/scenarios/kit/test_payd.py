@@ -116,3 +116,11 @@ async def test_restart_adds_committed_rows_to_the_ledger(tmp_path: Path) -> None
     async with payd(tmp_path):  # and appended only once
         await asyncio.sleep(0)
     assert [(line["row"], line["request"]) for line in Records(tmp_path).ledger("payd")] == [(1, 1), (2, 2)]
+
+
+async def test_status_read_fences_the_former_lock_holder(tmp_path):
+    async with payd(tmp_path, toggles={"fencing": "on"}) as (service, _):
+        assert await service.status({"order": "o-1", "token": 34}) == (OK, {"charged": False})
+        await service.charge({**FENCED, "token": 33})
+        await service.charge({**FENCED, "token": 34})
+    assert kinds(tmp_path) == ["rejected", "charged"]
