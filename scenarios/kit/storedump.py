@@ -3,7 +3,7 @@
 The ring store is the built-in Cassandra-style database. Its files are read directly, because a query could trigger read
 repair and change the state being observed.
 
-Process arguments: `nodes`, and `at_ms`, the delay after the start of the run. The backend must be named `db`.
+Process arguments: `nodes`, and `at_ms`, the delay after this process starts. The backend must be named `db`.
 
 The output goes to this process's *ledger*, an append-only file of records. For each node, the ledger gets one `removal`
 record per peer that the node removed from the ring. It also gets one `held` record, the dump, which contains:
@@ -32,6 +32,7 @@ async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await process.wait_for_start()
     await asyncio.sleep(process.args["at_ms"] / 1_000)
+    appends = []
     for node in process.args["nodes"]:
         path = process.work_dir / BACKEND / f"{node}.db"
         from_ns = now_ns()
@@ -42,9 +43,11 @@ async def main(process: Process) -> None:
             for column, cell in sorted(row.items())
         ]
         fields = sum(_count_fields(cell.value) for row in rows.values() for cell in row.values())
-        await ledger.append("held", node=node, from_ns=from_ns, fields=fields, cells=cells)
+        appends.append(ledger.append("held", node=node, from_ns=from_ns, fields=fields, cells=cells))
         for other, epoch, at_us in read_removals(path):
-            await ledger.append("removal", by=node, of=other, epoch=epoch, decided_ns=at_us * 1_000)
+            appends.append(ledger.append("removal", by=node, of=other, epoch=epoch, decided_ns=at_us * 1_000))
+    # Commit all nodes together: if the run ended after only some, the rows of the others would look lost.
+    await asyncio.gather(*appends)
 
 
 def _count_fields(value: str | None) -> int:

@@ -13,15 +13,16 @@ Process args:
     users: The workload.
     region, node: The region's name and its coordinator node.
     field: The field that this region updates in round 1.
-    first_ms, later_ms: The start times of the rounds.
+    first_ms: The start time of round 1.
     every_ms: The interval between users.
     behind_ms: Europe's delay in round 2.
-    first_look_ms, later_look_ms: When Europe reads the profiles back.
+    look_ms: How long after its last update of a round Europe reads the profiles back.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable, Coroutine
 from functools import partial
 
 from cluster.core.ringstore.timestamps import NTP
@@ -35,6 +36,7 @@ from scenarios.kit.store import RingStoreClient
 PROFILE_BACKEND = "db"  # the last-write-wins store
 REGISTER_BACKEND = "kv"  # the Raft store, which provides compare-and-set for the conditional updates
 EUROPE = "eu"
+FIRST_DUMP_PROCESS = "noon"
 _POLL_S = 0.05
 
 
@@ -62,20 +64,31 @@ class Region:
         self._region: str = process.args["region"]
 
     async def run(self) -> None:
-        """Run both rounds of updates on schedule. Europe also reads the profiles back."""
+        """Run both rounds of updates. Europe also reads the profiles back."""
+        await asyncio.sleep(self._process.args["first_ms"] / 1_000)
+        await self._run_round(1, self._run_first_round)
+        # Round 2 overwrites the email addresses, which would look lost to a later dump of round 1.
+        while True:
+            if self._is_first_round_dumped():
+                break
+            await asyncio.sleep(_POLL_S)
+        await self._run_round(2, self._run_second_round)
+
+    def _is_first_round_dumped(self) -> bool:
+        ledger = self._process.ledger_path.with_stem(FIRST_DUMP_PROCESS)
+        return ledger.exists() and ledger.stat().st_size > 0
+
+    async def _run_round(self, round_number: int, update: Callable[[str], Coroutine[None, None, None]]) -> None:
         args = self._process.args
         start_s = asyncio.get_running_loop().time()
         async with asyncio.TaskGroup() as updates:
-            for round_, start_arg in ((1, "first_ms"), (2, "later_ms")):
-                for number, user in enumerate(args["users"]):
-                    await _sleep_until(start_s + (args[start_arg] + number * args["every_ms"]) / 1_000)
-                    updates.create_task(
-                        self._run_first_round(user["user"]) if round_ == 1 else self._run_second_round(user["user"])
-                    )
-                if self._region == EUROPE:
-                    await _sleep_until(start_s + args["first_look_ms" if round_ == 1 else "later_look_ms"] / 1_000)
-                    for user in args["users"]:
-                        updates.create_task(self._read_back(user["user"], round_))
+            for number, user in enumerate(args["users"]):
+                await _sleep_until(start_s + number * args["every_ms"] / 1_000)
+                updates.create_task(update(user["user"]))
+        if self._region == EUROPE:
+            await asyncio.sleep(args["look_ms"] / 1_000)
+            await asyncio.gather(*(self._read_back(user["user"], round_number) for user in args["users"]))
+            self._process.trace(f"round{round_number}.done")
 
     async def _run_first_round(self, user: str) -> None:
         """Update the field of a user's profile that only this region writes in round 1."""

@@ -15,7 +15,7 @@ Process args:
     replicated: With "wait1", each Redis write waits for one replica.
     ttl_ms, poll_ms: The lock TTL and the interval between attempts to acquire the lock.
     slot_ms, batch_ms: The length of a slot and the delay between batches.
-    slots: The number of slots after which the scheduler exits.
+    slots: The number of slots after which the scheduler exits. If email is still unsent, it stays for up to two TTLs.
 
 Settings:
     fence_on_acquire: With "on", a new leader registers its fencing token with the mailer. It then reads the sent
@@ -62,12 +62,19 @@ class Scheduler:
 
     async def run(self) -> None:
         """Compete for the leader lock until the last slot ends, and run jobs while holding it."""
-        while now_ns() < self._end_ns:
+        while now_ns() < self._end_ns or await self._should_catch_up():
             owner = f"{self._process.name}-{secrets.token_hex(8)}"
             token = await self._try_to_acquire(owner)
             if token is not None:
                 await self._run_term(owner, token)
             await asyncio.sleep(self._process.args["poll_ms"] / 1_000)
+
+    async def _should_catch_up(self) -> bool:
+        # If the lock was lost during the last slots, the next leader needs time to take over the remaining jobs.
+        if now_ns() >= self._end_ns + 2 * self._ttl_ms * 1e6:
+            return False
+        sent = (await self._mailer.call("state")).body["sent"]
+        return any(len(set(sent.get(_job_id(job), ()))) < job["batches"] for job in self._jobs)
 
     async def _try_to_acquire(self, owner: str) -> int | None:
         try:

@@ -48,13 +48,16 @@ OPERATIONS = [
 
 async def test_every_outcome_has_its_record(tmp_path: Path) -> None:
     store = FakeStore(None, None, OutcomeUnknown("no answer"), Refused("nobody serves"), Refused("nobody serves"))
+    events = []
     process: Any = SimpleNamespace(
         name="w1",
         args={"operations": OPERATIONS, "every_ms": 0.0},
+        trace=events.append,
         key_prefix="run:",
         history=History("w1", tmp_path / "history" / "w1.jsonl"),
     )
     await Writer(process, store).run()  # type: ignore[arg-type]
+    assert events == ["writer.first_ack"]
     assert store.calls == [
         ("put", "run:a", "w1-1"),
         ("get", "run:a"),

@@ -35,6 +35,13 @@ class MemoryLeaderStore:
         self.job_log: set[str] = set()
         self.is_unresponsive = False
 
+    async def acquire(self, owner, _ttl_ms):
+        self.owner = owner
+        return 2
+
+    async def release(self, _owner):
+        self.owner = None
+
     async def holder(self) -> str | None:
         if self.is_unresponsive:
             raise OutcomeUnknown("no answer")
@@ -61,7 +68,7 @@ class ProcessStub:
     name = "s2"
 
     def __init__(self, root: Path, fence_on_acquire: str) -> None:
-        self.args = {"ttl_ms": 3_000, "poll_ms": 0, "slot_ms": 1, "batch_ms": 0, "slots": 0, "jobs": JOBS}
+        self.args = {"ttl_ms": 60_000, "poll_ms": 0, "slot_ms": 1, "batch_ms": 0, "slots": 0, "jobs": JOBS}
         self.history = History("s2", root / "history" / "s2.jsonl")
         self.at: dict[str, Any] = {}
         self._fence_on_acquire = fence_on_acquire
@@ -69,6 +76,9 @@ class ProcessStub:
     def setting(self, name: str) -> str:
         assert name == "fence_on_acquire"
         return self._fence_on_acquire
+
+    def trace(self, _event, **_fields):
+        pass
 
     async def failpoint(self, name: str, **_fields: Any) -> None:
         self.at.pop(name, lambda: None)()
@@ -80,6 +90,7 @@ class Harness:
         self.store = MemoryLeaderStore("me")
         self.mailer = Mailer(Ledger.open(root / "ledger" / "mailer.jsonl", tasks), is_fencing_on=lambda: True)
         self.process = ProcessStub(root, fence_on_acquire)
+        self.process.tasks = tasks
         caller = cast(RpcClient, DirectMailer(self.mailer))
         self.scheduler = Scheduler(cast(Process, self.process), cast(Any, self.store), caller, now_ns())
 
@@ -162,3 +173,9 @@ async def test_lock_is_checked_before_every_job(tmp_path: Path, failure: str) ->
         await harness.scheduler.run_outstanding_jobs("me", token=2)
         assert harness.sent == ALL_BATCHES[:3]
         assert harness.store.job_log == {"letter@0"}
+
+
+async def test_jobs_left_after_the_last_slot_are_taken_over(tmp_path):
+    async with open_harness(tmp_path) as harness:
+        await harness.scheduler.run()
+        assert harness.sent == ALL_BATCHES
