@@ -27,7 +27,7 @@ from functools import partial
 
 from cluster.core.ringstore.timestamps import NTP
 from cluster.workload.run_clock import wall_us
-from scenarios.convergence.lww_lost_update.profiles import ProfileStore
+from scenarios.convergence.lww_lost_update.profiles import ROW_GRANULARITY, ProfileStore
 from scenarios.convergence.lww_lost_update.timeserver import poll_clock_offset
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
@@ -98,12 +98,12 @@ class Region:
         """Update a user's email address. Europe first waits until it has read America's update."""
         if self._region == EUROPE:
             await asyncio.sleep(self._process.args["behind_ms"] / 1_000)
-            await self._wait_for_email(user, "us-2")
+            await self._wait_for_value(user, "email", "us-2")
         await self._update_field(user, "email", f"{self._region}-2", 2)
 
-    async def _wait_for_email(self, user: str, address: str) -> None:
+    async def _wait_for_value(self, user: str, field: str, value: str) -> None:
         while True:
-            if await self._profiles.read_field(user, "email", self._process.setting("granularity")) == address:
+            if await self._profiles.read_field(user, field, self._process.setting("granularity")) == value:
                 return
             await asyncio.sleep(_POLL_S)
 
@@ -124,6 +124,10 @@ class Region:
         details = {"user": user, "field": field, "value": value, "round": round_number}
         index = process.history.invoke("set", details)
         conditional = process.setting("cas") == field
+        if conditional and field == "email" and round_number == 1 and process.setting("granularity") == ROW_GRANULARITY:
+            # Whole profiles survive only if the plain phone update precedes the slower conditional one (see `play.py`).
+            # Keep that order on a busy machine too.
+            await self._wait_for_value(user, "phone", "us-1")
         sent_us = wall_us()
         reply = await self._profiles.update_field(
             user, field, value, process.setting("granularity"), conditional=conditional
