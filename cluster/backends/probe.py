@@ -21,7 +21,7 @@ import msgspec
 
 from cluster.backends.address import Address, UrlFormat, parse_urls
 from cluster.backends.group import load_backend_kind
-from cluster.backends.reachability import build_tls_context, diagnose_connection, uses_tls
+from cluster.backends.reachability import build_tls_context, diagnose_connection, find_tls_failure, uses_tls
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import launch
 
@@ -101,6 +101,8 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
                 f"{address.endpoint}: connected, but received no valid response within {CHECK_TIMEOUT_S:g} s"
             )
         except (EnvironmentFailed, UsageError) as error:
+            if reason := find_tls_failure(error):  # a slow server's rejection came too late for the diagnosis
+                return ProbeResult(f"{address.endpoint}: {reason}")
             if address.scheme == url_format.plain_scheme and await uses_tls(address):
                 return ProbeResult(
                     f"{address.endpoint}: the server requires TLS: use {url_format.tls_scheme}://HOST:PORT"

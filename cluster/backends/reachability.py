@@ -70,6 +70,13 @@ async def _wait_for_tls_rejection(reader: asyncio.StreamReader) -> str:
     return ""
 
 
+def find_tls_failure(error: BaseException | None) -> str:
+    """Describe the TLS error behind a client library's exception, or return "" if there is none."""
+    while error is not None and not isinstance(error, ssl.SSLError):
+        error = error.__cause__ or error.__context__
+    return "" if error is None else _describe_tls_failure(error)
+
+
 def _describe_tls_failure(error: ssl.SSLError) -> str:
     reason = " ".join((error.reason or str(error)).replace("_", " ").lower().split())
     if "alert" in reason and "certificate" in reason:

@@ -6,9 +6,11 @@ import asyncio
 import socket
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
+from cluster.backends import probe
 from cluster.backends.address import ETCD, parse_urls
 from cluster.backends.mqtt.local import _hash_password as hashed
 from cluster.backends.probe import ProbeRequest, probe_backends
@@ -58,7 +60,7 @@ def test_redis_in_cluster_mode(tmp_path: Path) -> None:
 
 
 @pytest.mark.exhaustive
-def test_redis_with_tls(tmp_path: Path) -> None:
+def test_redis_with_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = certificates(tmp_path)
     lines = [
         f"tls-cert-file {files['server']}",
@@ -72,6 +74,9 @@ def test_redis_with_tls(tmp_path: Path) -> None:
         found = refused(
             "redis", f"{secure}&cert={files['cert']}&key={files['key']}", secure, f"redis://localhost:{port}"
         )
+        monkeypatch.setattr(probe, "diagnose_connection", AsyncMock(return_value=""))  # as if the rejection came late
+        late = asyncio.run(probe._check_servers(probe.ProbeRequest("redis", (secure,), 1)))
+    assert late.error.endswith(found[1])
     assert found[0] == ""
     assert found[1].startswith("the server requires a trusted client certificate: add ?cert=FILE&key=FILE")
     assert found[2] == "the server requires TLS: use rediss://HOST:PORT"
