@@ -1,4 +1,4 @@
-"""The eleven incident folders of dcd1897 run unchanged on the current code.
+"""The eleven incident folders of dcd1897, and three specs of 71c7d84b, run unchanged on the current code.
 
 The catalogue finds incidents only below `scenarios/`, so the folders are unpacked over a copy of the source tree, as in
 a user's fork.
@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from tests.architecture.source import CHECKOUT
-from tests.released.samples import FIRST, unpacked
+from tests.released.samples import FIRST, FOURTH, unpacked
 
 ARCHIVE = FIRST / "incidents.tar.gz"
 SLUGS = (
@@ -31,6 +31,8 @@ SLUGS = (
     "split-brain-scheduler",
     "stale-lock-holder",
 )
+# These specs pass a fixed schedule to processes that otherwise follow events.
+SCHEDULED_SLUGS = ("lww-lost-update", "one-quorum-stale", "stale-config-read")
 # Its spec starts processes by their old names, its `play.py` imports an old module, and it has no tight timers.
 IN_DEFAULT_SUITE = "bloom-skips-urls"
 
@@ -62,6 +64,7 @@ def fork(tmp_path_factory):
     shutil.copy(CHECKOUT / "faultline_start.py", tree)
     for package in ("cluster", "scenarios", "tui"):
         shutil.copytree(CHECKOUT / package, tree / package, ignore=shutil.ignore_patterns("__pycache__"))
+    unpacked("scheduled-specs.tar.gz", tree, FOURTH)
     return unpacked(ARCHIVE.name, tree)
 
 
@@ -95,7 +98,11 @@ def test_released_oracle_checks_released_run(fork, tmp_path):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    "slug", [pytest.param(slug, marks=[] if slug == IN_DEFAULT_SUITE else [pytest.mark.slow]) for slug in SLUGS]
+    "slug",
+    [
+        pytest.param(slug, marks=[] if slug == IN_DEFAULT_SUITE else [pytest.mark.slow])
+        for slug in (*SLUGS, *SCHEDULED_SLUGS)
+    ],
 )
 def test_broken_variant_fails_and_canonical_variant_passes(slug, fork):
     done = run_python(fork, "-m", "tui", "pair", slug, "--seed", "7", "--json")

@@ -16,7 +16,7 @@ Process args:
     first_ms: The start time of round 1.
     every_ms: The interval between users.
     behind_ms: Europe's delay in round 2.
-    look_ms: How long after its last update of a round Europe reads the profiles back.
+    later_ms, first_look_ms, later_look_ms: Optional. The earliest times for round 2 and for reading the profiles back.
 """
 
 from __future__ import annotations
@@ -38,6 +38,7 @@ REGISTER_BACKEND = "kv"  # the Raft store, which provides compare-and-set for th
 EUROPE = "eu"
 FIRST_DUMP_PROCESS = "noon"
 _POLL_S = 0.05
+_REPLICATION_S = 1.0  # from the last update of a round until Europe reads the profiles back
 
 
 async def main(process: Process) -> None:
@@ -62,17 +63,23 @@ class Region:
         self._process = process
         self._profiles = profiles
         self._region: str = process.args["region"]
+        self._started_s = 0.0
 
     async def run(self) -> None:
         """Run both rounds of updates. Europe also reads the profiles back."""
-        await asyncio.sleep(self._process.args["first_ms"] / 1_000)
+        self._started_s = asyncio.get_running_loop().time()
+        await self._sleep_until_time_of("first_ms")
         await self._run_round(1, self._run_first_round)
         # Round 2 overwrites the email addresses, which would look lost to a later dump of round 1.
         while True:
             if self._is_first_round_dumped():
                 break
             await asyncio.sleep(_POLL_S)
+        await self._sleep_until_time_of("later_ms")
         await self._run_round(2, self._run_second_round)
+
+    async def _sleep_until_time_of(self, argument: str) -> None:
+        await _sleep_until(self._started_s + self._process.args.get(argument, 0) / 1_000)
 
     def _is_first_round_dumped(self) -> bool:
         ledger = self._process.ledger_path.with_stem(FIRST_DUMP_PROCESS)
@@ -86,7 +93,8 @@ class Region:
                 await _sleep_until(start_s + number * args["every_ms"] / 1_000)
                 updates.create_task(update(user["user"]))
         if self._region == EUROPE:
-            await asyncio.sleep(args["look_ms"] / 1_000)
+            await asyncio.sleep(_REPLICATION_S * self._process.scale)
+            await self._sleep_until_time_of("first_look_ms" if round_number == 1 else "later_look_ms")
             await asyncio.gather(*(self._read_back(user["user"], round_number) for user in args["users"]))
             self._process.trace(f"round{round_number}.done")
 

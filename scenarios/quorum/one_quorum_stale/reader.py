@@ -10,6 +10,7 @@ Process args:
     nodes: The coordinator nodes, used round-robin.
     from_ms: The delay before the customers start to wait for the restarted nodes.
     lead_ms: The time for those nodes to exchange hints, and then again for the coordinator's pause to take effect.
+        Without it, the reads start at `from_ms`.
     every_ms: The interval between reads.
     timeout_ms, patience_ms: The timeout per attempt and the total time allowed per read.
 """
@@ -46,15 +47,15 @@ class Customers:
         args = self._process.args
         loop = asyncio.get_running_loop()
         await asyncio.sleep(args["from_ms"] / 1_000)
-        await self._wait_for_all_nodes()
-        await asyncio.sleep(args["lead_ms"] / 1_000)
-        self._process.trace("visitors.returning")
+        if "lead_ms" in args:
+            await self._wait_for_all_nodes()
+            await asyncio.sleep(args["lead_ms"] / 1_000)
+            self._process.trace("visitors.returning")
+            await asyncio.sleep(args["lead_ms"] / 1_000)
         start_s = loop.time()
         async with asyncio.TaskGroup() as reads:
             for number, cart in enumerate(args["carts"]):
-                await asyncio.sleep(
-                    max(0.0, start_s + (args["lead_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
-                )
+                await asyncio.sleep(max(0.0, start_s + number * args["every_ms"] / 1_000 - loop.time()))
                 node = self._nodes[number % len(self._nodes)]
                 reads.create_task(self._read_cart(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
 

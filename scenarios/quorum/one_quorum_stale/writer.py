@@ -8,7 +8,8 @@ is retried with the same timestamp, and is reported as successful only once the 
 Process args:
     carts: The carts to save.
     node: The coordinator node.
-    lead_ms: The time for a fault to take effect, between the event that triggers it and the next save.
+    from_ms: Optional. The earliest start of the second round.
+    lead_ms: Optional. The time for a fault to take effect, between the event that triggers it and the next save.
     every_ms: The interval between the saves of the second round.
     timeout_ms, patience_ms: The timeout per attempt and the time allowed for the second round.
 """
@@ -41,11 +42,15 @@ class Shop:
         self._timeout_ms: float = process.args["timeout_ms"]
 
     async def run(self) -> None:
-        carts = [cart["cart"] for cart in self._process.args["carts"]]
+        args = self._process.args
+        clock = asyncio.get_running_loop().time
+        earliest_s = clock() + args.get("from_ms", 0) / 1_000
+        carts = [cart["cart"] for cart in args["carts"]]
         for cart in carts:
             await self._save_cart(cart, 1)
         try:
-            async with asyncio.timeout(self._process.args["patience_ms"] / 1_000), asyncio.TaskGroup() as saves:
+            async with asyncio.timeout(args["patience_ms"] / 1_000), asyncio.TaskGroup() as saves:
+                await asyncio.sleep(earliest_s - clock())
                 self._process.trace("shop.carts_created")
                 await self._start_updates(carts[:UPDATES_BEFORE_SALE], saves)
                 self._process.trace("shop.sale_started")
@@ -56,7 +61,7 @@ class Shop:
     async def _start_updates(self, carts: list[str], saves: asyncio.TaskGroup) -> None:
         args = self._process.args
         clock = asyncio.get_running_loop().time
-        await asyncio.sleep(args["lead_ms"] / 1_000)
+        await asyncio.sleep(args.get("lead_ms", 0) / 1_000)
         start_s = clock()
         for number, cart in enumerate(carts, 1):
             saves.create_task(self._save_cart(cart, 2))

@@ -5,8 +5,8 @@ Runs as the process `admin`.
 This process is the same in the incident's broken and fixed variants.
 
 Process args:
-    rollout_ms: The time from the first write to the event that triggers the partition.
-    lead_ms: The time from that event to the second write.
+    second_ms: The time from the first write to the second.
+    lead_ms: Optional. How long before the second write to report the event that triggers the partition.
 """
 
 from __future__ import annotations
@@ -41,8 +41,9 @@ async def main(process: Process) -> None:
 
     await process.wait_for_start()
     await write_version(1)
-    await asyncio.sleep(process.args["rollout_ms"] / 1_000)
+    lead_ms = process.args.get("lead_ms", 0)
+    await asyncio.sleep((process.args["second_ms"] - lead_ms) / 1_000)
     process.trace("config.rollout_started")
-    await asyncio.sleep(process.args["lead_ms"] / 1_000)
+    await asyncio.sleep(lead_ms / 1_000)
     await write_version(2)
     process.trace("config.updated")
