@@ -18,3 +18,14 @@ def exhaustive_except(values: Iterable[object], default: Collection[object]) -> 
     unknown = [value for value in default if value not in values]
     assert not unknown, f"not among the values: {unknown}"
     return [value if value in default else pytest.param(value, marks=pytest.mark.exhaustive) for value in values]
+
+
+def slow_except(values: Iterable[object], exhaustive: Collection[object]) -> list[object]:
+    """Return `values` as parameters for one argument, marked `exhaustive` if listed there and otherwise `slow`."""
+    values = list(values)
+    unknown = [value for value in exhaustive if value not in values]
+    assert not unknown, f"not among the values: {unknown}"
+    return [
+        pytest.param(value, marks=pytest.mark.exhaustive if value in exhaustive else pytest.mark.slow)
+        for value in values
+    ]

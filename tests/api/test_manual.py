@@ -6,12 +6,13 @@ import re
 import shlex
 import shutil
 import subprocess
+from importlib.metadata import version
 
 import pytest
 
 from tests.api.projects import CHECKOUT, COLLIDING_LAYOUTS, Project, assert_nothing_left, write_colliding_project
 from tests.architecture.source import paths
-from tests.e2e.test_lowest_versions import Installation
+from tests.installations import EXTRAS, Installation, install_wheel
 from tests.programs import needs
 
 pytestmark = pytest.mark.processes
@@ -70,6 +71,19 @@ def check_types(project, names):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.timeout(1_200)
+@needs("etcd", "postgres")
+def test_examples_run_against_the_wheel(shared_path, tmp_path, runtime):
+    project = Project(tmp_path / "project", install_wheel(shared_path, *EXTRAS).python)
+    tools = tmp_path / "tools"  # other tests share the installation
+    pins = [f"{name}=={version(name)}" for name in ("pytest", "pytest-asyncio")]
+    Installation(tmp_path).pip("install", "--no-compile", "--target", tools, *pins)
+    project.environ["PYTHONPATH"] = str(tools)
+    run_examples(project, write_examples(project))
+    assert_nothing_left(runtime)
+
+
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @needs("etcd", "postgres")
 def test_examples_run_against_the_checkout(project, runtime):

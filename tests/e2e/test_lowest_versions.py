@@ -5,100 +5,34 @@ Each bound is installed as an exact pin, so a bound that names no release or con
 
 from __future__ import annotations
 
-import json
-import os
 import shlex
-import shutil
 import subprocess
-import sys
 import zipfile
 from contextlib import ExitStack, closing
 
 import click
 import pytest
-from packaging.requirements import Requirement
 
 from cluster.runtime import native
-from tests.bootstrap.test_locks import CHECKOUT, PROJECT
+from tests.bootstrap.test_locks import CHECKOUT
 from tests.cluster.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
+from tests.installations import EXTRAS, PACKAGES, build_wheel, install_wheel
+from tests.marks import slow_except
 from tests.programs import needs
 from tui.cli import LazyCommandGroup
 
-pytestmark = [pytest.mark.slow, pytest.mark.processes, pytest.mark.timeout(1_200)]
-
-PACKAGES = ("cluster", "scenarios", "tui")
-BASE = PROJECT["project"]["dependencies"]
-EXTRAS = PROJECT["project"]["optional-dependencies"]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.processes, pytest.mark.timeout(1_200)]
 
 
-def pin_lower_bounds(lines):
-    """Turn `name>=1.2,<2` into `name==1.2`."""
-    pins = []
-    for requirement in map(Requirement, lines):
-        (lowest,) = (bound.version for bound in requirement.specifier if bound.operator == ">=")
-        pins.append(f"{requirement.name}=={lowest}")
-    return pins
+@pytest.fixture
+def base(shared_path):
+    return install_wheel(shared_path)
 
 
-class Installation:
-    """A new virtual environment in `folder`. Its commands run outside the checkout and cannot import from it."""
-
-    def __init__(self, folder):
-        self.folder = folder
-        self.python = folder / "venv" / "bin" / "python"
-        self.script = self.python.with_name("faultline")
-        self.settings = {"XDG_STATE_HOME": str(folder / "state"), "XDG_CONFIG_HOME": str(folder / "config")}
-        self.run(sys.executable, "-m", "venv", "--without-pip", folder / "venv")
-
-    def run(self, *command):
-        """Run a command that must succeed, and return its standard output."""
-        environ = {
-            name: value for name, value in os.environ.items() if not name.startswith(("PYTHONPATH", "FAULTLINE_"))
-        }
-        done = subprocess.run(
-            command, cwd=self.folder, env=environ | self.settings, capture_output=True, text=True, check=False
-        )
-        assert done.returncode == 0, f"{shlex.join(map(str, command))}\n{done.stdout}\n{done.stderr}"
-        return done.stdout
-
-    def pip(self, *arguments):
-        return self.run(sys.executable, "-m", "pip", "--python", self.python, *arguments)
-
-    def report(self, *arguments):
-        return json.loads(self.run(self.script, *arguments, "--json"))
-
-
-@pytest.fixture(scope="module")
-def wheel(tmp_path_factory):
-    """Build the wheel with the lowest allowed build backend, from a copy of the sources."""
-    builder = Installation(tmp_path_factory.mktemp("build"))
-    source = builder.folder / "source"
-    for package in (*PACKAGES, "api"):
-        shutil.copytree(CHECKOUT / package, source / package, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py"):
-        shutil.copy(CHECKOUT / name, source)
-    builder.pip("install", *pin_lower_bounds(PROJECT["build-system"]["requires"]))
-    builder.pip("wheel", "--no-deps", "--no-build-isolation", source)
-    (built,) = builder.folder.glob("*.whl")
-    return built
-
-
-@pytest.fixture(scope="module")
-def base(wheel, tmp_path_factory):
-    """Install the wheel without extras."""
-    installation = Installation(tmp_path_factory.mktemp("base"))
-    installation.pip("install", "--no-compile", wheel, *pin_lower_bounds(BASE))
-    return installation
-
-
-@pytest.fixture(scope="module")
-def full(wheel, tmp_path_factory):
-    """Install the wheel with all extras."""
-    installation = Installation(tmp_path_factory.mktemp("full"))
-    pins = pin_lower_bounds([*BASE, *(line for lines in EXTRAS.values() for line in lines)])
-    installation.pip("install", "--no-compile", f"{wheel}[{','.join(EXTRAS)}]", *pins)
-    return installation
+@pytest.fixture
+def full(shared_path):
+    return install_wheel(shared_path, *EXTRAS)
 
 
 def command_lines(group, words=()):
@@ -111,8 +45,8 @@ def command_lines(group, words=()):
 
 
 @needs("git")
-def test_wheel_has_type_markers_and_every_file_of_the_packages(wheel):
-    with zipfile.ZipFile(wheel) as archive:
+def test_wheel_has_type_markers_and_every_file_of_the_packages(shared_path):
+    with zipfile.ZipFile(build_wheel(shared_path)) as archive:
         names = archive.namelist()
     assert [name for name in names if not name.startswith("faultline")] == []
     shipped = {name.removeprefix("faultline_packages/") for name in names}
@@ -126,8 +60,10 @@ def test_wheel_has_type_markers_and_every_file_of_the_packages(wheel):
 def test_every_command_prints_its_help(base):
     commands = list(command_lines(LazyCommandGroup()))
     assert {("live",), ("bench", "raft")} <= set(commands)
-    for words in commands:
-        assert base.run(base.script, *words, "--help").startswith(" ".join(("Usage: faultline", *words)))
+    program = f"from tui.cli import run\nfor words in {commands}: assert run([*words, '--help']) == 0"
+    usages = [line for line in base.run(base.python, "-c", program).splitlines() if line.startswith("Usage: ")]
+    for words, usage in zip(commands, usages, strict=True):
+        assert usage.startswith(" ".join(("Usage: faultline", *words)))
 
 
 def test_every_module_can_be_imported(full):
@@ -145,7 +81,7 @@ def test_every_module_can_be_imported(full):
 
 @pytest.mark.terminal
 @needs("tmux")
-@pytest.mark.parametrize("extras", ["base", "full"])
+@pytest.mark.parametrize("extras", slow_except(["base", "full"], ["base"]))
 def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
     installation = request.getfixturevalue(extras)
     settings = [f"{name}={value}" for name, value in installation.settings.items()]
@@ -173,7 +109,7 @@ def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
     "arguments",
     [
         pytest.param(("outbox-double-publish",), id="mqtt"),
-        pytest.param(("rate-limit-bypass",), id="redis"),
+        pytest.param(("lock-leak-crash",), id="redis"),
         pytest.param(("stale-lock-holder", "--backend", "kv=etcd"), id="etcd", marks=needs("etcd")),
     ],
 )
@@ -197,6 +133,7 @@ def test_benchmark_runs_beside_pysyncobj(full):
     )
 
 
+@pytest.mark.slow
 @needs("cc", "Python.h")
 def test_hot_path_compiles(full):
     assert full.report("compile")["modules"] == len(native.MODULES)

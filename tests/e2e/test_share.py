@@ -18,7 +18,7 @@ import pytest
 
 from tests.architecture.source import CHECKOUT
 from tests.e2e.terminal import Terminal
-from tests.e2e.test_lowest_versions import BASE, EXTRAS, Installation, pin_lower_bounds, wheel  # noqa: F401
+from tests.installations import install_wheel
 from tests.programs import needs
 from tests.tui.web.browser import open_browser, wait_for_state, wait_for_text
 from tests.tui.web.client import connect
@@ -110,12 +110,10 @@ def is_running(process: psutil.Process) -> bool:
         return False
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1_200)
-async def test_installed_wheel_serves_the_page(wheel: Path, terminal: Terminal, runtime: Path) -> None:  # noqa: F811
+async def test_installed_wheel_serves_the_page(shared_path: Path, terminal: Terminal, runtime: Path) -> None:
     """Install the wheel with the lowest allowed dependencies. This needs a package index and Chromium."""
-    installation = Installation(runtime)
-    installation.pip("install", "--no-compile", f"{wheel}[web]", *pin_lower_bounds([*BASE, *EXTRAS["web"]]))
+    installation = install_wheel(shared_path, "web")
     settings = [f"{name}={value}" for name, value in installation.settings.items()]
     command = ["env", "-u", "PYTHONPATH", f"XDG_RUNTIME_DIR={runtime}", *settings, str(installation.script)]
     terminal.type_line(f"cd {runtime}; clear; {shlex.join(command)} live -n 1 --share; echo over $?")
