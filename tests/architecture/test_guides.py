@@ -22,13 +22,13 @@ import click
 import pytest
 
 from tests.architecture.test_manual import PAGES, ROOT, every_page
+from tests.programs import needs
 from tui.cli import faultline
 
 _BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 _COMMAND = re.compile(r"[^\n]*<<'(\w+)'[^\n]*\n.*?\n\1$|(?:[^\n]*\\\n)*[^\n]+", re.MULTILINE | re.DOTALL)
 _INVOCATION = re.compile(r"(?:^|\$ |\| )(?:\./)?faultline ((?:\\\n|.)+)", re.MULTILINE)
-# The other pages start real processes, and so take minutes and need an idle machine.
-_VIRTUAL_TIME = {"checking.md", "simulation.md"}
+_PROGRAMS = {"servers.md": ("postgres", "redis-server")}
 
 
 def _blocks(text: str) -> list[tuple[str, str]]:
@@ -91,7 +91,13 @@ def _apply_diff(block: str, folder: Path) -> None:
 
 def _run(command: str, folder: Path) -> None:
     expected = re.search(r"# exits with (\d)", command)
-    environment = os.environ | {"PATH": f"{folder}{os.pathsep}{os.environ['PATH']}"}
+    # The first python3 on PATH may be a version manager's wrapper, which starts ten times as slowly.
+    path = os.pathsep.join((str(folder), os.path.dirname(sys.executable), os.environ["PATH"]))
+    environment = os.environ | {
+        "PATH": path,
+        "XDG_STATE_HOME": str(folder / ".state"),
+        "XDG_CONFIG_HOME": str(folder / ".config"),
+    }
     done = subprocess.run(
         ["bash", "-c", command],
         check=False,
@@ -123,17 +129,12 @@ def _run_page(text: str, folder: Path) -> None:
             append_to_named_file(block, folder)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "page",
-    [
-        pytest.param(
-            page, id=page.name, marks=pytest.mark.exhaustive if page.name in _VIRTUAL_TIME else pytest.mark.slow
-        )
-        for page in PAGES
-        if _runnable(page)
-    ],
+    [pytest.param(page, id=page.name, marks=needs(*_PROGRAMS.get(page.name, ()))) for page in PAGES if _runnable(page)],
 )
 def test_guide_runs_from_top_to_bottom(page: Path, tmp_path: Path) -> None:
     _run_page(page.read_text(encoding="utf-8"), tmp_path)

@@ -1,4 +1,4 @@
-"""Faults between servers and their clients, in a whole lab. The slow cases use unmodified psycopg and redis-py."""
+"""Faults between servers and their clients, in a whole lab. The last cases use unmodified psycopg and redis-py."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ async def test_blackhole_on_macos_blocks_data_and_names_its_limit(labs):
 
 
 @needs("redis-server")
-@pytest.mark.slow
+@pytest.mark.exhaustive
 async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
     import redis
 
@@ -115,7 +115,7 @@ async def test_lost_reply_makes_a_retried_incr_count_twice(write_file):
 
 
 @needs("postgres")
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.skipif(not supports_packet_drops(), reason="needs IP_MINTTL")
 async def test_psycopg_sees_latency_and_its_keepalive_detects_a_blackhole():
     import psycopg
@@ -138,7 +138,7 @@ async def test_psycopg_sees_latency_and_its_keepalive_detects_a_blackhole():
 
 
 @needs("redis-server")
-@pytest.mark.slow
+@pytest.mark.exhaustive
 async def test_sentinel_client_that_is_cut_off_from_its_primary_finds_the_new_one():
     import redis
 

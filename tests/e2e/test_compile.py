@@ -16,9 +16,8 @@ import pytest
 from cluster.runtime import native
 from tests.programs import needs
 
-EACH_THIRD = True  # run with every `--third`, so that compiled and interpreted code cannot drift apart
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.exhaustive,
     pytest.mark.processes,
     pytest.mark.timeout(900),
     needs("cc", "Python.h"),

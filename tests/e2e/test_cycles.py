@@ -1,9 +1,9 @@
-"""Starting and stopping 200 labs in sequence leaks no process, descriptor, thread, socket or directory."""
+"""Starting and stopping labs in sequence leaks no process, descriptor, thread, socket or directory."""
 
 from __future__ import annotations
 
+import gc
 import os
-import time
 
 import pytest
 
@@ -11,9 +11,7 @@ from cluster.telemetry.specs import LabSpec
 from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, parent_of
 from tests.e2e.cli_process import sockets_of
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow]
-
-CYCLES = 200
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
 
 
 async def _cycle(labs: Labs) -> None:
@@ -33,21 +31,17 @@ def _open_files() -> int:
 
 
 @pytest.mark.timeout(1_800)
-async def test_repeated_labs_leak_nothing(labs: Labs, capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("cycles", [5, pytest.param(200, marks=pytest.mark.slow)])
+async def test_repeated_labs_leak_nothing(cycles: int, labs: Labs) -> None:
+    children = set(children_of(os.getpid()))  # of other tests' session fixtures
     await _cycle(labs)  # the first cycle creates executor threads and caches
+    gc.collect()  # or the descriptors of earlier tests could be closed during this one
     before, threads = _open_files(), len(os.listdir("/proc/self/task"))
-    began = time.monotonic()
-    for _ in range(CYCLES):
+    for _ in range(cycles):
         await _cycle(labs)
-    took_s = time.monotonic() - began
     assert _open_files() == before
     # asyncio's executor keeps its threads, up to its own limit.
     assert len(os.listdir("/proc/self/task")) <= threads + 32
-    assert children_of(os.getpid()) == []
+    assert set(children_of(os.getpid())) <= children
     assert labs.run_dirs == []
     assert sockets_of(labs.base) == []
-    with capsys.disabled():
-        print(  # noqa: T201
-            f"\n{CYCLES} labs of 3 nodes, from start to leader election to shutdown: "
-            f"{took_s:.0f} s, {1e3 * took_s / CYCLES:.0f} ms each"
-        )

@@ -34,7 +34,7 @@ def logs(data: Path) -> list[Path]:
     return [segment_files.list_segments(data / node)[-1] for node in ("n1", "n2", "n3")]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_truncated_logs_are_rejected(data: Path, runtime: Path) -> None:
     for path in logs(data)[:2]:
         path.write_bytes(path.read_bytes()[:9_000])
@@ -43,7 +43,7 @@ def test_truncated_logs_are_rejected(data: Path, runtime: Path) -> None:
     assert "corrupt record at offset 9000: the file has 9000 bytes, expected 262144; use --damaged" in errors
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_damaged_option_starts_from_the_readable_prefix(data: Path, runtime: Path) -> None:
     path = logs(data)[0]
     path.write_bytes(path.read_bytes()[:90_000])

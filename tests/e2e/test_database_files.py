@@ -17,9 +17,10 @@ from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import PHASE_RUNNING, PHASE_STARTING
-from tests.e2e import cli_process
+from tests.e2e import cli_process, test_real_server_files
 from tests.e2e.operated_run import wait_for_successes
 from tests.e2e.test_servers import finish, list_failed_checks, start, start_text
+from tests.marks import slow_except
 from tests.programs import needs, require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -78,7 +79,6 @@ async def test_healthy_redis_cluster_has_one_leader_per_shard_and_no_errors(labs
     assert (view.traffic.result.warnings, view.traffic.result.notes) == ((), ())
 
 
-@pytest.mark.slow
 async def test_redis_cluster_loses_the_writes_of_an_isolated_primary(labs):
     lab = await start_redis_cluster(labs, node_timeout_ms=5_000)
     await lab.order("isolate redis1")
@@ -88,9 +88,8 @@ async def test_redis_cluster_loses_the_writes_of_an_isolated_primary(labs):
 
 
 @needs_patroni
-@pytest.mark.slow
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("mode", ["asynchronous", "synchronous"])
+@pytest.mark.parametrize("mode", slow_except(["asynchronous", "synchronous"], ["asynchronous"]))
 async def test_patroni_loses_writes_only_with_asynchronous_replication(labs, mode):
     spec = build_server_spec(str(EXAMPLES / "patroni.toml"), rate=100, params={"synchronous": mode == "synchronous"})
     lab = await labs.open(spec, stand=False)
@@ -143,3 +142,15 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
         command = [python, "-m", "pytest", "-q", "-n0", "--all", *(f"-p{name}" for name in plugins), test]
         result = subprocess.run(command, cwd=cli_process.ROOT, check=False, **options)
     assert "2 passed" in result.stdout, result.stdout + result.stderr
+
+
+def test_every_example_server_file_runs_in_ci():
+    tests = {
+        "etcd.toml": test_real_server_files.test_overlapping_partitions_both_block_traffic,
+        "patroni.toml": test_patroni_loses_writes_only_with_asynchronous_replication,
+        "postgres.toml": test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash,
+        "redis-cluster.toml": test_redis_cluster_loses_the_writes_of_an_isolated_primary,
+        "redis.toml": test_real_server_files.test_redis_loses_the_old_primarys_writes_after_a_failover,
+    }
+    assert tests.keys() == {path.name for path in EXAMPLES.glob("*.toml")}
+    assert [name for name, test in tests.items() if pytest.mark.slow.mark in getattr(test, "pytestmark", ())] == []

@@ -10,18 +10,20 @@ from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tests.e2e.terminal import Terminal
+from tests.marks import slow_except
 from tests.programs import needs
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.exhaustive,
+    pytest.mark.processes,
     pytest.mark.terminal,
     needs("tmux"),
 ]
 
 
-@pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
-def test_debugger_opens_at_an_election_and_can_drop_a_vote(runtime: Path, columns: int, rows: int) -> None:
-    t = Terminal(runtime, columns, rows)
+@pytest.mark.parametrize("size", slow_except([(80, 24), (120, 36), (200, 50)], [(120, 36)]), ids=str)
+def test_debugger_opens_at_an_election_and_can_drop_a_vote(runtime: Path, size: tuple[int, int]) -> None:
+    t = Terminal(runtime, *size)
     try:
         t.start("debug", "4", "--calm", XDG_STATE_HOME=str(runtime / "state"))
         t.until(r"DEBUG seed 4", r"PreVote", r"vote: yes")

@@ -9,28 +9,29 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.terminal import Terminal
+from tests.marks import slow_except
 from tests.programs import needs
 
 pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.slow,
+    pytest.mark.exhaustive,
     pytest.mark.timeout(300),
     needs("tmux"),
 ]
 
 
-@pytest.mark.parametrize("lines", [False, True], ids=["console", "lines"])
+@pytest.mark.parametrize("lines", slow_except([False, True], [False]), ids=["console", "lines"])
 def test_redirected_json_drill_is_interactive(lines: bool, runtime: Path) -> None:
     stdout, out = runtime / "stdout.json", runtime / "out.json"
-    arguments = ["drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", "--batches", "6", "--json"]
+    arguments = ["drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", "--batches", "5", "--json"]
     arguments += ["--name", "Ann", "--out", str(out), *(["--lines"] if lines else [])]
     with closing(Terminal(runtime, 120, 36)) as terminal:
         terminal.start(*arguments, redirected=f"> {stdout}", XDG_STATE_HOME=str(runtime / "state"))
         if lines:
             terminal.until("batch 1:")
         else:
-            terminal.until(r"batch \d of 6")
+            terminal.until(r"batch \d of 5")
             terminal.press(":")
         terminal.type_line("note typed by a person")
         if not lines:

@@ -10,10 +10,11 @@ import pytest
 
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
+from tests.marks import slow_except
 from tests.programs import needs
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.exhaustive,
     pytest.mark.processes,
     pytest.mark.terminal,
     needs("tmux"),
@@ -36,14 +37,13 @@ def terminal(runtime: Path) -> Iterator[OpenTerminal]:
         each.close()
 
 
-@pytest.mark.parametrize(("columns", "rows"), [(80, 24), (120, 36), (200, 50)], ids=lambda value: str(value))
+@pytest.mark.parametrize("size", slow_except([(80, 24), (120, 36), (200, 50)], [(120, 36)]), ids=str)
 def test_watched_run_shows_verdict_and_sets_exit_code(
-    terminal: OpenTerminal, runtime: Path, columns: int, rows: int
+    terminal: OpenTerminal, runtime: Path, size: tuple[int, int]
 ) -> None:
-    t = terminal(columns, rows)
+    t = terminal(*size)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
-    t.until(r"02 stale-lock-holder", r"running +\d", r"‖Z", r"pause w1 +▒")
-    t.until(r"FAIL +10 violations", r"2 ✖", r"w1 +○")
+    t.until(r"02 stale-lock-holder", r"FAIL +10 violations", r"2 ✖", r"w1 +○")
     t.press("Enter")
     t.until("RAW RECORDS", r"ledger/payd\.jsonl:\d+", r'"kind":"charged"')
     t.press("Escape")
@@ -54,6 +54,7 @@ def test_watched_run_shows_verdict_and_sets_exit_code(
     assert "stale-lock-holder · broken · FAIL · 10 violations" in screen
 
 
+@pytest.mark.slow
 def test_enabling_fencing_during_the_pause_fixes_the_run(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
@@ -69,6 +70,7 @@ def test_enabling_fencing_during_the_pause_fixes_the_run(terminal: OpenTerminal,
     assert run_dir.name.endswith("-broken-changed")
 
 
+@pytest.mark.slow
 def test_broken_and_fixed_run_side_by_side_and_appear_in_the_list(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start("run", "stale-lock-holder", "--watch", "--without", "faults", XDG_STATE_HOME=str(runtime / "state"))
@@ -84,10 +86,11 @@ def test_broken_and_fixed_run_side_by_side_and_appear_in_the_list(terminal: Open
     t.wait_for_exit()
 
 
+@pytest.mark.slow
 def test_quitting_mid_run_leaves_no_processes(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
-    t.until(r"‖Z")
+    t.until(r"running +\d", r"‖Z", r"pause w1 +▒")
     forked = [pid for pid in _descendants(t) if _belongs_to_run(pid)]
     (runner,) = [pid for pid in forked if parent_of(pid) not in forked]
     assert len(forked) > 5
@@ -108,6 +111,7 @@ def test_finished_run_can_be_replayed(terminal: OpenTerminal, runtime: Path) -> 
     assert "over 0" in t.wait_for_exit()
 
 
+@pytest.mark.slow
 def test_incidents_tab_opens_from_a_live_lab(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start("live", "-n", "3", XDG_STATE_HOME=str(runtime / "state"))
@@ -124,6 +128,7 @@ def test_incidents_tab_opens_from_a_live_lab(terminal: OpenTerminal, runtime: Pa
     assert "Traceback" not in screen
 
 
+@pytest.mark.slow
 def test_ascii_option_draws_only_ascii(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start(*WATCH, "--ascii", XDG_STATE_HOME=str(runtime / "state"))

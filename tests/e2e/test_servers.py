@@ -276,7 +276,7 @@ async def test_external_listener_is_a_usage_error_unless_allowed(labs, monkeypat
     assert is_allowed or view.servers[0].client_address in view.traffic.failure
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_recording_is_checked_and_exported_without_starting_a_program(runtime):
     marker = runtime / "started"
     wrapper = ("sh", "-c", f'touch {shlex.quote(str(marker))}; exec "$@"', "sh", *PROGRAM)

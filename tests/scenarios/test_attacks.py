@@ -171,7 +171,7 @@ def test_stopped_runner_continues(tmp_path: Path) -> None:
     assert (code, outcome["verdict"], outcome["violations"]["count"]) == (1, "FAIL", 10)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_garbage_on_the_sockets_is_ignored(tmp_path: Path) -> None:
     with paused_run(tmp_path) as run:
         for name in ("control.sock", "seat.sock"):
@@ -226,7 +226,7 @@ def test_uncreatable_runs_directory_is_reported_in_one_line(tmp_path: Path) -> N
     assert stderr_lines(complained) == [f"faultline: {tmp_path / 'file' / 'runs'}: Not a directory"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_removed_records_are_reported(tmp_path: Path) -> None:
     with paused_run(tmp_path) as run:
         (run_dir,) = tmp_path.iterdir()

@@ -65,9 +65,15 @@ def test_raft_is_linearizable_under_every_nemesis(own, tmp_path):
     assert report["verdict"] == "pass", report["reason"]
 
 
-@slow
+@pytest.mark.exhaustive
 def test_raft_keeps_its_data_when_every_node_crashes(own, tmp_path):
-    report = own(install_node(tmp_path, "raft.py"), "-n 3 --for 5s", "at 4 crash all for 100ms")
+    async def operate(lab):
+        await wait_for_successes(lab, 30)
+        await lab.order("crash all for 100ms")
+        await lab.until(lambda view: all((node.process, node.epoch) == ("up", 2) for node in view.nodes.values()))
+        await wait_for_successes(lab, 30)
+
+    report = own(install_node(tmp_path, "raft.py"), "-n 3 --rate 100", operate=operate)
     assert report["verdict"] == "pass", report["reason"]
 
 

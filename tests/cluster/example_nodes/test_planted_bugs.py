@@ -9,6 +9,7 @@ import pytest
 from tests.cluster.example_nodes.challenges import Bug, install_node
 from tests.cluster.example_nodes.planted_bugs import BUGS, RUNS
 from tests.e2e.operated_run import until_successes
+from tests.marks import slow_except
 
 pytestmark = pytest.mark.processes
 
@@ -17,6 +18,8 @@ QUICK = {
     "echo-shares-payload-between-handlers": 150,
     "unique-ids-uses-millisecond-clock": 800,
     "g-set-merge-overwrites": 200,
+    "g-counter-writes-without-cas": 300,
+    "pn-counter-merge-adds": 1_000,
     "lin-kv-cas-ignores-from": 300,
     "kafka-poll-ignores-offset": 400,
     "txn-list-append-commits-each-operation": 300,
@@ -24,9 +27,7 @@ QUICK = {
 }
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=pytest.mark.exhaustive if name in QUICK else pytest.mark.slow) for name in BUGS]
-)
+@pytest.mark.parametrize("name", slow_except(BUGS, QUICK))
 def test_planted_bug_is_caught(name, own, tmp_path):
     bug = BUGS[name]
     run = RUNS[bug.run]

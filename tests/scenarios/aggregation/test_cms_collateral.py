@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "cms-collateral"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_rejects_one_visitor_in_eight_and_fixed_only_abusers(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"]["metrics"], pair["canonical"]["metrics"]

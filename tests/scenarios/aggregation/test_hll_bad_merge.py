@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "hll-bad-merge"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_total_is_40_percent_low_and_fixed_is_correct(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"]["metrics"], pair["canonical"]["metrics"]

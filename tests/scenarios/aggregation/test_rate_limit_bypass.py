@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "rate-limit-bypass"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_admits_4995_and_fixed_admits_1000(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"]["metrics"], pair["canonical"]["metrics"]

@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "token-bucket-burst"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_admits_a_burst_of_6000_and_fixed_200(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

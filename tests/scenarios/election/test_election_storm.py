@@ -12,7 +12,7 @@ from scenarios.watch.request import RunOptions, RunRequest
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.watch.test_client import watch
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)]
 
 SLUG = "election-storm"
 
@@ -29,6 +29,7 @@ def test_broken_terms_rise_for_ten_seconds_and_fixed_has_no_election(real_runs: 
         assert len({line["pid"] for line in started if line["process"] in ("kv1", "kv2", "kv3", "kv4", "kv5")}) == 5
 
 
+@pytest.mark.slow
 async def test_fixing_the_timeouts_manually_ends_the_storm(tmp_path: Path) -> None:
     """Apply the drill's fix during the flap. Each node adopts the new timeouts as it receives them."""
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5), str(tmp_path)))

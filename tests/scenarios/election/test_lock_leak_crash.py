@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "lock-leak-crash"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_strands_five_units_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

@@ -6,7 +6,7 @@ import pytest
 
 from tests.scenarios.real_runs import RealRuns
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(400)]
 
 SLUG = "split-brain-scheduler"
 
@@ -20,6 +20,7 @@ def test_broken_sends_the_newsletter_twice_and_fixed_once(real_runs: RealRuns) -
     assert fixed["metrics"]["rejections"] >= 1
 
 
+@pytest.mark.slow
 def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}

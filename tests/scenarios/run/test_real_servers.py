@@ -26,7 +26,7 @@ from tests.cluster.backends.servers import mosquitto, redis_server
 from tests.programs import needs, require
 from tests.scenarios.faultline_runs import faultline
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)]
 
 VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
 
@@ -57,6 +57,7 @@ def _trials(*, reachable: bool) -> Iterator[object]:
                 yield pytest.param(card, variant, id=f"{card.slug}-{variant}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("card", "variant"), [*_trials(reachable=True)])
 def test_verdict_is_the_same_on_an_external_server(card: IncidentSpec, variant: str, tmp_path: Path) -> None:
     with ExitStack() as stack:
@@ -103,8 +104,8 @@ def test_default_etcd_works_by_hostname_with_a_password_and_an_http_proxy(
 @pytest.mark.parametrize(
     ("slug", "backend", "servers"),
     [
-        ("stale-lock-holder", "kv=etcd", {"kv1", "kv2", "kv3"}),
-        ("2pc-in-doubt", "kv=etcd", {"kv1", "kv2", "kv3"}),
+        pytest.param("stale-lock-holder", "kv=etcd", {"kv1", "kv2", "kv3"}, marks=pytest.mark.slow),
+        pytest.param("2pc-in-doubt", "kv=etcd", {"kv1", "kv2", "kv3"}, marks=pytest.mark.slow),
         ("outbox-double-publish", "mqtt=mosquitto", {"mqtt"}),
         ("lock-leak-crash", "redis=redis-server", {"redis"}),
     ],
@@ -118,6 +119,7 @@ def test_program_can_replace_the_built_in_server(slug: str, backend: str, server
     }
 
 
+@pytest.mark.slow
 @needs("etcd")
 @pytest.mark.parametrize(
     ("slug", "variant", "code"),
@@ -138,6 +140,7 @@ def test_etcd_members_are_partitioned_like_built_in_ones(slug: str, variant: str
     assert {f"x-kv{number}" for number in range(1, 6)} <= {*cut["who"]}
 
 
+@pytest.mark.slow
 def test_real_redis_primary_and_replica_are_partitioned_like_built_in_ones(tmp_path: Path) -> None:
     require("redis-server")
     code, outcome = faultline("run", "split-brain-scheduler", "--backend", "redis=redis-server", "--runs", tmp_path)

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.processes
 SLUG = "bloom-skips-urls"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_skips_one_page_in_ten_and_fixed_no_high_value_page(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "idempotency-key-collision"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_loses_25_payments_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

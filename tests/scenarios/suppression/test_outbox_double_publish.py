@@ -15,7 +15,7 @@ pytestmark = pytest.mark.processes
 SLUG = "outbox-double-publish"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_applies_six_duplicates_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

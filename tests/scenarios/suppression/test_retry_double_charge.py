@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(300)]
 SLUG = "retry-double-charge"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_charges_fifteen_twice_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

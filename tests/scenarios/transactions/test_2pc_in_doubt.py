@@ -14,7 +14,7 @@ from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.watch.test_client import watch
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(400)]
 
 SLUG = "2pc-in-doubt"
 IN_DOUBT = 5
@@ -29,6 +29,7 @@ def test_coordinator_outage_blocks_transfers_and_most_local_moves(real_runs: Rea
     assert fixed["metrics"]["committed"] > 2 * broken["metrics"]["committed"]
 
 
+@pytest.mark.slow
 def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> None:
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
     assert rules["heuristic abort after the decision"] == {"torn": IN_DOUBT, "sum": 1}
@@ -37,6 +38,7 @@ def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> N
     assert rules["replicated log without a standby"].keys() == rules["shorter lock wait timeout"].keys() == {"in_doubt"}
 
 
+@pytest.mark.slow
 async def test_paused_raft_leader_does_not_delay_decisions_for_long(tmp_path: Path) -> None:
     """After the crashed coordinator's transfers are resolved, the Raft leader pauses beyond the in-doubt limit."""
     session = await RunSession.open(RunRequest(SLUG, RunOptions("canonical", seed=5), str(tmp_path)))
@@ -50,6 +52,7 @@ async def test_paused_raft_leader_does_not_delay_decisions_for_long(tmp_path: Pa
     assert (run.outcome.verdict, run.outcome.manual_action_log) == ("PASS", (f"pause {leader}",)), run.outcome
 
 
+@pytest.mark.slow
 @needs("etcd")
 def test_recovery_is_as_fast_with_decisions_in_etcd(tmp_path: Path) -> None:
     code, outcome = faultline("run", SLUG, "--variant", "canonical", "--backend", "kv=etcd", "--runs", tmp_path)

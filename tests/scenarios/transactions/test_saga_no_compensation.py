@@ -17,7 +17,7 @@ pytestmark = pytest.mark.processes
 SLUG = "saga-no-compensation"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_broken_leaves_twelve_sagas_open_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
     broken, fixed = pair["broken"], pair["canonical"]

@@ -74,9 +74,9 @@ async def screen_lines(page: Page) -> list[str]:
     return await page.locator("#rows > div").all_text_contents()
 
 
-async def wait_for_text(page: Page, text: str) -> None:
+async def wait_for_text(page: Page, text: str, timeout_ms: int = TIMEOUT_MS) -> None:
     """Wait until the screen contains `text`."""
-    await expect(page.locator("#rows")).to_contain_text(text, timeout=TIMEOUT_MS)
+    await expect(page.locator("#rows")).to_contain_text(text, timeout=timeout_ms)
 
 
 async def wait_for_state(page: Page, state: str) -> None:

@@ -139,7 +139,7 @@ def test_message_storm_stops_the_run_without_a_violation(monkeypatch):
     assert outcome.reason.endswith("mostly update")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_node_that_never_becomes_idle_is_reported_with_its_seed_and_stack():
     with open_planted("spin") as program, pytest.raises(EnvironmentFailed, match=r"(?s)^seed 3, at .* in add\n"):
         run_program(program.launcher, choose_setup(make_plan(), 3))

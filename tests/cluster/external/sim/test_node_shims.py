@@ -128,7 +128,7 @@ GO_NODE = """
 
 
 @needs("go")
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_go_program_runs_in_virtual_time(tmp_path):
     runtime = write_program(tmp_path, "main.go", GO_NODE)
     first = run(runtime, [(5_000, "random")])
@@ -143,7 +143,7 @@ def test_go_program_runs_in_virtual_time(tmp_path):
 
 
 @needs("go")
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
     (tmp_path / "go.mod").write_text("module node\ngo 1.21\n")
     (tmp_path / "main.go").write_text('package main\nimport _ "node/logrus"\nfunc main() {}')
@@ -155,7 +155,7 @@ def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
 
 
 @needs("go")
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("source", "message"),
     [

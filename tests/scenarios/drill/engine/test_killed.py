@@ -24,7 +24,7 @@ from tests.scenarios.faultline_runs import ROOT, faultline
 from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.view import DrillView
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)]
 
 CARD = load_incident("stale-lock-holder").spec
 
@@ -72,6 +72,7 @@ def test_killed_ui_process_leaves_finished_batches_and_no_processes(
     assert (code, drill["ended"], len(drill["log"]["batches"])) == (0, False, 1)
 
 
+@pytest.mark.slow
 async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, 7, 1.0, {}, tmp_path / "runs", None, None, blind=True))
     changed = asyncio.Event()

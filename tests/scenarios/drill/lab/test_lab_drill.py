@@ -11,7 +11,7 @@ from scenarios.drill.lab.plan import plan_lab_drill
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.scenarios.faultline_runs import faultline
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)]
 
 OPTIONS = ("drill", "--lab", "--scale", "0.4", "--json")
 
@@ -21,6 +21,7 @@ def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
 def test_each_fault_raises_an_alert_and_persists(seed: int, tmp_path: Path) -> None:
     script = tmp_path / "nothing.txt"
@@ -46,6 +47,7 @@ def run_script(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, o
     return faultline(*OPTIONS, "--seed", str(seed), "--script", str(script))
 
 
+@pytest.mark.slow
 def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
     code, found = run_script(tmp_path, SEED_COUNT["stalled_disk-3"], "at 12 set repair yes")
     assert code == 0, found
@@ -53,6 +55,7 @@ def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
     assert found["log"]["deeds"][-1]["effect"] == "repair crew: fault repaired"  # type: ignore[index]
 
 
+@pytest.mark.slow
 def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     seed = SEED_COUNT["stalled_disk-1"]
     plan = plan_lab_drill(seed, 2)
@@ -76,6 +79,7 @@ def test_repair_needs_the_right_nodes(tmp_path: Path) -> None:
     assert (code, outcomes) == (0, ["wrong_repair", "repaired"]), found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "lever"),
     [

@@ -23,12 +23,13 @@ from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.modes.drill.view import DrillView
 
-pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)]
 
 CARD = load_incident("stale-lock-holder").spec
 SEED = next(seed for seed in range(100) if plan_incident_drill(CARD, load_specs(), seed, 2).batches[2].affected)
 
 
+@pytest.mark.slow
 async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
 
@@ -99,6 +100,7 @@ def _lives(pid: int) -> bool:
     return True
 
 
+@pytest.mark.slow
 async def test_restart_key_restarts_process(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 1.0, {}, tmp_path / "runs", None, None, blind=True))
     changed = asyncio.Event()

@@ -7,7 +7,7 @@ import pytest
 from tui.tools.bench.suites.own import measure_simulation
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_speed_is_reported_with_its_target():
     report = measure_simulation(lambda _: None, 0)

@@ -31,6 +31,7 @@ from tests.tui.web.drill.stepped import (
 )
 
 HINT = "<b>compare</b> the tokens"
+BATCHES_TIMEOUT_MS = 500_000  # only for hangs: a drill on a busy host slows down, and repeats batches
 
 
 async def press(page: Page, *keys: str) -> None:
@@ -65,7 +66,7 @@ async def complete_drill(
     await press(instructor, "S")
     await wait_for_text(instructor, SPEC.drill.right)
     await complete_batches(FIRST_AFFECTED)
-    await wait_for_text(bob, "PAGED")
+    await wait_for_text(bob, "PAGED", BATCHES_TIMEOUT_MS)
     await press(bob, "a")
     await wait_for_text(ann, "Bob ack")
     await press(ann, "s", "1", "Enter")
@@ -93,17 +94,17 @@ async def complete_drill(
     await expect(ann.locator("#downloads button")).to_have_count(0)
     await wait_for_text(ann, "Bob mitigate")
     await complete_batches(2)
-    await wait_for_text(ann, "Since when has this been going on?")
+    await wait_for_text(ann, "Since when has this been going on?", BATCHES_TIMEOUT_MS)
     await type_line(ann, "R", f"batch {FIRST_AFFECTED}")
-    await wait_for_text(ann, "Is it still happening?")
+    await wait_for_text(ann, "Is it still happening?", BATCHES_TIMEOUT_MS)
     await type_line(ann, "R", "no")
-    await wait_for_text(ann, "D to resolve")
+    await wait_for_text(ann, "D to resolve", BATCHES_TIMEOUT_MS)
     await press(ann, "D", "Enter")
     await type_line(ann, "", "w1 kept charging after its lock expired")
     await expect(bob.locator("#rows")).to_contain_text(re.compile("Ann resolve|DEBRIEF"), timeout=TIMEOUT_MS)
     await complete_batches(1)
     for page in pages.values():
-        await wait_for_text(page, "Service recovered, root cause identified")
+        await wait_for_text(page, "Service recovered, root cause identified", BATCHES_TIMEOUT_MS)
     await save_screenshots("4-debrief", pages)
 
     async with bob.expect_download() as started:
@@ -204,8 +205,8 @@ async def test_russian_layout_and_input_method(browser: Browser, drill: SteppedD
 
 
 @pytest.mark.processes
-@pytest.mark.slow
-@pytest.mark.timeout(600)
+@pytest.mark.exhaustive
+@pytest.mark.timeout(900)
 async def test_team_completes_drill_on_real_processes(browser: Browser, tmp_path: Path) -> None:
     async def let_batches_run(count: int) -> None:
         """Do nothing: real batches end by themselves."""
