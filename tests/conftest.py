@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import os
 import socket
+from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
@@ -67,8 +68,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     selection = tiers.Selection.from_config(config)
     selected: list[pytest.Item] = []
     deselected: list[pytest.Item] = []
+    cases: Counter[str] = Counter()
     for item in items:
-        (selected if selection.includes(item) else deselected).append(item)
+        function = item.nodeid.partition("[")[0]
+        (selected if selection.includes(item, cases[function]) else deselected).append(item)
+        cases[function] += 1
     if deselected:
         config.hook.pytest_deselected(items=deselected)
         items[:] = selected

@@ -6,6 +6,8 @@
 | `exhaustive` | with `--exhaustive`, `--third`, `--all` or `-m`, or when paths are given    |
 | `slow`       | with `--all` or `-m`, when its id is given, or when `--third` selects it    |
 
+On a parametrized test, `exhaustive(keep=2)` or `slow(keep=2)` applies to all but the first two cases.
+
 `--third` selects the slow tests of a third of the incidents. Together with `--all`, it leaves out only the slow tests
 of the other incidents. CI uses `--exhaustive`.
 """
@@ -45,11 +47,13 @@ class Selection(NamedTuple):
             test_ids=tuple(argument for argument in config.args if "::" in argument),
         )
 
-    def includes(self, item: pytest.Item) -> bool:
+    def includes(self, item: pytest.Item, case_index: int = 0) -> bool:
+        """Return whether to run `item`, which has this index among the cases of its test function."""
         if item.nodeid.startswith(self.test_ids):
             return True
-        if item.get_closest_marker("slow") is None:
-            return self.exhaustive or item.get_closest_marker("exhaustive") is None
+        marks = {mark.name for mark in item.iter_markers() if case_index >= mark.kwargs.get("keep", 0)}
+        if "slow" not in marks:
+            return self.exhaustive or "exhaustive" not in marks
         return self.incidents.get(_incident_slug(item), self.slow)
 
 
