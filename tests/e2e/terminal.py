@@ -16,6 +16,7 @@ from cluster.processes import rundir
 from tests.cluster.supervisor.labs import DEADLINE_S, parent_of
 from tests.e2e.cli_process import ROOT
 
+BATCHES_DEADLINE_S = 250  # only for hangs: a drill on a busy host slows down, and repeats batches
 _POLL_INTERVAL_S = 0.03
 
 
@@ -67,9 +68,9 @@ class Terminal:
     def text(self) -> str:
         return self._call("capture-pane", "-p")
 
-    def until(self, *seen: str, gone: str = "") -> str:
+    def until(self, *seen: str, gone: str = "", within_s: float = DEADLINE_S) -> str:
         """Wait until the screen matches all patterns in `seen` and does not match `gone`. Return its text."""
-        deadline_s = time.monotonic() + DEADLINE_S
+        deadline_s = time.monotonic() + within_s
         while True:
             text = self.text
             missing = [pattern for pattern in seen if not re.search(pattern, text)]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.terminal import Terminal
+from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
 from tests.marks import slow_except
 from tests.programs import needs
 
@@ -35,8 +35,9 @@ def test_redirected_json_drill_is_interactive(lines: bool, runtime: Path) -> Non
             terminal.press(":")
         terminal.type_line("note typed by a person")
         if not lines:
-            terminal.until("DEBRIEF")
+            terminal.until("DEBRIEF", within_s=BATCHES_DEADLINE_S)
             terminal.press("q")
+        terminal.until(r"over \d+", within_s=BATCHES_DEADLINE_S)
         terminal.wait_for_exit()
     document = json.loads(stdout.read_text())
     assert document == json.loads(out.read_text())

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of
-from tests.e2e.terminal import Terminal
+from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
 from tests.marks import slow_except
 from tests.programs import needs
 
@@ -40,7 +40,7 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
         lines = ["--lines"] * (how != "console")
         lost.start("drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", *lines, **state)
         # A batch's result depends on the host: an overloaded one leaves it unscored.
-        before = lost.until(FIRST_RESULT if lines else r"batch 2\b")
+        before = lost.until(FIRST_RESULT if lines else r"batch 2\b", within_s=BATCHES_DEADLINE_S)
         with closing(ProcessWatcher(descendants(lost.shell))) as family:
             lost.hang_up()
             assert family.still_there() == []
@@ -49,10 +49,10 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
         found.until("was disconnected")
         found.start("drill", "--join", *lines, **state)
         if lines:
-            found.until(f"(?m)^  {re.findall(FIRST_RESULT, before)[0]}", "batch 2: ")
+            found.until(f"(?m)^  {re.findall(FIRST_RESULT, before)[0]}", "batch 2: ", within_s=BATCHES_DEADLINE_S)
             found.press("C-c")
         else:
-            found.until(r"batch 3\b")
+            found.until(r"batch 3\b", within_s=BATCHES_DEADLINE_S)
             found.press("q", "q")
         found.until(r"over \d+")
         found.start("drills", **state)

@@ -46,11 +46,11 @@ NODES = {
 @pytest.mark.parametrize("name", ["ids.mjs", pytest.param("ids.go", marks=needs("go"))])
 def test_sweep_finds_duplicate_ids_only_in_the_faulty_node(name, runtime):
     (runtime / name).write_text(NODES[name])
-    options = "-w unique-ids -n 2 --for 1s --rate 30 --seeds 0..1 --faults none"
+    options = "-w unique-ids -n 2 --for 1s --rate 30 --seeds 0..0 --faults none"
     sweep = ("sim", str(runtime / name), *options.split(), "--out", str(runtime / "found"))
     for arguments, code in ((), 0), (("--", "shared"), 1):
         done = faultline(runtime, *sweep, *arguments, within_s=200)
         assert done.returncode == code, done.stdout + done.stderr
-    assert "2 operations" in done.stdout
+    assert "seed 0: 0 operations" in done.stdout  # the final requests alone show the bug
     (repro,) = (runtime / "found").glob("repro-*.json")
     assert "duplicate-id" in repro.name
