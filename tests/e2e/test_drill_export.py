@@ -9,19 +9,18 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
-from tests.marks import slow_except
 from tests.programs import needs
 
 pytestmark = [
     pytest.mark.processes,
     pytest.mark.terminal,
-    pytest.mark.exhaustive,
+    pytest.mark.slow,
     pytest.mark.timeout(300),
     needs("tmux"),
 ]
 
 
-@pytest.mark.parametrize("lines", slow_except([False, True], [False]), ids=["console", "lines"])
+@pytest.mark.parametrize("lines", [False, True], ids=["console", "lines"])
 def test_redirected_json_drill_is_interactive(lines: bool, runtime: Path) -> None:
     stdout, out = runtime / "stdout.json", runtime / "out.json"
     arguments = ["drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", "--batches", "5", "--json"]
