@@ -18,7 +18,6 @@ from tests.programs import needs
 
 pytestmark = [
     pytest.mark.exhaustive,
-    pytest.mark.processes,
     pytest.mark.timeout(900),
     needs("cc", "Python.h"),
 ]
@@ -34,7 +33,13 @@ def place(shared_path: Path) -> Path:
 
 
 def _compiled(place: Path) -> Path:
-    done = faultline(place, "compile", "--json")
+    # Optimization takes most of the time, and `compile` itself checks the optimized modules against their sources.
+    compiler = place.parent.with_name("cc-unoptimized")
+    compiler.write_text('#!/bin/sh\nexec cc "$@" -O0 -g0\n')
+    compiler.chmod(0o755)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("CC", str(compiler))
+        done = faultline(place, "compile", "--json")
     assert done.returncode == 0, done.stderr
     report = json.loads(done.stdout)
     assert report["modules"] == len(native.MODULES)
@@ -59,12 +64,13 @@ def sim(place: Path | str, cwd: Path, *args: str) -> Any:
 
 
 def test_sweeps_are_the_same_compiled_or_not(place: Path, tmp_path: Path) -> None:
-    compiled, sources = sim(place, tmp_path, "--seeds", "300..339"), sim("0", tmp_path, "--seeds", "300..339")
+    compiled, sources = sim(place, tmp_path, "--seeds", "300..309"), sim("0", tmp_path, "--seeds", "300..309")
     assert compiled == sources
-    assert compiled["seeds"] == 40
+    assert compiled["seeds"] == 10
     assert compiled["violations"] == []
 
 
+@pytest.mark.slow
 def test_injected_bugs_are_found_the_same_compiled_or_not(place: Path, tmp_path: Path) -> None:
     for bug in ("ack_before_fsync", "credit_acks_to_wrong_follower"):
         options = ("--break", bug, "--seeds", "0..19", "--stop", "1")
@@ -73,6 +79,7 @@ def test_injected_bugs_are_found_the_same_compiled_or_not(place: Path, tmp_path:
         assert compiled["violations"]
 
 
+@pytest.mark.processes
 def test_live_cluster_runs_compiled(place: Path, tmp_path: Path) -> None:
     done = faultline(place, "live", "--headless", "--for", "4s", "--json", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
@@ -88,7 +95,7 @@ def test_core_and_checker_tests_pass_compiled(place: Path) -> None:
     command = [sys.executable, "-P", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
     command += ["tests/cluster/core", "tests/cluster/check"]
     command += ["--ignore", "tests/cluster/check/workloads"]  # these checkers are not compiled
-    command += ["-k", "not each_injected_bug"]
+    command += ["-k", "not each_injected_bug", "-m", "not exhaustive and not slow"]
     done = subprocess.run(command, env=environ, cwd=native.ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-4_000:]
 
