@@ -29,6 +29,7 @@ def test_installed(): assert require("node").endswith("/node")
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("required", "summary"), [("", "1 passed, 2 skipped"), ("1", "1 failed, 1 passed, 1 error")])
 def test_missing_program_is_reported_with_what_to_install(tmp_path, required, summary):
     (tmp_path / "node").touch(0o700)

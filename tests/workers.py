@@ -57,7 +57,9 @@ def _classify(item: pytest.Item) -> tuple[Stage, str]:
     if "real_runs" in item.fixturenames:
         name = item.nodeid.replace("_", "-")
         return Stage.PROCESSES, next((group for slug, group in _group_by_slug().items() if slug in name), module)
-    is_real_time = item.get_closest_marker("processes") or item.get_closest_marker("terminal")
+    is_real_time = (
+        item.get_closest_marker("processes") or item.get_closest_marker("terminal") or "browser" in item.fixturenames
+    )
     return Stage.PROCESSES if is_real_time else Stage.DETERMINISTIC, module
 
 

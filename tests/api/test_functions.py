@@ -37,6 +37,7 @@ def test_check_accepts_records_and_files_like_the_command(tmp_path, capsys):
         assert report.reason.count("\n") > 3
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("options", "verdict"),
     [({}, "unknown"), ({"initial": "a"}, "pass"), ({"initial": 0}, "violation"), ({"initial": None}, "violation")],
@@ -79,6 +80,7 @@ def test_check_detects_a_transaction_workload():
     assert faultline.check(history, consistency="serializable").passed
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("history", "options"),
     [
@@ -97,6 +99,7 @@ def test_check_rejects_invalid_input(history, options):
         faultline.check(history, **options)
 
 
+@pytest.mark.exhaustive
 def test_simulate_runs_the_same_traces_as_the_command(capsys):
     report = faultline.simulate(seeds=range(3, 5), nodes=3, steps=1500, faults=["crash", "partition"])
     run(["sim", "--seeds", "3..4", "-n", "3", "--steps", "1500", "--faults", "crash,partition", "--json"])

@@ -25,6 +25,7 @@ async def collect(lab, kind):
     return [event async for event in lab.events() if isinstance(event, kind)]
 
 
+@pytest.mark.exhaustive
 async def test_failover_is_reported_and_recorded(runtime, tmp_path):
     async with faultline.Lab(nodes=3, seed=7, record=tmp_path / "run.flt") as lab:
         assert (lab.nodes, lab.endpoints) == (("n1", "n2", "n3"), {})
@@ -93,6 +94,7 @@ async def test_commands_raise_typed_errors():
         await lab.__aenter__()
 
 
+@pytest.mark.exhaustive
 async def test_fault_block_applies_and_heals_only_its_own_fault(runtime):
     def count_stopped():
         return sum(process.status() == psutil.STATUS_STOPPED for process in processes_of(runtime))
@@ -327,6 +329,7 @@ def test_sync_lab_has_the_methods_of_lab():
     assert describe(faultline.SyncLab) == describe(faultline.Lab)
 
 
+@pytest.mark.exhaustive
 def test_sync_lab_is_healed_and_uses_the_environment_at_its_start(runtime, monkeypatch):
     lab = faultline.SyncLab(nodes=3)
     monkeypatch.setenv("SET_LATER", "1")
@@ -363,6 +366,7 @@ async def test_existing_recording_is_not_overwritten(tmp_path):
     assert (tmp_path / "run.flt").read_text() == "mine"
 
 
+@pytest.mark.exhaustive
 def test_external_address_needs_permission():
     # A lab that is not started neither resolves nor contacts an address.
     with pytest.raises(faultline.UsageError, match="not a loopback address"):

@@ -131,6 +131,7 @@ def test_plugin_loads_nothing_else(project):
     assert "faultline recordings" not in project.run(*project.pytest_command(plugins=()))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("source", ["conftest", "pytest_plugins", "earlier plugin"])
 def test_projects_own_fixtures_take_precedence(project, source):
     names = ("lab", "sync_lab", "make_lab")

@@ -29,6 +29,7 @@ _BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```", re.MULTILINE | re.DOTALL)
 _COMMAND = re.compile(r"[^\n]*<<'(\w+)'[^\n]*\n.*?\n\1$|(?:[^\n]*\\\n)*[^\n]+", re.MULTILINE | re.DOTALL)
 _INVOCATION = re.compile(r"(?:^|\$ |\| )(?:\./)?faultline ((?:\\\n|.)+)", re.MULTILINE)
 _PROGRAMS = {"servers.md": ("postgres", "redis-server")}
+_SIMULATED = ("simulation.md",)  # its sweeps occupy every core, and nothing in it runs in real time
 
 
 def _blocks(text: str) -> list[tuple[str, str]]:
@@ -129,12 +130,15 @@ def _run_page(text: str, folder: Path) -> None:
             append_to_named_file(block, folder)
 
 
+def _marks(page: Path) -> list[pytest.MarkDecorator]:
+    return [] if page.name in _SIMULATED else [pytest.mark.processes, needs(*_PROGRAMS.get(page.name, ()))]
+
+
 @pytest.mark.exhaustive
-@pytest.mark.processes
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "page",
-    [pytest.param(page, id=page.name, marks=needs(*_PROGRAMS.get(page.name, ()))) for page in PAGES if _runnable(page)],
+    [pytest.param(page, id=page.name, marks=_marks(page)) for page in PAGES if _runnable(page)],
 )
 def test_guide_runs_from_top_to_bottom(page: Path, tmp_path: Path) -> None:
     _run_page(page.read_text(encoding="utf-8"), tmp_path)

@@ -45,6 +45,7 @@ PORTABLE = [
 ]
 
 
+@pytest.mark.exhaustive
 def test_only_the_platform_package_depends_on_the_platform() -> None:
     portable = [
         source for source in sources(*PRODUCT, "faultline_start.py") if not source.path.startswith(PLATFORM_PACKAGE)

@@ -86,6 +86,7 @@ def planted(code: str) -> list[str]:
     return [literal for _, literal in prose_tests(Source.of("tui/planted.py", code), modules)]
 
 
+@pytest.mark.exhaustive
 def test_no_logic_depends_on_prose() -> None:
     findings = [
         finding

@@ -41,6 +41,7 @@ def mypy(*args: str | Path) -> subprocess.CompletedProcess[str]:
         return run("mypy", "--no-error-summary", "--cache-dir", cache, *args)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.timeout(900)
 def test_mypy_finds_nothing() -> None:
     done = mypy()

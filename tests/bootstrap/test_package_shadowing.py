@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 CHECKOUT = Path(__file__).resolve().parents[2]
 PACKAGES = ("cluster", "scenarios", "tui")
 
@@ -27,6 +29,7 @@ def write_package(folder: Path, name: str, content: str = "") -> None:
     (folder / name / "__init__.py").write_text(content)
 
 
+@pytest.mark.exhaustive
 def test_shadowing_packages_earlier_on_the_path_are_ignored(tmp_path: Path) -> None:
     for name in PACKAGES:
         write_package(tmp_path, name, "raise ValueError")

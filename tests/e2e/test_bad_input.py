@@ -156,8 +156,9 @@ def test_rejected_script_line_is_reported_and_the_run_continues(runtime: Path) -
     assert "shutdown   clean" in done.stdout
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
-@pytest.mark.parametrize("at_s", exhaustive_except(["0.6", "1"], ["1"]))
+@pytest.mark.parametrize("at_s", ["0.6", "1"])
 def test_lab_frozen_at_the_end_is_still_checked(runtime: Path, at_s: str) -> None:
     done = faultline(
         runtime, "live", "--headless", "-n", "3", "--for", "1s", "--script", "-", stdin=f"at {at_s} freeze\n".encode()

@@ -39,6 +39,7 @@ def write_file(tmp_path):
     return write
 
 
+@pytest.mark.exhaustive
 async def test_single_server_is_delayed_and_refuses_connections_while_down(write_file):
     async with faultline.Lab(servers=write_file(describe_server())) as lab:
         port = lab.endpoints["db"].proxy_ports["client"]
@@ -66,6 +67,7 @@ async def test_fault_on_clients_that_use_the_real_port_is_vacuous(labs, fault):
     assert "clients must connect to a proxy port" in view.traffic.result.vacuous_reason
 
 
+@pytest.mark.exhaustive
 async def test_udp_between_partitioned_servers_is_reported(labs):
     lab = await start_text(labs, describe_server("a", "udp") + describe_server("b", "udp"))
     await lab.order("partition a | b")

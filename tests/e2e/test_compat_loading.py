@@ -71,6 +71,7 @@ def test_headless_lab_does_not_load_the_table(runtime, search_path, tmp_path):
     assert imported & LAZY_MODULES == set()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.terminal
 @needs("tmux")
 def test_dashboard_does_not_load_the_table(runtime, search_path, tmp_path):

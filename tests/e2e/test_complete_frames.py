@@ -70,12 +70,13 @@ def _ends_at_edge(screen: Screen) -> bool:
     return screen.row(0).endswith(("? ", "7phi"))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("columns", "lines"),
     [
         (80, 24),
-        pytest.param(120, 36, marks=pytest.mark.exhaustive),
-        pytest.param(200, 50, marks=pytest.mark.exhaustive),
+        (120, 36),
+        (200, 50),
     ],
 )
 def test_every_frame_has_closed_borders(tmp_path: Path, columns: int, lines: int) -> None:

@@ -103,6 +103,7 @@ def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTer
     t.until("REPLAY")
 
 
+@pytest.mark.exhaustive
 def test_layout_follows_terminal_resizes(terminal: OpenTerminal) -> None:
     t = terminal(120, 36)
     t.start("live", COLUMNS="80", LINES="24")  # stale values, as exported by a shell
@@ -125,6 +126,7 @@ def test_too_small_terminal_shows_a_notice_and_can_quit(terminal: OpenTerminal) 
     assert "over 0" in t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 def test_killed_supervisor_is_reported_once_and_terminal_is_restored(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.start("live")
@@ -142,7 +144,8 @@ def test_killed_supervisor_is_reported_once_and_terminal_is_restored(terminal: O
     assert family.still_there() == []
 
 
-@pytest.mark.parametrize("signum", exhaustive_except([signal.SIGTERM, signal.SIGINT, signal.SIGHUP], [signal.SIGTERM]))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
 def test_signal_restores_the_terminal(terminal: OpenTerminal, signum: signal.Signals) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
@@ -151,6 +154,7 @@ def test_signal_restores_the_terminal(terminal: OpenTerminal, signum: signal.Sig
     assert "over 130" in t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("how", ["", "SIGHUP ignored", "without a shell"])
 def test_closed_terminal_stops_the_lab(terminal: OpenTerminal, how: str) -> None:
     t = terminal(80, 24)
@@ -165,6 +169,7 @@ def test_closed_terminal_stops_the_lab(terminal: OpenTerminal, how: str) -> None
     assert family.still_there() == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(sys.platform != "linux", reason="threads are counted in /proc")
 def test_spurious_sigcont_leaves_one_input_thread(terminal: OpenTerminal) -> None:
     """The kernel sends SIGCONT to a process that loses its terminal. A second reader would outlive the dashboard."""
@@ -185,6 +190,7 @@ def test_spurious_sigcont_leaves_one_input_thread(terminal: OpenTerminal) -> Non
     assert "over 0" in t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 def test_observer_sees_faults_but_cannot_send_commands(terminal: OpenTerminal, runtime: Path) -> None:
     operator, observer = terminal(80, 24), terminal(120, 36)
     operator.start("live", "-n", "3")
@@ -252,6 +258,7 @@ def test_demo_rejects_dumb_terminal(terminal: OpenTerminal) -> None:
     assert "over 4" in t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 def test_kept_lab_can_be_reattached(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
@@ -271,6 +278,7 @@ def test_kept_lab_can_be_reattached(terminal: OpenTerminal, runtime: Path) -> No
     t.until(r"lab \S+ stopped")
 
 
+@pytest.mark.exhaustive
 def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.type_line("set -m")
@@ -288,6 +296,7 @@ def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t.wait_for_exit()
 
 
+@pytest.mark.exhaustive
 def test_why_explains_a_pause_that_has_ended(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.start("live", "--seed", "3")

@@ -77,6 +77,7 @@ def test_fault_without_effect_is_a_warning_in_the_report(runtime):
     assert faults_without_effect(json.loads(done.stdout)) == ["latency n2 > n3 5ms for 500ms"]
 
 
+@pytest.mark.exhaustive
 def test_warning_about_operation_types_agrees_with_the_history(runtime, tmp_path):
     """Writes succeed only in the moment between the final heal and the shutdown, if at all."""
     file = str(tmp_path / "run.flt")

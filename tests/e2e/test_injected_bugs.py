@@ -71,6 +71,7 @@ def test_same_faults_pass_without_injected_bug(script: str) -> None:
     assert run.report["clean_exit"]
 
 
+@pytest.mark.exhaustive
 async def test_ack_before_fsync_loses_acked_writes(runtime: Path) -> None:
     """Inject the faults of `LOST_DISKS`. With the `wan` profile, the leader stays in office for 12 s without a disk."""
     async with held(runtime, "--break", "ack_before_fsync", "--profile", "wan", "--rate", "100") as held_run:

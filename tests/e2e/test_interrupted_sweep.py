@@ -14,7 +14,6 @@ import psutil
 import pytest
 
 from tests.e2e.cli_process import environment
-from tests.marks import exhaustive_except
 
 pytestmark = [pytest.mark.processes]
 
@@ -63,7 +62,7 @@ def _interrupted(runtime: Path, folder: Path, *arguments: str, failing: int = 0)
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("jobs", exhaustive_except(["1", "2"], ["2"]))
+@pytest.mark.parametrize("jobs", ["1", "2"])
 def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path, jobs: str) -> None:
     code, report, err = _interrupted(runtime, tmp_path, "--jobs", jobs)
     assert code == INTERRUPTED
@@ -75,6 +74,7 @@ def test_interrupted_sweep_reports_completed_seeds(runtime: Path, tmp_path: Path
     assert "Traceback" not in err
 
 
+@pytest.mark.exhaustive
 def test_interrupted_sweep_writes_repro_files(runtime: Path, tmp_path: Path) -> None:
     code, report, _ = _interrupted(runtime, tmp_path, "--break", "apply_before_commit", failing=2)
     assert code == INTERRUPTED
@@ -85,7 +85,8 @@ def test_interrupted_sweep_writes_repro_files(runtime: Path, tmp_path: Path) -> 
     assert all((tmp_path / violation["repro"]).is_file() for violation in found)
 
 
-@pytest.mark.parametrize("ending", exhaustive_except(ENDINGS, ["killed"]))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("ending", ENDINGS)
 def test_no_worker_outlives_the_sweep(runtime: Path, tmp_path: Path, ending: str) -> None:
     command = [*ENDLESS_SWEEP, "--jobs", "2"]
     with subprocess.Popen(
@@ -113,6 +114,7 @@ def test_no_worker_outlives_the_sweep(runtime: Path, tmp_path: Path, ending: str
         assert not alive
 
 
+@pytest.mark.exhaustive
 def test_killed_worker_is_an_environment_error(runtime: Path, tmp_path: Path) -> None:
     command = [*ENDLESS_SWEEP, "--json", "--jobs", "2"]
     pipe = subprocess.PIPE

@@ -112,6 +112,7 @@ async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str 
     assert max(grown.values()) < GROWTH_BYTES_MAX, grown
 
 
+@pytest.mark.exhaustive
 async def test_invalid_handshake_closes_the_connection(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
@@ -177,6 +178,7 @@ async def test_invalid_datagrams_are_reported_and_dropped(labs: Labs) -> None:
     await _assert_unaffected(lab, memory, leader)
 
 
+@pytest.mark.exhaustive
 async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)
@@ -194,6 +196,7 @@ async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> No
     await _assert_unaffected(lab, memory, leader)
 
 
+@pytest.mark.exhaustive
 async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = find_running_leader(lab.view), _memory(lab)

@@ -23,6 +23,7 @@ def test_kept_lab_outlives_headless_run_and_is_stopped_by_name(runtime: Path) ->
     assert faultline(runtime, "attach", "--end", lab).returncode == 2
 
 
+@pytest.mark.exhaustive
 def test_script_can_keep_the_lab(runtime: Path) -> None:
     script = runtime / "keep.txt"
     script.write_text("at 0.2 keep\n")

@@ -27,7 +27,8 @@ async def test_nothing_outlives_sigkill(victim: str) -> None:
         await _kill(run, victim)
 
 
-@pytest.mark.parametrize("signum", exhaustive_except([signal.SIGTERM, signal.SIGINT, signal.SIGHUP], [signal.SIGINT]))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
 async def test_signal_stops_the_lab_and_prints_the_report(signum: signal.Signals) -> None:
     async with faulty_headless_run("--json") as run:
         await _kill(run, "front", signum)
@@ -36,11 +37,12 @@ async def test_signal_stops_the_lab_and_prints_the_report(signum: signal.Signals
         assert run.process.returncode == 130
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("victim", "line"),
     [
         ("supervisor", "the supervisor terminated"),
-        pytest.param("zygote", "the lab ended early: the zygote process exited", marks=pytest.mark.exhaustive),
+        ("zygote", "the lab ended early: the zygote process exited"),
     ],
 )
 async def test_cli_reports_which_process_died(victim: str, line: str) -> None:

@@ -27,11 +27,13 @@ def run_live(runtime, script, length_s):
     return json.loads(done.stdout), done.returncode
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize("known", with_marks(SAMPLE), ids=str)
 def test_known_script_has_its_outcome(runtime, known):
     known.check_report(*run_live(runtime, known.text, EXPECT_AT_S + 2.5))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name", with_marks(known_commands.KNOWN_COMMANDS))
 def test_commands_have_their_known_outcomes(runtime, name):
     report, code = run_live(runtime, known_commands.script_text(name), 6.5)

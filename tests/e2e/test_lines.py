@@ -33,6 +33,7 @@ def test_failed_expectation_exits_with_1(runtime: Path) -> None:
     assert "Expectation failed" in done.stdout
 
 
+@pytest.mark.exhaustive
 def test_invalid_script_starts_nothing(runtime: Path) -> None:
     done = faultline(runtime, "live", "--lines", stdin=b"at 1 crush leader\n")
     assert done.returncode == 2

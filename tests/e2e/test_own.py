@@ -102,15 +102,16 @@ def test_failed_operations_violate_total_availability(runtime):
     assert (report["checks"]["availability"]["state"], report["checks"]["echo"]["state"]) == ("violated", "ok")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("defect", "exit_code", "cause"),
     [
         ("import", 4, "n0 exited with status 1 during init: ModuleNotFoundError"),
-        pytest.param("deaf", 4, "n0 did not read init", marks=exhaustive),
-        pytest.param("mute", 4, "flush stdout", marks=exhaustive),
-        pytest.param("crash", 1, "n0 exited with status 1: IndexError", marks=exhaustive),
-        pytest.param("panic", 1, "n0 exited with status 1: panic: nil map", marks=exhaustive),
-        pytest.param("garbage", 1, '"got vote"; log to stderr', marks=exhaustive),
+        ("deaf", 4, "n0 did not read init"),
+        ("mute", 4, "flush stdout"),
+        ("crash", 1, "n0 exited with status 1: IndexError"),
+        ("panic", 1, "n0 exited with status 1: panic: nil map"),
+        ("garbage", 1, '"got vote"; log to stderr'),
     ],
 )
 def test_node_error_names_the_node_and_the_cause(runtime, defect, exit_code, cause):

@@ -27,6 +27,7 @@ def terminal(runtime):
     opened.close()
 
 
+@pytest.mark.exhaustive
 def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(terminal, runtime):
     recording = str(runtime / "run.flt")
     terminal.start(

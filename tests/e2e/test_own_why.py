@@ -43,6 +43,7 @@ def explain_run(runtime, operate, *arguments):
     return explain_recording(runtime, recording, command[2:])
 
 
+@pytest.mark.exhaustive
 def test_stale_read_is_explained_by_its_requests_and_responses(runtime):
     async def operate(lab):
         await lab.until(lambda view: any(check.state == "violated" for check in view.checks.values()))
@@ -64,6 +65,7 @@ def test_lost_value_is_explained_by_the_dropped_message_that_carried_it(runtime)
     assert checked["fault_dropped"] == 1
 
 
+@pytest.mark.exhaustive
 def test_released_recording_is_explained_although_its_witness_has_no_message_ids(runtime):
     recording = str(RELEASED)
     claims, _ = explain_recording(runtime, recording, ["debug", recording, "--do", "why violation"])

@@ -29,9 +29,10 @@ def test_cluster_starts_from_released_data(archive: str, folder: str, runtime: P
     assert report["ops"]["ok"] > 0
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("archive", "folder"),
-    [("data-wal2.tar.gz", "d"), pytest.param("data-recovered-snap1.tar.gz", "r", marks=pytest.mark.exhaustive)],
+    [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")],
 )
 def test_value_stored_by_release_is_read(archive, folder, runtime):
     data = unpacked(archive, runtime, SECOND) / folder
@@ -40,6 +41,7 @@ def test_value_stored_by_release_is_read(archive, folder, runtime):
     assert re.search(r"\bcolour\b.*\bblue\b", done.stdout), done.stdout
 
 
+@pytest.mark.exhaustive
 def test_released_lab_script_runs(runtime):
     """The outcomes depend on windows as short as 200 ms, so only a run in virtual time can check them."""
     options = ("-n", "3", "--script", copied(SECOND / "lab-script.txt", runtime), "--json")
@@ -77,6 +79,7 @@ def test_released_server_file_passes(name, servers, runtime):
     assert (len(report["servers"]), report["verdict"]) == (servers, "pass")
 
 
+@pytest.mark.exhaustive
 def test_released_pack_is_valid_and_its_runs_are_verified(runtime):
     pack = str(unpacked("incident-pack.tar.gz", runtime, THIRD) / "incident-pack")
     unpacked("runs-1-pack.tar.gz", runtime, THIRD)
@@ -87,6 +90,7 @@ def test_released_pack_is_valid_and_its_runs_are_verified(runtime):
         assert (done.returncode, report["verdict"], report["violations"]["count"]) == expected
 
 
+@pytest.mark.exhaustive
 def test_released_settings_locate_released_pack(runtime):
     settings = runtime / "config" / "faultline"
     unpacked("incident-pack.tar.gz", settings / "packs", THIRD)
@@ -126,6 +130,7 @@ def test_released_drill_script_gets_full_score(release, expected_verbs, runtime)
     assert drill["score"]["total"] == 100
 
 
+@pytest.mark.exhaustive
 def test_data_of_newer_version_is_rejected(runtime: Path) -> None:
     data = unpacked("data-wal2.tar.gz", runtime) / "d"
     for node in data.glob("n?"):

@@ -30,6 +30,7 @@ async def wait_for_start(lab, epoch):
     await lab.until(lambda view: (view.nodes["n1"].process, view.nodes["n1"].epoch) == ("up", epoch))
 
 
+@pytest.mark.exhaustive
 async def test_setup_steps_run_once_in_order_and_init_runs_again_after_a_wipe(labs):
     text = describe_server() + 'depends_on = ["before"]\n'
     text += f"init = {shell('cat {before.data}/made >> {dir}/order')}\n"

@@ -105,12 +105,13 @@ async def test_servers_start_in_order_with_a_clean_environment_and_serve_other_c
     assert [line.text for line in view.traffic.stderr[app.node]] == ["serving"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("defect", "adapter", "failed"),
     [
         ("", "", []),
-        pytest.param("forgetful", "", ["acked"], marks=exhaustive),
-        pytest.param("", "garbage", ["protocol"], marks=exhaustive),
+        ("forgetful", "", ["acked"]),
+        ("", "garbage", ["protocol"]),
     ],
 )
 async def test_workload_runs_through_an_adapter(labs, defect, adapter, failed):
@@ -146,12 +147,13 @@ async def test_pause_and_freeze_stop_the_whole_process_group(labs):
         await watcher.all_gone(DEADLINE_S)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("port", "fault", "is_bypassed"),
     [
         ("db.client", "partition db > app", True),
-        pytest.param("db.client", "reject app | other", False, marks=exhaustive),
-        pytest.param("db.client.proxy", "partition db | app", False, marks=exhaustive),
+        ("db.client", "reject app | other", False),
+        ("db.client.proxy", "partition db | app", False),
     ],
 )
 async def test_direct_connection_across_a_partition_is_reported(labs, port, fault, is_bypassed):
@@ -245,12 +247,13 @@ async def test_server_that_exits_by_itself_violates_a_check(labs):
     assert "db exited with status 3: panic: out of cheese" in view.checks["no crashes"].evidence
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("defect", "adapter", "timeout_s", "cause", "log"),
     [
         ("config", None, 60, "db exited with status 1 during startup: FatalError: bad option", "db.log"),
         ("deaf", None, 1, "db not ready after 1 s: connection refused", "db.log"),
-        pytest.param("quits", None, 60, "must stay in the foreground", "db.log", marks=exhaustive),
+        ("quits", None, 60, "must stay in the foreground", "db.log"),
         pytest.param(
             "", "mute", 4, "adapter of db: did not acknowledge init", "db-adapter.log", marks=pytest.mark.slow
         ),

@@ -7,7 +7,7 @@ import pytest
 from tests.e2e.cli_process import faultline
 from tests.programs import needs
 
-pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, needs("node")]
+pytestmark = [pytest.mark.exhaustive, needs("node")]
 
 # With any argument, these nodes leave their name out of the IDs that they generate.
 NODES = {

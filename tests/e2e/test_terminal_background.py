@@ -18,9 +18,10 @@ pytestmark = pytest.mark.terminal
 WITHIN_S = 30.0
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("answer", "theme"),
-    [("\x1b]11;rgb:ffff/ffff/ffff\x1b\\", PAPER), pytest.param("", FAULTLINE, marks=pytest.mark.exhaustive)],
+    [("\x1b]11;rgb:ffff/ffff/ffff\x1b\\", PAPER), ("", FAULTLINE)],
 )
 def test_theme_matches_terminal_background(
     runtime: Path, answer: str, theme: object, monkeypatch: pytest.MonkeyPatch

@@ -86,6 +86,7 @@ async def test_externally_killed_node_is_reported_without_failing_the_run(runtim
     assert code == 0  # the other two nodes kept serving, and all checks completed
 
 
+@pytest.mark.exhaustive
 async def test_externally_killed_client_makes_the_run_inconclusive(runtime: Path) -> None:
     async with held(runtime) as run:
         nodes = run.observer.node_pids
@@ -100,6 +101,7 @@ async def test_externally_killed_client_makes_the_run_inconclusive(runtime: Path
     assert code == 3
 
 
+@pytest.mark.exhaustive
 async def test_node_internal_error_is_a_violation_with_its_last_output(runtime: Path) -> None:
     async with held(runtime) as run:
         await run.kill_and_wait(run.observer.view.nodes["n2"].pid, signal.SIGUSR1)

@@ -84,6 +84,7 @@ def test_zygote_that_relies_on_sigchld_misses_the_end_of_a_pause(macos_python, s
     assert drive_zygote(macos_python, "own_continue", scratch, "--rely-on-sigchld") == []
 
 
+@pytest.mark.exhaustive(keep=2)
 @pytest.mark.parametrize(
     ("scenario", "reports"),
     [("own_continue", ["Continued"]), ("external_continue", ["Continued"]), ("continue_running_child", ["Exited"])],

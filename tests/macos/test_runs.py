@@ -88,7 +88,8 @@ async def test_nothing_outlives_sigkill_without_a_parent_death_signal(victim):
         await front.assert_no_leftovers()
 
 
-@pytest.mark.parametrize("victim", exhaustive_except(["runner", "zygote"], ["runner"]))
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("victim", ["runner", "zygote"])
 def test_paused_worker_and_redis_server_do_not_outlive_sigkill(victim, tmp_path):
     with paused_run(tmp_path) as run, closing(run._family) as family:
         assert run.server() in run.below

@@ -75,6 +75,7 @@ def run_python(fork, *arguments):
     )
 
 
+@pytest.mark.exhaustive
 def test_all_incidents_load(fork):
     done = run_python(fork, "-c", LOAD_INCIDENTS, *SLUGS)
     assert done.returncode == 0, done.stderr
@@ -96,6 +97,7 @@ def test_released_oracle_checks_released_run(fork, tmp_path):
     assert json.loads(done.stdout)["violations"]["count"] == 10
 
 
+@pytest.mark.exhaustive
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "slug",

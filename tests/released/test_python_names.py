@@ -28,6 +28,7 @@ from tests.released.signatures import find_problem, read_names
 from tests.released.test_exported_names import find_subclasses
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.skipif(native.STATE == native.USED, reason="compiled classes have no signatures")
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 def test_released_names_accept_released_calls(release):

@@ -94,6 +94,7 @@ def stderr_lines(complained: str) -> list[str]:
     return [line for line in complained.splitlines() if line and "this machine is busy" not in line]
 
 
+@pytest.mark.exhaustive
 def test_killed_zygote_is_reported_and_its_children_exit(tmp_path: Path) -> None:
     with paused_run(tmp_path) as run:
         os.kill(run.zygote, signal.SIGKILL)
@@ -191,11 +192,12 @@ def test_concurrent_runs_do_not_interfere(tmp_path: Path) -> None:
     assert len({outcome["run_dir"] for _, outcome in ended}) == 2
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("log", "after"),
     [
         ("phases", 2),
-        pytest.param("faults", 0, marks=pytest.mark.exhaustive),
+        ("faults", 0),
         pytest.param("supervisor", 7, marks=pytest.mark.slow),
         pytest.param("phases", 3, marks=pytest.mark.slow),
     ],
@@ -210,6 +212,7 @@ def test_full_disk_ends_the_run_cleanly(tmp_path: Path, log: str, after: int) ->
     assert outcome["why"] == f"cannot write {outcome['run_dir']}/{log}.jsonl: No space left on device"
 
 
+@pytest.mark.exhaustive
 def test_bug_in_a_callback_gives_an_error_verdict(tmp_path: Path) -> None:
     """An error in a callback, even an assertion without a message, fails the run and shows the traceback."""
     with running(tmp_path, "bug") as process:
@@ -237,7 +240,7 @@ def test_removed_records_are_reported(tmp_path: Path) -> None:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("signum", [signal.SIGTERM, (signal.SIGHUP)])
 def test_background_run_can_be_ended_by_a_signal(tmp_path: Path, signum: signal.Signals) -> None:
     """A shell makes its background jobs ignore SIGINT."""
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -265,6 +268,7 @@ def test_shell_exiting_while_a_process_is_paused_does_not_affect_the_run(tmp_pat
     assert (code, outcome["verdict"], outcome["violations"]["count"]) == (1, "FAIL", 10)
 
 
+@pytest.mark.exhaustive
 def test_an_interrupted_run_cannot_be_verified(tmp_path: Path) -> None:
     with paused_run(tmp_path) as run:
         run.process.send_signal(signal.SIGINT)

@@ -30,6 +30,7 @@ from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
+from tests.marks import slow_except
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.tampering import rechained, tampered_versions
 
@@ -133,8 +134,11 @@ def test_baseline_load_alone_causes_no_violation(slug: str, real_runs: RealRuns)
     assert real_runs.outcome(slug, "broken", without=("faults",)).violations.count == 0
 
 
-@each_pair
+@pytest.mark.parametrize(
+    "card", slow_except(CARDS, [card for card in CARDS if not card.scenario.core_share]), ids=lambda card: card.slug
+)
 def test_fixed_run_has_the_specified_throughput(card: IncidentSpec, real_runs: RealRuns) -> None:
+    """The throughput of an incident that needs a share of a core depends on the machine's speed."""
     assert _served(card, real_runs.outcome(card.slug, "canonical").run_dir) >= SERVED_MIN
 
 

@@ -22,6 +22,7 @@ def test_a_replica_has_one_proxy_to_each_other_server() -> None:
     assert (one.name, one.src, one.dst, one.server_index) == ("x1", "redis2", "redis1", 0)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_replica_follows_through_the_proxy_and_is_partitioned_there(tmp_path: Path) -> None:
     done = subprocess.run(

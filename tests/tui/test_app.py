@@ -23,6 +23,7 @@ from tui.widgets.themes import THEMES
 # ---- keys -> commands -----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("keys", "asked"),
     [

@@ -35,6 +35,7 @@ def with_user(url: str, user: str) -> str:
     return url.replace("127.0.0.1", f"{user}@localhost")
 
 
+@pytest.mark.exhaustive
 def test_redis_with_password_database_and_socket(tmp_path: Path) -> None:
     sock = tmp_path / "r.sock"
     acl = "user drill on >drill ~other:* +@all"
@@ -102,6 +103,7 @@ def test_mqtt_with_password_and_acl(tmp_path: Path) -> None:
     assert "'faultline:' are not delivered" in found[3]
 
 
+@pytest.mark.exhaustive
 def test_mqtt_with_tls(tmp_path: Path) -> None:
     files = certificates(tmp_path)
     lines = (
@@ -117,6 +119,7 @@ def test_mqtt_with_tls(tmp_path: Path) -> None:
     assert found[1].startswith("the server's certificate is not trusted: ")
 
 
+@pytest.mark.exhaustive
 def test_probe_reports_a_closed_port_and_a_wrong_protocol(tmp_path: Path) -> None:
     with redis_server(tmp_path) as url:
         other = url.replace("redis://", "mqtt://").removesuffix("/0")

@@ -148,6 +148,7 @@ def json_tags(tally):
     return {reason["claim"]["type"] for reason in msgspec.json.decode(msgspec.json.encode(reasons))}
 
 
+@pytest.mark.exhaustive
 def test_claims_about_raft_and_gossip_are_true_and_survive_json():
     tally = check_runs([WITH_BUGS[1], WITH_TUNING], 80)
     assert {"commit index", "violation", "suspected"} <= set(tally.answers)
@@ -288,6 +289,7 @@ def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
         check_runs(SAMPLE, 200)
 
 
+@pytest.mark.exhaustive
 def test_reporting_the_initial_threshold_after_tuning_is_caught(monkeypatch):
     describe_snapshot = suspicions.describe_snapshot
 

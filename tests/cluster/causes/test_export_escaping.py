@@ -5,6 +5,7 @@ import re
 import xml.etree.ElementTree as ET
 from unittest.mock import patch
 
+import pytest
 from hypothesis import example, given, settings
 
 from cluster.causes.chrome import export_chrome
@@ -35,6 +36,7 @@ def story_with(text):
     return trace
 
 
+@pytest.mark.exhaustive
 @for_hostile_text
 @given(HOSTILE_TEXT)
 @example("\n    n1->>n2: injected; participant n9")

@@ -156,6 +156,7 @@ def test_chrome_nodes_are_not_the_main_thread_and_slices_have_a_readable_width()
     assert lengths[len(lengths) // 2] == pytest.approx(100)
 
 
+@pytest.mark.exhaustive
 def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
     longer, course = traced_run(msgspec.structs.replace(PARTITIONED, steps=12_000))
     whole = export_mermaid(longer, 0, course.world.steps).document
@@ -247,6 +248,7 @@ def test_mermaid_omits_nodes_that_only_gossip() -> None:
     assert "Note over n1,n5: n1, n2, n3, n4, n5 are up: started" in export_mermaid(TRACE, 0, LAST).document
 
 
+@pytest.mark.exhaustive
 def test_notes_name_the_viewer_and_what_was_left_out() -> None:
     longer, course = traced_run(msgspec.structs.replace(PARTITIONED, steps=12_000))
     whole = export_mermaid(longer, 0, course.world.steps)

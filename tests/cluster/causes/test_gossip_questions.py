@@ -117,6 +117,7 @@ def test_fault_that_did_not_affect_the_messages_is_not_cited(question, faults):
     assert [claim.fault for claim in only(ask(question, debugger=debugger), claims.FaultStarted)] == faults
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("partition", "route", "is_reply_path"),
     [("n3 > rest", "from n3 to n1", True), ("rest > n3", "to n3 lost", False), ("n3 | rest", "between n3 and", False)],
@@ -225,6 +226,7 @@ def test_invalid_question_is_a_usage_error(line):
     assert not isinstance(error.value, NotReached)
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("bug", "evidence"),
     [

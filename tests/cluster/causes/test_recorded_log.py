@@ -12,13 +12,14 @@ from tests.cluster.causes.runs import PARTITIONED
 CRASHES = Setup(seed=0, steps=4_000, fault_kinds=("crash", "cut"))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("setup", "stride"),
     [
-        pytest.param(PARTITIONED, 1_084, marks=pytest.mark.exhaustive),
+        (PARTITIONED, 1_084),
         (CRASHES, 1_084),
-        pytest.param(PARTITIONED, 271, marks=pytest.mark.exhaustive),
-        pytest.param(CRASHES, 271, marks=pytest.mark.exhaustive),
+        pytest.param(PARTITIONED, 271, marks=pytest.mark.slow),
+        pytest.param(CRASHES, 271, marks=pytest.mark.slow),
     ],
 )
 def test_reconstructed_log_matches_the_real_log(setup: Setup, stride: int) -> None:

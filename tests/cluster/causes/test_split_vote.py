@@ -1,11 +1,14 @@
 """An election that follows a failed candidacy is still traced back to the fault."""
 
+import pytest
+
 from cluster.causes.claims import FaultStarted
 from cluster.causes.why import explain_turn
 from cluster.sim.setup import Setup
 from tests.cluster.causes.runs import election_wins, traced_run
 
 
+@pytest.mark.exhaustive
 def test_second_candidacy_cites_the_fault_behind_the_first():
     repeated = 0
     for seed in range(20):

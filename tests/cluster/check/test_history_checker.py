@@ -298,6 +298,7 @@ def test_ten_thousand_operations_on_two_hundred_registers() -> None:
     assert result.findings[0].key == f'"{key}"'
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("step_by_step")
 def test_indeterminate_writes_do_not_compound_the_cost() -> None:
     """Each write could take effect at any time, but most are never observed and the rest only briefly."""
@@ -310,6 +311,7 @@ def test_indeterminate_writes_do_not_compound_the_cost() -> None:
     assert per_operation[1] < 1.5 * per_operation[0], per_operation
 
 
+@pytest.mark.exhaustive
 def test_indeterminate_writes_of_few_values_do_not_compound_the_cost() -> None:
     """Any of the writes may be the source of any later read."""
     per_operation = []

@@ -22,6 +22,7 @@ def test_strategies_cover_every_command() -> None:
     assert set(COMMANDS) == set(get_args(model.Command))
 
 
+@pytest.mark.exhaustive(keep=5)
 @pytest.mark.parametrize("kind", COMMANDS, ids=lambda kind: kind.__name__)
 @given(data=st.data())
 def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.DataObject) -> None:

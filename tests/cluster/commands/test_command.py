@@ -139,6 +139,7 @@ def test_fifty_nodes() -> None:
     assert cut.affected_nodes(FIFTY)[0] == "n3"
 
 
+@pytest.mark.exhaustive(keep=6)
 @pytest.mark.parametrize("kind", COMMANDS, ids=lambda kind: kind.__name__)
 @given(data=st.data())
 def test_resolved_command_is_independent_of_the_roster(kind: type, data: st.DataObject) -> None:

@@ -25,6 +25,7 @@ def run_briefly(own, program, options):
     return own(program, f"{options} {rate}", operate=until_successes(200 if rate else 1_000))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name", with_marks(CHALLENGES.keys() - {"3e-efficient-broadcast"}))  # 3e repeats 3d
 def test_correct_solution_passes(name, own, tmp_path):
     challenge = CHALLENGES[name]
@@ -32,6 +33,7 @@ def test_correct_solution_passes(name, own, tmp_path):
     assert report["verdict"] == "pass", report["reason"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name", with_marks(CHALLENGES))
 def test_incorrect_solution_fails(name, own, tmp_path):
     challenge = CHALLENGES[name]

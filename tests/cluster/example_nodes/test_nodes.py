@@ -52,6 +52,7 @@ def test_tutorial_fix_stops_the_loss(fix, violated, own, tmp_path):
     assert (report["exit_code"], report["violated"]) == (len(violated), violated)
 
 
+@pytest.mark.exhaustive
 @needs("node")
 def test_javascript_echo_passes(own, tmp_path):
     report = own(install_node(tmp_path, "echo.mjs"), "-w echo -n 1 --rate 200", operate=until_successes(10))

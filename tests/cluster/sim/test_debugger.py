@@ -20,7 +20,6 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.input_kinds import DISK, REQUEST
 from cluster.text.output_files import write_atomically
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
-from tests.marks import exhaustive_except
 
 FAILING = Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",))
 
@@ -212,12 +211,13 @@ def test_delayed_message_is_received_later() -> None:
     assert late.received.at_us == won.at_us + 30_000
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "line",
     [
         "crash leader for 300ms",
         "put colour blue",
-        *exhaustive_except(["cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1"], ()),
+        *["cut n1 | rest for 1s", "pause n2 for 200ms", "transfer followers.1"],
     ],
 )
 def test_saved_branch_replays_exactly(line: str) -> None:

@@ -68,6 +68,7 @@ def test_schedule_starts_a_rumour_only_since_revision_2(revision, informed):
     assert len(events_of(setup, RumourLearned)) == informed
 
 
+@pytest.mark.exhaustive
 def test_repro_stores_the_initial_tuning():
     setup = scripted("at 0.5 tune fanout 1\nat 1 undo", tuning=(("interval", "50ms"),))
     repro = decode_repro(encode_repro(build_repro(run(setup))), "tuned.json")

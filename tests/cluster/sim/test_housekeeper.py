@@ -12,7 +12,7 @@ from cluster.sim.housekeeper import GENERATIONS_KEPT, HOUSEKEEPING_INTERVAL_US
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
-from tests.marks import exhaustive_except
+from tests.marks import slow_except
 
 LONG = Setup(seed=1, fault_kinds=(), steps=1_000_000, uniform_environment=True, clients=2, think_us=200_000)
 
@@ -41,7 +41,7 @@ def test_history_is_not_compacted_before_the_first_round() -> None:
         assert host.replica.store.history.compacted_revision == 0
 
 
-@pytest.mark.parametrize("interval_s", exhaustive_except((2, 10), (2,)))
+@pytest.mark.parametrize("interval_s", slow_except((2, 10), (2,)))
 def test_old_keys_are_deleted_and_checked_keys_are_kept(interval_s: int, monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (housekeeper, world_module):
         monkeypatch.setattr(module, "HOUSEKEEPING_INTERVAL_US", interval_s * SECOND)

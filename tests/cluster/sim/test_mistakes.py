@@ -96,6 +96,7 @@ def test_same_seed_passes_without_the_bug(mistake: str) -> None:
     assert run(SETUPS[mistake]).violation is None
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("last_seed", exhaustive_except((1, 60), (1,)))
 def test_lease_expires_before_a_successor_writes(last_seed: int) -> None:
     hunt = SETUPS["lease_outlives_election"]

@@ -121,6 +121,7 @@ def test_unknown_fault_kind_is_rejected() -> None:
         check_setup(Setup(seed=0, fault_kinds=("crush",)))
 
 
+@pytest.mark.exhaustive
 def test_sweep_totals_are_independent_of_the_process_count() -> None:
     alone, together = sweep(SMALL, 0, 9), sweep(SMALL, 0, 9, process_pool_engine(2))
     assert alone.seed_count == together.seed_count == 10

@@ -98,6 +98,7 @@ def test_diverged_repro_is_found_again_with_another_seed_and_saved(capsys):
     assert (code, again["same"], again["monitor"]) == (1, True, MONITOR)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("search_length")
 def test_violation_that_is_not_found_again_is_unknown_and_keeps_its_evidence(capsys):
     file = save_older_repro(mistakes=[])

@@ -163,6 +163,7 @@ def test_unsupported_command_is_rejected_with_line_and_reason(line: str, said: s
     assert str(refused.value) == f"drill.txt:3:1: {said}"
 
 
+@pytest.mark.exhaustive
 def test_sim_command_runs_a_script_and_replays_its_repro(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     script = tmp_path / "drill.txt"
     script.write_text("at 1 crash leader\nat 1 expect leader within 50ms\n", encoding="utf-16")

@@ -36,6 +36,7 @@ def test_outcome_is_independent_of_the_batch_size(setup: Setup) -> None:
     assert run_in_batches(setup, 1_000, TurnRecorder([].append)) == whole
 
 
+@pytest.mark.exhaustive
 def test_scripted_run_is_the_same_in_traced_batches() -> None:
     assert run_in_batches(SCRIPTED, 77, TurnRecorder([].append)) == run(SCRIPTED)
 

@@ -25,7 +25,6 @@ from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from tests.cluster.node.lab import poll_until
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, ProcessWatcher, children_of, state_of
-from tests.marks import exhaustive_except
 from tui.modes.debugger.live_run import STATUS_FROZEN, STATUS_STOPPED, LiveDebugRun
 
 pytestmark = pytest.mark.processes
@@ -60,6 +59,7 @@ async def debugger(labs: Labs) -> AsyncIterator[RecordingDebugger]:
         yield debugger
 
 
+@pytest.mark.exhaustive
 async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: RecordingDebugger) -> None:
     old = find_running_leader(debugger.view)
     await debugger.execute_live("break on RequestVote with term > 1")
@@ -94,6 +94,7 @@ async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
     assert answer[FaultStarted].fault == 1
 
 
+@pytest.mark.exhaustive
 async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     await debugger.execute_live("to AppendEntries")
     assert "still in flight" in (await debugger.execute_live("why")).text[0]
@@ -136,6 +137,7 @@ async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: 
     assert debugger.run.violation is None
 
 
+@pytest.mark.exhaustive
 async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugger) -> None:
     for line, said in (
         ("back", "cannot step back"),
@@ -153,7 +155,7 @@ async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugg
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("killed", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
+@pytest.mark.parametrize("killed", ["front", "supervisor", "zygote"])
 async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: Labs) -> None:
     """While `debug --live` waits for input, all nodes are stopped and cannot handle a termination signal."""
     command = [sys.executable, "-m", "tui", "debug", "--live", "-n", "3", "--do", "-"]
@@ -184,6 +186,7 @@ async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: 
         front.kill()
 
 
+@pytest.mark.exhaustive
 async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
     went = await run.run_command("to AppendEntries", 0)

@@ -64,6 +64,7 @@ async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> No
     assert _process(view, "n2") == "paused"
 
 
+@pytest.mark.exhaustive
 async def test_externally_killed_node_is_reported_and_can_be_restarted(labs: Labs) -> None:
     lab = await labs.open()
     victim = find_running_leader(lab.view)
@@ -242,6 +243,7 @@ def _peers(view: ClusterView, node: str) -> dict[str, int]:
     return {peer.node: peer.generation for peer in state.peer_statuses} if state else {}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("comeback", ["add n3", "reset"])
 async def test_forgotten_node_stays_away_until_it_is_added_or_the_lab_is_reset(labs: Labs, comeback: str) -> None:
     lab = await labs.open()
@@ -288,6 +290,7 @@ async def test_undo_is_per_operator_and_the_lab_runs_while_one_is_attached(labs:
     assert second.view.closed == ""
 
 
+@pytest.mark.exhaustive
 async def test_link_and_node_faults_are_in_the_plan_until_healed(labs: Labs) -> None:
     lab = await labs.open()
     for line in (

@@ -58,6 +58,7 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     assert after.ops.longest_gap_us <= max(running.ops.longest_gap_us, SECOND)
 
 
+@pytest.mark.exhaustive
 async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
     # With CheckQuorum, the old leader would step down first whenever the election takes a second round.
     policy = replace(STEADY, raft=replace(STEADY.raft, check_quorum=False))

@@ -34,6 +34,7 @@ async def open_serving_lab(labs: Labs, spec: LabSpec) -> Listener:
     return lab
 
 
+@pytest.mark.exhaustive
 async def test_node_is_added_and_the_leader_is_removed(labs: Labs) -> None:
     lab = await open_serving_lab(labs, LabSpec(nodes=3, clients=2, policy=STABLE_LEADER))
     answer = await lab.order("add n4")

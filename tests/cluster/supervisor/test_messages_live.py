@@ -33,6 +33,7 @@ def _all_follow(view: ClusterView) -> bool:
     )
 
 
+@pytest.mark.exhaustive
 async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     # With the default timeouts, a short stall could replace the leader just before the crash.
     lab = await labs.open(LabSpec(nodes=3, seed=7, tracing=True, profile="lan"), stand=False)
@@ -84,6 +85,7 @@ async def test_buffered_reports_reach_a_later_subscriber(labs: Labs) -> None:
     assert find_running_leader(view) in {batch.node for batch in batches}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("is_requested", [False, True])
 async def test_rolling_trace_is_recorded_only_on_request(labs, tmp_path, is_requested):
     path = str(tmp_path / "lab.flt")

@@ -60,7 +60,7 @@ async def test_last_client_detaching_stops_the_lab(labs: Labs) -> None:
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("signum", [signal.SIGTERM, (signal.SIGINT)])
 async def test_signal_to_the_supervisor_shuts_down_cleanly(labs: Labs, signum: signal.Signals) -> None:
     lab, family = await _open_faulty_lab(labs)
     os.kill(_pid(lab), signum)
@@ -143,6 +143,7 @@ async def _front(labs: Labs, keep: str = "") -> tuple[subprocess.Popen[bytes], d
     return front, json.loads(line)
 
 
+@pytest.mark.exhaustive
 async def test_killed_ui_process_leaves_nothing_behind(labs: Labs) -> None:
     front, pids = await _front(labs)
     zygote = parent_of(pids["node"])

@@ -131,6 +131,7 @@ async def test_reset_reverts_tunings_and_keeps_set(lab):
     assert (view.tunings[-1].cause, view.undoable_tunings) == ("reset", ())
 
 
+@pytest.mark.exhaustive
 async def test_tuning_beyond_the_undo_limit_stays_in_force(lab):
     lab.order("tune fanout 2")
     for _ in range(UNDOABLE_TUNINGS_MAX):

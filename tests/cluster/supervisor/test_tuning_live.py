@@ -27,6 +27,7 @@ def arrivals(view, observer, peer, since_us):
     return [at for sample in peer_samples(view, observer, peer) for at in sample.arrivals_us if at > since_us]
 
 
+@pytest.mark.exhaustive
 async def test_tuning_reaches_every_node_and_is_replayed(labs, tmp_path):
     recording = str(tmp_path / "a.flt")
     lab = await labs.open(LabSpec(nodes=4, voters=3, seed=7, record=recording, tracing=True, tuning=(("fanout", "2"),)))

@@ -24,6 +24,7 @@ TOML_FORMS = {
 }
 
 
+@pytest.mark.exhaustive(keep=2)
 @pytest.mark.parametrize("form", TOML_FORMS)
 def test_toml_limit_is_exact(form):
     limit, build = TOML_FORMS[form]

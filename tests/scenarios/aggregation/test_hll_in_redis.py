@@ -46,6 +46,7 @@ async def merge_in_redis(port: RedisClient, *sketches: HyperLogLog) -> str | lis
     return await port.script(MERGE_SCRIPT, tuple(keys))
 
 
+@pytest.mark.exhaustive
 async def test_redis_counts_and_merges_our_sketches_identically(port: RedisClient) -> None:
     parts = [build_sketch(USERS[:8_000]), build_sketch(USERS[4_000:])]
     count, sketch_hex = await merge_in_redis(port, *parts)

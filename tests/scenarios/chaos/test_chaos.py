@@ -34,6 +34,7 @@ def test_run_ends_cleanly_after_a_random_fault(card: IncidentSpec, real_runs: Re
     assert find_problems(ended) == [], ended
 
 
+@pytest.mark.exhaustive
 async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path) -> None:
     ended = await run_case(KILLED, tmp_path)
     assert find_problems(ended) == []

@@ -143,6 +143,7 @@ class WritesForOthers(BoundedCounter, frozen=True):
         return replace(self, rights={**self.rights, **less}).increment(receiver, count)
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize("buggy_counter", [PnCounter, ChecksTotalValue, SpendsTransferredRights, WritesForOthers])
 def test_buggy_rights_accounting_violates_the_bound(buggy_counter: Any) -> None:
     hypothesis.find(

@@ -88,6 +88,7 @@ def rounds(seed: int, **changed: str) -> int:
     return cluster.rounds_to_converge(limit=400)
 
 
+@pytest.mark.slow(keep=1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("seeds", [1, 3])
 def test_payload_matters_more_than_fanout(seeds: int) -> None:

@@ -64,6 +64,7 @@ def without_answer(score):
     return replace(score, diagnosis="", diagnosis_id="")
 
 
+@pytest.mark.exhaustive(keep=11)
 @pytest.mark.parametrize("released", RELEASED, ids=lambda released: f"{released['slug']}-{released['seed']}")
 def test_released_script_selects_the_same_answer_after_rewording(released, monkeypatch):
     card, drill = reworded_drill(released["slug"], released["seed"], released["level"], monkeypatch)

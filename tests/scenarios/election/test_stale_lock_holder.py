@@ -82,6 +82,7 @@ def test_external_etcd_lock_behaves_like_the_built_in_one(tmp_path: Path) -> Non
             assert all(outcome["coverage"].values())
 
 
+@pytest.mark.exhaustive
 def test_unresponsive_server_is_an_environment_failure(tmp_path: Path, refused_port: int) -> None:
     code, outcome = faultline("run", SLUG, "--backend", f"redis=redis://127.0.0.1:{refused_port}/0", "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (4, "ERROR")
@@ -91,15 +92,16 @@ def test_unresponsive_server_is_an_environment_failure(tmp_path: Path, refused_p
 ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("signum", "options", "min_processes"),
     [
         # fraud, payd, w1, the Redis server, and perhaps already w2
         (signal.SIGKILL, (), 4),
-        pytest.param(signal.SIGTERM, (), 4, marks=pytest.mark.exhaustive),
-        pytest.param(signal.SIGINT, (), 4, marks=pytest.mark.exhaustive),
+        (signal.SIGTERM, (), 4),
+        (signal.SIGINT, (), 4),
         # three etcd members and their proxies replace the Redis server
-        pytest.param(signal.SIGKILL, ON_ETCD, 9, marks=[needs("etcd"), pytest.mark.exhaustive]),
+        (signal.SIGKILL, ON_ETCD, 9),
     ],
 )
 def test_terminated_runner_leaves_nothing_behind(

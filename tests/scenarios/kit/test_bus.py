@@ -83,6 +83,7 @@ async def take(bus: Bus, count: int) -> list[int]:
     return taken
 
 
+@pytest.mark.exhaustive
 async def test_unacked_messages_are_redelivered_first_and_in_order(server: tuple[str, str]) -> None:
     async with bus_of(*server, "giver", qos=1) as giver:
         with taker(server, take=3, ack=2) as process:

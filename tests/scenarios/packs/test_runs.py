@@ -54,6 +54,7 @@ def test_fault_that_was_never_injected_is_reported_by_run_and_verify(capsys):
     assert warning["text"] in " ".join(capsys.readouterr().out.split())
 
 
+@pytest.mark.exhaustive
 def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypatch, capsys):
     pack = write_minimal("tiny")
     pair = faultline("pair", "./tiny", "--json", "--scale", "1")
@@ -72,14 +73,15 @@ def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypa
     assert marker.exists()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("file", "old", "new", "has_line"),
     [
         ("app.py", "names.EVENT", "1 / 0", True),
         ("oracle.py", 'records.trace("app", EVENT)', "exit(1)", True),
-        pytest.param("oracle.py", 'line["bug"]', 'line["typo"]', True, marks=pytest.mark.exhaustive),
-        pytest.param("oracle.py", "return ", "", False, marks=pytest.mark.exhaustive),
-        pytest.param("app.py", "await process.wait_for_start()", "", False, marks=pytest.mark.exhaustive),
+        ("oracle.py", 'line["bug"]', 'line["typo"]', True),
+        ("oracle.py", "return ", "", False),
+        ("app.py", "await process.wait_for_start()", "", False),
     ],
 )
 def test_crash_in_pack_code_is_an_error_with_its_location(file, old, new, has_line):

@@ -34,6 +34,7 @@ def write_with_mistaken_drill() -> None:
         spec.write(DRILL)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_pair_warns_about_an_unmatched_source_and_too_little_served_work():
     write_with_mistaken_drill()

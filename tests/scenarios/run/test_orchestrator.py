@@ -14,6 +14,7 @@ from scenarios.records import Records
 from tests.scenarios.faultline_runs import ROOT
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_killed_worker_restarts_and_finishes(tmp_path: Path) -> None:
     done = subprocess.run(

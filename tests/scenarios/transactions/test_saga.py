@@ -97,6 +97,7 @@ async def kv(tmp_path: Path) -> AsyncIterator[Kv]:
     running.close()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 async def test_log_accepts_one_writer_per_version_and_lists_unfinished_sagas(kv: Kv) -> None:
     log = SagaLog(kv, "run:")

@@ -81,6 +81,7 @@ async def start_and_keep_w1_paused(runs: Path) -> tuple[RunSession, RunView]:
     return session, await watch(session, w1_is_paused, run)
 
 
+@pytest.mark.exhaustive
 async def test_live_view_matches_the_records_and_the_stored_verdict(tmp_path: Path) -> None:
     session = await open_run(tmp_path)
     run = await watch(session)
@@ -159,6 +160,7 @@ async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.exhaustive
 async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: Path) -> None:
     session, run = await start_after(tmp_path, "set fencing on", without=())
     run = await watch(session, run=run)
@@ -189,6 +191,7 @@ async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
 
 
+@pytest.mark.exhaustive
 async def test_invalid_commands_are_rejected_and_the_run_continues(tmp_path: Path) -> None:
     session, run = await start_and_keep_w1_paused(tmp_path)
     for text in ("pause nobody", "set lock redlock5", "transfer w1", "restart payd"):

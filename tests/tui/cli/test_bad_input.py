@@ -76,6 +76,7 @@ def error_line(capsys):
     return line
 
 
+@pytest.mark.exhaustive(keep=27)
 @pytest.mark.parametrize(
     "name", ["huge", "huge-recording", "fifo", "directory", "device", "bomb", "nested", "digits", "missing"]
 )

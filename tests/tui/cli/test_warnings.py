@@ -36,6 +36,7 @@ def sim(tmp_path, capsys):
     return run_script
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("script", "expected"),
     [

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from textual.color import Color
 
-from tests.marks import exhaustive_except
+from tests.marks import exhaustive_except, slow_except
 from tests.tui.builders import MODES, ui_state
 from tests.tui.running_app import dashboard, painted
 from tui.app import FaultlineApp
@@ -32,7 +32,7 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
 
 @pytest.mark.parametrize(
     "theme",
-    exhaustive_except(
+    slow_except(
         [
             "faultline",
             "paper",

@@ -200,6 +200,7 @@ async def test_palette_runs_the_same_action_as_the_key() -> None:
         assert session.submitted == ["isolate n1"]
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("keys", "asked"), [("H", ["heal"]), ("x", ["crash n1"]), (["p", "enter"], ["partition n3,n4 | rest"])]
 )

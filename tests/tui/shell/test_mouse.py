@@ -22,6 +22,7 @@ async def click_title(pilot, pattern):
     await painted(pilot)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
 async def test_click_on_a_tab_switches_screens_in_the_lab_the_timeline_and_the_incidents(size):
     session = TracedSession()

@@ -65,6 +65,7 @@ async def test_mirror_follows_screens_dialogs_and_size() -> None:
         assert len(client.lines) == 30
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("key", "top_screen"), [("y", "LinksDialog"), ("ctrl+c", "QuitScreen")])
 async def test_token_is_never_mirrored_or_saved(key: str, top_screen: str, tmp_path: Path) -> None:
     async with shared_dashboard(tmp_path) as host, connect(host.link.url) as client:

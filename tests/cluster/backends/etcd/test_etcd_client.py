@@ -62,6 +62,7 @@ def test_ipv6_address(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.exhaustive
 def test_user_and_password_grant_only_the_needed_access(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         guard_server(url)
@@ -113,6 +114,7 @@ def test_mutual_tls_checks_both_certificates(tmp_path: Path) -> None:
     assert "requires TLS: use etcds://HOST:PORT" in found["plain"]
 
 
+@pytest.mark.exhaustive
 def test_dead_server_is_named_in_the_error(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         script = [sys.executable, "-P", "-c", _OUTLIVES_SERVER, url]

@@ -113,6 +113,7 @@ def test_three_members_form_a_cluster_and_survive_losing_one(members: Members) -
     assert pid_file(members.folder, "kv1").read_text() == str(members.processes["kv1"].pid)
 
 
+@pytest.mark.exhaustive
 @needs("etcd")
 def test_leader_is_taken_from_the_members_own_status(members: Members) -> None:
     async def leader_but(*others: str) -> str:

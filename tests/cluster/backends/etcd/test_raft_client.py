@@ -33,6 +33,7 @@ async def kv(running: Running) -> AsyncIterator[RaftKv]:
     await kv.close()
 
 
+@pytest.mark.exhaustive
 async def test_client_passes_the_kv_contract(running: Running, kv: RaftKv) -> None:
     # An election during a write would make its outcome unknown.
     running.group.update_options({"timers_ms": {"election": "5000"}})
@@ -57,6 +58,7 @@ async def test_killed_leader_is_replaced_and_rejoins(running: Running, kv: RaftK
     assert leader in running.group.resolve("followers")
 
 
+@pytest.mark.exhaustive
 async def test_a_paused_node_has_no_role(running: Running) -> None:
     (leader,) = running.group.resolve("leader")
     running.pause(leader)
@@ -98,6 +100,7 @@ async def test_slow_link_is_active_when_apply_returns(running: Running) -> None:
     assert len(set(confirmed.values())) == 1
 
 
+@pytest.mark.exhaustive
 async def test_policy_can_be_changed_on_a_running_group(tmp_path: Path) -> None:
     """An isolated leader steps down only if CheckQuorum is enabled."""
     running = Running(tmp_path, options={"policy": {"check_quorum": "off"}})

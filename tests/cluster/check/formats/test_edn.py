@@ -220,6 +220,7 @@ def test_serialization_round_trips(value: Any) -> None:
 _PIECES = [*"[]{}()\"\\:;#\n 1-aé,\x00'", "#{", "#_", "#a ", "nil", "##NaN", "\\u", "e9"]
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=scaled_examples(1_500), deadline=None)
 @given(st.lists(st.sampled_from(_PIECES), max_size=40).map("".join) | st.text(max_size=60))
 def test_arbitrary_text_is_parsed_or_rejected(text: str) -> None:

@@ -64,6 +64,7 @@ def test_duplicate_field_is_rejected_even_if_another_record_lacks_it() -> None:
     assert "duplicate field 'value'" in read("\n".join(lines))
 
 
+@pytest.mark.exhaustive
 def test_fast_path_matches_general_parser(monkeypatch: pytest.MonkeyPatch) -> None:
     rng = random.Random(15)
     lines = generate_history(HistorySpec("", 200, 4, 2, REGISTER_OPERATIONS, unknown_probability=0.1), 1).splitlines()

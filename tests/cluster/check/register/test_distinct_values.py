@@ -26,6 +26,7 @@ def drawn(seed: int) -> list[HistoryLine]:
     return with_distinct_writes(rng, random_history(rng, rng.randrange(2, 9), rng.randrange(2, 5), ["a"]))
 
 
+@pytest.mark.exhaustive
 def test_fast_path_matches_brute_force() -> None:
     explained = 0
     for seed in range(4_000):

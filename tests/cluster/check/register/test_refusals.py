@@ -50,6 +50,7 @@ def test_correct_register_has_no_unexplained_refusal(seed):
     assert find(CorrectRegisters(seed, clients=3, keys=1).run(500)) == []
 
 
+@pytest.mark.exhaustive
 def test_brute_force_cannot_explain_a_reported_refusal():
     rng = random.Random(0)
     reported = 0

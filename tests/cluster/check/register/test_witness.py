@@ -17,7 +17,7 @@ from tests.cluster.check import objects
 from tests.cluster.check.histories import CorrectRegisters, history, random_history
 from tests.cluster.check.objects import Store
 from tests.cluster.check.test_history_checker import PUT_APPEND_GET, entries
-from tests.marks import exhaustive_except
+from tests.marks import exhaustive_except, slow_except
 
 
 def first_witness(operations_of: object) -> Witness | None:
@@ -165,7 +165,7 @@ def test_witness_is_proven_among_many_unknown_outcomes(seed):
     assert (found.is_proven, proves(found)) == (True, True)
 
 
-@pytest.mark.parametrize("operations", exhaustive_except([100, 600], [100]))
+@pytest.mark.parametrize("operations", slow_except([100, 600], [100]))
 def test_witness_of_an_append_history_is_small(operations: int) -> None:
     records = Store(random.Random(1), "", 0, PUT_APPEND_GET, repeats=0).run(operations, 10, unknown=0.0)
     gets = [n for n, r in enumerate(records) if r["type"] == "ok" and r["f"] == "get" and r["value"]]

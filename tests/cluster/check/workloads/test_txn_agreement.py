@@ -12,7 +12,6 @@ from cluster.check.workloads.history import Operation
 from cluster.check.workloads.result import Anomaly, Basis, Dependency, Verdict
 from tests.cluster.check.workloads.notation import check
 from tests.cluster.check.workloads.txn_reference import RULES, generate_transactions, is_consistent
-from tests.marks import exhaustive_except
 
 
 def values_in(operation: Operation | None, key: object, *, is_read: bool) -> list[object]:
@@ -80,7 +79,7 @@ def compare(workload: str, seeds: range) -> Counter[tuple[str, Verdict]]:
 
 
 @pytest.mark.parametrize("workload", ["txn-list-append", "txn-rw-register"])
-@pytest.mark.parametrize("histories", exhaustive_except([200, 5_000], [200]))
+@pytest.mark.parametrize("histories", [200, pytest.param(5_000, marks=pytest.mark.slow)])
 def test_verdict_matches_the_reference(workload: str, histories: int) -> None:
     verdicts = compare(workload, range(histories))
     for model in RULES:

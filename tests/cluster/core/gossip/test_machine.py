@@ -317,6 +317,7 @@ OWNERS_MOVES = st.lists(
 )
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=scaled_examples(60), deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(moves=OWNERS_MOVES, seed=st.integers(0, 10_000), mtu=st.sampled_from([120, 300, 8_192]), restart=st.booleans())
 def test_nodes_converge_despite_loss_duplication_and_delay(

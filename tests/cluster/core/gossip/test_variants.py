@@ -12,7 +12,7 @@ from cluster.core.gossip.messages import Ack, Ack2, Digest, Push, Syn
 from cluster.core.gossip.ready import GossipReceived, SetKey, Tick
 from cluster.core.policy import GossipPolicy
 from tests.cluster.core.gossip.world import World
-from tests.marks import exhaustive_except
+from tests.marks import slow_except
 
 
 def rounds(policy: GossipPolicy, seed: int) -> float:
@@ -22,7 +22,7 @@ def rounds(policy: GossipPolicy, seed: int) -> float:
     return world.rounds_until_all_know("n1", "rumour", limit=400)
 
 
-@pytest.mark.parametrize("seeds", exhaustive_except([1, 3], [1]))
+@pytest.mark.parametrize("seeds", slow_except([1, 3], [1]))
 def test_fewer_entries_per_message_slow_down_propagation(seeds: int) -> None:
     two, ten, all_of_them = (
         median(rounds(GossipPolicy(fanout=2, random_entries=n), seed) for seed in range(seeds)) for n in (2, 10, 30)

@@ -29,6 +29,7 @@ def account() -> str:
     return f"{store.digest:08x} {store.revision} {told}"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.processes
 def test_another_hash_seed_changes_nothing() -> None:
     outputs = []

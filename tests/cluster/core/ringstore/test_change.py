@@ -72,6 +72,7 @@ class Change:
         return reply
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize("returns", [None, injected_bugs.comes_back_with_its_rows], ids=["empty", "with its rows"])
 @pytest.mark.parametrize(
     ("plant", "then"), [(None, "new"), (injected_bugs.answers_before_pending_replicas_know, "old")]

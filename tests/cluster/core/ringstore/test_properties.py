@@ -16,7 +16,7 @@ import pytest
 from cluster.core.policy import RingstorePolicy
 from tests.cluster.core.ringstore import injected_bugs
 from tests.cluster.core.ringstore.chaos import Chaos, Outcome
-from tests.marks import exhaustive_except
+from tests.marks import exhaustive_except, slow_except
 
 POLICY = RingstorePolicy(repair_every_us=2_000_000)
 REMOVES = msgspec.structs.replace(POLICY, removal_on_suspicion=True)
@@ -44,7 +44,7 @@ def test_quorums_overlap_and_replicas_converge(seeds: int) -> None:
     holds(range(seeds), POLICY, THREE)
 
 
-@pytest.mark.parametrize("seeds", exhaustive_except([2, 12], [2]))
+@pytest.mark.parametrize("seeds", slow_except([2, 12], [2]))
 def test_quorums_overlap_while_members_are_removed_and_rejoin(seeds: int) -> None:
     holds(range(seeds), REMOVES, FIVE)
 

@@ -143,6 +143,7 @@ def check_run(workload, create_node):
     return check.finish()
 
 
+@pytest.mark.exhaustive(keep=3)
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_single_copy_passes(workload):
     result = check_run(workload, lambda: Node(is_set=workload == "g-set").receive)

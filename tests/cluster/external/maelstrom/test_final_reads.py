@@ -140,6 +140,7 @@ class SeqKvCounter:
         return reply(request) if is_add else reply(request, value=total)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("syncs", [False, True])
 def test_stale_final_reads_of_seq_kv_are_a_warning_unless_most_are_stale(syncs):
     stale_counts = set()

@@ -77,6 +77,7 @@ async def test_partition_affects_neither_clients_nor_other_servers() -> None:
         assert network.proxy.blocked_by_fault() == {}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("target", ["n2", "n2.main"])
 async def test_partition_of_clients_spares_servers(target: str) -> None:
     async with running_network() as network:
@@ -296,6 +297,7 @@ async def test_other_user_is_refused(monkeypatch: pytest.MonkeyPatch, lookup: st
         await network.connect("n1")  # a server may run as any user
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize("faults", [(), (BACKWARD_CUT,), (LinkFault("n1", "n3", cut=True),)])
 async def test_data_of_a_caller_that_closed_before_the_lookup_is_delivered(faults: tuple[LinkFault, ...]) -> None:
     async with running_network() as network:
@@ -307,6 +309,7 @@ async def test_data_of_a_caller_that_closed_before_the_lookup_is_delivered(fault
         assert not network.proxy.refusals
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("faults", "data"), [((FORWARD_CUT,), b"x"), (REJECT[1:], b"x"), ((), b"too long")])
 async def test_caller_that_closed_before_the_lookup_bypasses_no_partition_or_limit(
     monkeypatch: pytest.MonkeyPatch, faults: tuple[LinkFault, ...], data: bytes
@@ -341,6 +344,7 @@ async def test_port_in_use_is_an_environment_error() -> None:
             network.proxy.listen(Route("n3", "main", network.port, network.port))
 
 
+@pytest.mark.exhaustive(keep=3)
 @pytest.mark.parametrize("iterations", range(5))
 async def test_close_releases_every_descriptor(iterations: int) -> None:
     async with running_network() as network:

@@ -19,8 +19,6 @@ from cluster.external.sim.sweep import Program
 from cluster.telemetry.specs import UserNodeOptions
 from tests.e2e.cli_process import faultline
 
-pytestmark = pytest.mark.processes
-
 # Forwards each value once, so that any lost `forward` loses the value.
 NODE = """
 import json, sys
@@ -97,6 +95,7 @@ def test_dropped_message_is_lost_only_in_its_branch(debugger):
     assert original.violation is None
 
 
+@pytest.mark.exhaustive
 def test_delays_add_up_and_survive_a_later_branch(debugger):
     first = forwards(debugger)[0]
     debugger.execute(f"delay m{first.sent.number} 30ms")

@@ -20,7 +20,6 @@ from cluster.telemetry.traffic import MessagesLogged, StderrLine, StderrLogged
 from tests.cluster.external.sim import planted_node
 from tests.cluster.external.sim.programs import PYTHON
 
-pytestmark = pytest.mark.processes
 NODES = ("n0", "n1")
 
 
@@ -124,6 +123,7 @@ def test_commands_that_need_a_real_lab_are_rejected_by_name():
         make_plan(script="at 1 heal\nat 2 freeze")
 
 
+@pytest.mark.exhaustive
 def test_uncaught_exception_is_a_protocol_violation_of_its_own_kind():
     with open_planted("crash") as program:
         outcome = run_program(program.launcher, choose_setup(make_plan(), 0))

@@ -11,7 +11,7 @@ from tests.cluster.external.sim.programs import run, write_program
 from tests.marks import exhaustive_except
 from tests.programs import needs
 
-pytestmark = [pytest.mark.processes, needs("node")]
+pytestmark = needs("node")
 
 READERS = {
     "readline.js": "require('readline').createInterface({ input: process.stdin }).on('line', console.log);",
@@ -58,6 +58,7 @@ def test_timers_take_virtual_time(tmp_path):
     ]
 
 
+@pytest.mark.exhaustive
 def test_randomness_depends_only_on_the_seed(tmp_path):
     source = """
         import { randomBytes, randomInt, randomUUID, webcrypto } from 'node:crypto';

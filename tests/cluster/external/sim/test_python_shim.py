@@ -8,8 +8,6 @@ from cluster.external.sim.process import NodeRefused, stop_fork_servers
 from tests.cluster.external.sim.programs import run, write_program
 from tests.marks import exhaustive_except
 
-pytestmark = pytest.mark.processes
-
 
 @pytest.fixture(autouse=True)
 def _stop_servers():
@@ -117,6 +115,7 @@ def test_start_time_is_a_different_seed_for_each_node_and_run(tmp_path):
     assert times == ["1700000000.0", "1700000000.000001", "1700000001.0", "1700000001.000001"]
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize(
     ("guard", "call", "loses_updates"),
     [

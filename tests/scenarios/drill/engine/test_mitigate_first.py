@@ -47,6 +47,7 @@ def test_releases_show_both_values_at_distinct_times_before_their_batch():
     assert any(line.endswith(f"clock: {before} → wall") for line in prompt.execute("changes"))
 
 
+@pytest.mark.exhaustive(keep=5)
 @pytest.mark.parametrize("slug", SEEDED_SLUGS)
 def test_every_release_can_be_rolled_back(slug):
     for cause in ("", *cause_names(load_incident(slug).spec)):

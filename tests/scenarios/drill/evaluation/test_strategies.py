@@ -14,7 +14,7 @@ from scenarios.drill.engine.selection import SEEDED_SLUGS
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.drill.trainee.actions import is_v1_script, parse_drill_script
-from tests.marks import exhaustive_except
+from tests.marks import slow_except
 from tests.scenarios.drill.evaluation.__main__ import main
 from tests.scenarios.drill.evaluation.simulation import simulate
 from tests.scenarios.drill.evaluation.strategies import (
@@ -27,7 +27,7 @@ from tests.scenarios.drill.evaluation.strategies import (
 from tests.scenarios.drill.evaluation.table import LAB_SEEDS, score_causes, score_strategy, simulated_total
 
 
-@pytest.mark.parametrize("seed", exhaustive_except(list(range(1, 17)), [1]))
+@pytest.mark.parametrize("seed", slow_except(list(range(1, 17)), [1]))
 @pytest.mark.parametrize("name", BLIND_STRATEGIES)
 def test_blind_strategy_scores_poorly_with_each_seed(name: str, seed: int) -> None:
     drills = [*((slug, seed) for slug in SEEDED_SLUGS), *((LAB, lab_seed) for lab_seed in LAB_SEEDS)]
@@ -39,7 +39,7 @@ def test_blind_strategy_scores_poorly_with_each_seed(name: str, seed: int) -> No
         assert fmean(score_drill(log, spec.drill).total for log, spec in logs) <= mean_max
 
 
-@pytest.mark.parametrize("seeds", exhaustive_except([range(1, 2), range(2, 6)], [range(1, 2)]), ids=str)
+@pytest.mark.parametrize("seeds", slow_except([range(1, 2), range(2, 6)], [range(1, 2)]), ids=str)
 @pytest.mark.parametrize("name", LAZY_STRATEGIES)
 def test_lazy_strategy_averages_at_most_60_on_services_with_several_causes(name: str, seeds: range) -> None:
     assert fmean(map(fmean, score_causes(LAZY_STRATEGIES[name], seeds).values())) <= 60

@@ -66,6 +66,7 @@ def wrong_rate(seen: SeenFilter, asked: int = 20_000) -> float:
     return sum(f"never {i}" in seen for i in range(asked)) / asked
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize("items", [1_000, 2_000, 4_000, 6_000, 8_000])
 def test_error_rate_matches_the_formula_at_any_fill(items: int) -> None:
     bloom = Bloom(shape_for(4_000, 0.01))
@@ -78,6 +79,7 @@ def test_error_rate_matches_the_formula_at_any_fill(items: int) -> None:
     assert abs(bloom.error - formula) < 0.05 * formula + 1e-4
 
 
+@pytest.mark.exhaustive
 def test_growing_filter_keeps_its_error_rate_unlike_a_fixed_one() -> None:
     fixed, scalable = Bloom(shape_for(1_000, 0.01)), ScalableBloom(1_000, 0.01)
     for i in range(8_000):

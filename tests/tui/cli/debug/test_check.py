@@ -14,7 +14,6 @@ from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
-from tests.marks import exhaustive_except
 from tui.cli import run
 
 # In the form of Jepsen's etcd histories: five clients, small integers, timeouts, and operations open at the end.
@@ -310,7 +309,9 @@ def test_a_missing_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> N
     assert "cannot read" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("operations", exhaustive_except([40, 60, 200], [40]))
+@pytest.mark.parametrize(
+    "operations", [40, pytest.param(60, marks=pytest.mark.exhaustive), pytest.param(200, marks=pytest.mark.slow)]
+)
 def test_diagram_of_a_wide_history_fits_80_columns(
     operations: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

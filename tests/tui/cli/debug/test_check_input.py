@@ -93,6 +93,7 @@ def test_written_value_is_not_called_an_initial_value(tmp_path, capsys):
     assert witness["reason"]["kind"] == "unwritten"
 
 
+@pytest.mark.exhaustive(keep=1)
 @FORMS
 def test_record_length_limit(form):
     def history(length):

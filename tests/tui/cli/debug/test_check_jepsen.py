@@ -207,6 +207,7 @@ def test_witness_may_have_huge_numbers(tmp_path, operations, options):
     assert check(tmp_path, json_history(*operations), *options) == 1
 
 
+@pytest.mark.exhaustive(keep=2)
 @pytest.mark.parametrize("f", ["generate", "read"])
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_history_cut_inside_its_last_operation_is_reported(tmp_path, capsys, layout, f):

@@ -74,6 +74,7 @@ def test_cores_are_counted_without_cpu_affinity(monkeypatch):
     assert usable_core_count() == os.cpu_count()
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.skipif(usable_core_count() < 2, reason="needs two cores")
 @pytest.mark.parametrize(
     ("target", "signum", "code"),

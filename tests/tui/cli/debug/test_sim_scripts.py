@@ -103,6 +103,7 @@ def test_text_report_has_every_line_and_the_value_of_a_get(sim):
     assert "zebra" in rows[1]
 
 
+@pytest.mark.exhaustive
 def test_failing_seed_reports_its_conditions_and_passes_with_calm(sim):
     script = "at 1 expect writes for 10s"
     code, report = sim(script, "-n", "5", seeds="8")
@@ -113,6 +114,7 @@ def test_failing_seed_reports_its_conditions_and_passes_with_calm(sim):
     assert sim(script, "-n", "5", "--calm", seeds="8")[0] == 0
 
 
+@pytest.mark.exhaustive
 def test_truncated_lists_keep_their_totals(sim, monkeypatch):
     monkeypatch.setattr(sweep, "FAILURES_MAX", 2)
     monkeypatch.setattr("cluster.sweep.report.REJECTED_LINES_MAX", 1)
@@ -155,6 +157,7 @@ def test_workload_stops_and_resumes(sim):
     assert (code, outcomes(report)) == (0, ["done", "met", "done", "met"])
 
 
+@pytest.mark.exhaustive(keep=3)
 @pytest.mark.parametrize("name", known_commands.KNOWN_COMMANDS)
 def test_commands_have_their_known_outcomes(sim, name):
     code, report = sim(known_commands.script_text(name), "--calm")

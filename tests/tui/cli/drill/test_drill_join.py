@@ -40,6 +40,7 @@ def test_invitation_is_listed_only_while_the_instructor_waits() -> None:
     assert CHOSEN not in list_invitations()
 
 
+@pytest.mark.exhaustive
 async def test_instructor_joins_the_drill_with_the_invited_seed(tmp_path: Path) -> None:
     instructor = await asyncio.create_subprocess_exec(
         sys.executable,

@@ -21,6 +21,7 @@ def recordings(folder: Path, *names: str) -> str:
     return str(folder)
 
 
+@pytest.mark.exhaustive
 def test_screenshot_reuses_an_existing_recording(tmp_path: Path) -> None:
     out = tmp_path / "made" / "here"
     arguments = ["screenshots", "--only", "raft", "--recordings", recordings(tmp_path, "cut"), "--out", str(out)]
@@ -80,6 +81,7 @@ def test_missing_package_is_reported_before_recording(tmp_path: Path, monkeypatc
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.exhaustive
 def test_debugger_screenshot_needs_no_recording(tmp_path: Path) -> None:
     assert run(["screenshots", "--only", "debug", "--out", str(tmp_path)]) == GOOD
     svg = (tmp_path / "debug.svg").read_text(encoding="utf-8").replace("&#160;", " ")

@@ -101,6 +101,7 @@ async def test_escape_cancels_slow_command(monkeypatch: pytest.MonkeyPatch) -> N
         assert not app.store.mode_view(DebugView).command
 
 
+@pytest.mark.exhaustive
 async def test_comparison_shows_and_hides_second_diagram() -> None:
     run = new_debug_run()
     await run.advance()

@@ -274,6 +274,7 @@ def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
     assert selection.debugger_state(driver.store.ui).why_index == 0
 
 
+@pytest.mark.exhaustive(keep=6)
 @pytest.mark.parametrize(
     "action", [action for action in MODES.actions if action.group == "debugger"], ids=lambda action: action.name
 )

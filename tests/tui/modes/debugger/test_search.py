@@ -37,6 +37,7 @@ def test_queued_jump_happens_when_match_appears() -> None:
     assert not selection.debugger_state(driver.store.ui).notice
 
 
+@pytest.mark.exhaustive
 def test_repeated_key_queues_one_jump_per_press(driver: Driver) -> None:
     driver.press("n", "n", "n")
     early = DeferredDriver()

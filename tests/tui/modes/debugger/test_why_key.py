@@ -133,6 +133,7 @@ async def running_lab(**options):
         assert app.errors == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("screen_key", "12367")
 async def test_past_suspicion_is_explained_without_preparation_and_escape_returns(screen_key):
     turn, subject = suspicions()[0]
@@ -155,6 +156,7 @@ async def test_past_suspicion_is_explained_without_preparation_and_escape_return
         assert (after.screen, after.pane, after.zoom) == (before.screen, before.pane, True)
 
 
+@pytest.mark.exhaustive
 async def test_repeated_presses_go_from_the_election_back_through_the_earlier_episodes():
     election = election_wins(trace())[-1]
     async with running_lab() as lab:
@@ -169,6 +171,7 @@ async def test_repeated_presses_go_from_the_election_back_through_the_earlier_ep
         assert "was not suspected" in lab.notice
 
 
+@pytest.mark.exhaustive
 async def test_pause_without_a_suspicion_is_explained_instead_of_an_earlier_suspicion():
     pause = next(event for event in events(trace()) if getattr(event, "id", 0) == 2)
     async with running_lab() as lab:
@@ -179,6 +182,7 @@ async def test_pause_without_a_suspicion_is_explained_instead_of_an_earlier_susp
         assert not reading.is_suspected
 
 
+@pytest.mark.exhaustive
 async def test_selected_event_is_explained_and_stays_selected():
     async with running_lab() as lab:
         lab.play_until(15)
@@ -198,6 +202,7 @@ async def test_selected_event_is_explained_and_stays_selected():
         assert selected() == group
 
 
+@pytest.mark.exhaustive
 async def test_every_line_of_the_event_log_has_an_answer():
     async with running_lab() as lab:
         lab.play_until(15)
@@ -212,6 +217,7 @@ async def test_every_line_of_the_event_log_has_an_answer():
         assert kinds >= {"LEADER", "ELECT", "VOTE", "RESIGN", "SUSPECT", "CLEAR", "FAULT", "HEAL", "PAUSE", "RUMOUR"}
 
 
+@pytest.mark.exhaustive
 async def test_node_selected_after_the_latest_event_is_explained():
     async with running_lab() as lab:
         lab.play_until(9.5)
@@ -234,6 +240,7 @@ async def test_clicked_phi_cell_is_explained():
         assert lab.debug_view.command == "why n2 suspected by n4"
 
 
+@pytest.mark.exhaustive
 async def test_failed_check_comes_first():
     async with running_lab() as lab:
         lab.play_until(12)
@@ -265,6 +272,7 @@ async def test_untraced_lab_says_so_and_starts_tracing():
         assert (lab.app.store.ui.screen, lab.session.submitted) == ("live", ["messages on"])
 
 
+@pytest.mark.exhaustive
 async def test_timeline_includes_the_latest_episode_and_follows_the_lab_after_an_answer():
     async with running_lab() as lab:
         lab.play_until(9.5)
@@ -277,6 +285,7 @@ async def test_timeline_includes_the_latest_episode_and_follows_the_lab_after_an
         assert (lab.debug_view.description, lab.debug_view.command) == ("lab running", "")
 
 
+@pytest.mark.exhaustive
 async def test_help_search_for_why_finds_the_key():
     async with running_lab() as lab:
         lab.play_until(9.5)

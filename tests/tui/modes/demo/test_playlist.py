@@ -95,6 +95,7 @@ def render(pane, view, step, width, height):
     return lines(pane.rows(view, ui, width, height))
 
 
+@pytest.mark.exhaustive(keep=6)
 @each_demo
 @each_variant
 def test_shipped_run_has_the_expected_verdict_under_the_current_oracle(slug, variant):
@@ -102,6 +103,7 @@ def test_shipped_run_has_the_expected_verdict_under_the_current_oracle(slug, var
         assert verify(run_dir).verdict == EXPECTED_VERDICTS[variant]
 
 
+@pytest.mark.exhaustive(keep=1)
 @each_demo
 @each_variant
 def test_large_number_answers_the_question(slug, variant):
@@ -162,6 +164,7 @@ def test_question_answers_and_labels_are_complete(slug, width, height):
     assert [demo.headline_number.title] * 2 in [re.split(r"\s{2,}", line.strip()) for line in both]
 
 
+@pytest.mark.exhaustive(keep=2)
 @each_variant
 @pytest.mark.parametrize(("width", "height"), SIZES)
 def test_status_texts_never_touch_the_ring(variant, width, height):

@@ -93,6 +93,7 @@ def test_no_pane_is_ever_empty(name: str) -> None:
             assert joined_text(MODES.load_renderer(name)(view, ui, 100, 12)).strip(), (moment, kind)
 
 
+@pytest.mark.exhaustive
 def test_panes_do_not_reveal_incident_before_debrief() -> None:
     """The candidate diagnoses are visible, but nothing marks the correct one."""
     result = "\n".join(

@@ -16,7 +16,7 @@ from cluster.core.types import MS
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from tests.cluster.supervisor.fakes import fake_lab
-from tests.marks import exhaustive_except
+from tests.marks import slow_except
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES
 from tests.tui.modes.lab.test_controller import Bench
@@ -116,7 +116,7 @@ async def follow(lab, bench, key):
     return commands, lab.all_of(e.CommandDone)
 
 
-@pytest.mark.parametrize("first_seed", exhaustive_except(range(0, 200, 25), [0]))
+@pytest.mark.parametrize("first_seed", slow_except(range(0, 200, 25), [0]))
 async def test_no_offered_key_is_rejected(tmp_path, first_seed):
     for seed in range(first_seed, first_seed + 25):
         async with generated_state(tmp_path, seed) as (_, bench):
@@ -134,6 +134,7 @@ async def test_no_offered_key_is_rejected(tmp_path, first_seed):
                 assert commands == [promised.get(key, commands[0])], (seed, key)
 
 
+@pytest.mark.exhaustive
 async def test_typed_hints_work_as_printed_and_the_states_cover_every_key(tmp_path):
     keys = set()
     for seed in range(120):

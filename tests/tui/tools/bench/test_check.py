@@ -59,6 +59,7 @@ def test_long_history_is_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch
     assert all(0 < one["verdict_s"] <= one["whole_s"] and one["memory_mb"] > 10 for one in report.document["long"])
 
 
+@pytest.mark.exhaustive(keep=2)
 @pytest.mark.parametrize("label", check.TRANSACTION_WORKLOADS)
 def test_transaction_history_has_the_intended_verdict(label: str) -> None:
     generate, model = check.TRANSACTION_WORKLOADS[label]

@@ -67,6 +67,7 @@ def sweep(condition):
     return {(result.detector, result.value): result for result in results}
 
 
+@pytest.mark.exhaustive
 def test_healthy_network_has_no_false_positives_and_detects_at_the_timeout():
     results = sweep(Condition("crash"))
     assert [key for key, result in results.items() if result.is_current] == [("akka", "8")]

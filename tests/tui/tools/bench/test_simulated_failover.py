@@ -18,6 +18,7 @@ def test_failover_takes_about_one_election_timeout(fault_type: str) -> None:
     assert took == [sf.simulate_failover_us(fault_type, (150, 300), seed, 5) for seed in range(8)], "not deterministic"
 
 
+@pytest.mark.exhaustive
 def test_randomized_timeout_fails_over_faster_than_fixed_timeout() -> None:
     narrow, wide = (
         median(sf.simulate_failover_us("crash", width, seed, 5) for seed in range(12))

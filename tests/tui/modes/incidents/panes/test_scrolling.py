@@ -78,6 +78,7 @@ def test_last_offset_is_exact_up_to_the_limit(last: int) -> None:
         assert scrolling.find_last_offset(render, UiState(zoom=True, scroll=scroll), limit) == min(last, limit)
 
 
+@pytest.mark.exhaustive(keep=2)
 @pytest.mark.parametrize(
     ("earlier_keys", "key", "renders"),
     [

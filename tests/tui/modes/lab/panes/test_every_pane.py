@@ -74,6 +74,7 @@ def pane_of(name: str) -> Pane:
     return rows
 
 
+@pytest.mark.exhaustive(keep=1)
 @pytest.mark.parametrize("name", PANES)
 def test_rows_fit_their_pane_and_are_hashable(name: str) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]

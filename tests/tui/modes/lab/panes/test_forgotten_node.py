@@ -26,6 +26,7 @@ at 2.1 forget n5
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "ending", ["at 3.5 heal", "at 2.7 add n5", "at 2.7 crash all\nat 2.8 wipe all\nat 2.9 heal\nat 4 heal"]
 )

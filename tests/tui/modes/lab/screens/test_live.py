@@ -13,6 +13,7 @@ from tui.widgets.rows import RowPane
 FOUR_SIDES = views.build(views.ClusterSpec(leader=None, sides=(("n1", "n2"), ("n3",), ("n4",), ("n5",))))
 
 
+@pytest.mark.exhaustive(keep=2)
 @pytest.mark.parametrize(
     ("view", "size", "shown"),
     [

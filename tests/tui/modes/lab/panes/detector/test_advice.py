@@ -16,7 +16,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
-from tests.marks import exhaustive_except
+from tests.marks import slow_except
 from tests.tui.modes.lab.test_controller import Bench
 from tests.tui.row_text import line_with, lines
 from tests.tui.sample_heartbeats import at, conviction, process, report, tuned, view_of
@@ -68,11 +68,12 @@ def check_advice(lab, pause_s):
 
 
 @pytest.mark.parametrize("detector", DETECTORS)
-@pytest.mark.parametrize("pause_s", exhaustive_except((2, 3, 5, 9), [3]))
+@pytest.mark.parametrize("pause_s", slow_except((2, 3, 5, 9), [3]))
 def test_advice_is_true_in_the_simulator(detector, pause_s):
     check_advice(SimulatedLab(pause_s, detector=detector), pause_s)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("tuning", [{"threshold": "16"}, {"interval": "250ms"}])
 def test_advice_accounts_for_the_other_settings(tuning):
     check_advice(SimulatedLab(1, **tuning), 3)
