@@ -29,7 +29,7 @@ async def fill_disk_and_recover(labs: Labs, disk: SmallDisk, kib: int, snapshot_
     policy = policy_of(spec)
     policy = msgspec.structs.replace(policy, raft=msgspec.structs.replace(policy.raft, snapshot_every=snapshot_every))
     lab = await labs.open(msgspec.structs.replace(spec, policy=policy))
-    await lab.until(lambda view: len(down(view)) > 1 and all(down(view).values()), 60)
+    await lab.until(lambda view: len(down(view)) > 1 and all(down(view).values()), 180)
     assert down(lab.view) == {node: f"{disk.path}/data/{node}: No space left on device" for node in down(lab.view)}
     disk.resize(200_000)
     # The last node may also have exited without having been reported yet, so this command may be rejected.

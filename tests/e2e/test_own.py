@@ -190,10 +190,15 @@ def system(request):
 @exhaustive
 @pytest.mark.usefixtures("system")
 def test_step_runs_the_receiver_of_each_message(runtime):
-    script = "at 0.3 workload off\nat 0.8 freeze\n" + 'at 1 send n1 {"type": "read", "key": 0}\n' + "at 1.5 step\n" * 3
-    report = own(runtime, "-n", "2", "--for", "2s", script=script)
-    # The node forwards the request, the primary responds, and the client receives the response.
-    assert [line["outcome"] for line in report["script"]] == ["done"] * 6
+    async def operate(lab):
+        await wait_for_successes(lab, 10)
+        for command in ("workload off", "freeze", 'send n1 {"type": "read", "key": 0}'):
+            await lab.order(command)
+        # The node forwards the request, the primary responds, and the client receives the response.
+        for _ in range(3):
+            await lab.order("step")
+
+    report = own(runtime, "-n", "2", operate=operate)
     assert len(report["interventions"]) == 1
 
 
