@@ -9,7 +9,7 @@ from cluster.check.invariants.monitor import TERMS_MAX
 from cluster.check.invariants.state_machine_safety import DIGESTS_KEPT_MAX
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
-from cluster.telemetry.events import Event, ProcessChanged, TelemetryLost
+from cluster.telemetry.events import Event, FaultBegan, ProcessChanged, TelemetryLost
 from cluster.telemetry.history_line import HistoryLine
 from tests.cluster.check.invariants.stream import (
     commit,
@@ -36,6 +36,11 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
         [state("n3", 100, 2, 32, 33, role="leader", epoch=2)],
         "election safety",
         "n2 and n3 are both leader in term 2",
+    ),
+    "a leader that forgets its term in a crash": (
+        [FaultBegan(100, 1, "crash", "crash n2", "crash n2", ("n2",), 0, "operator"), ready("n2", 101, 2, 1)],
+        "term never falls",
+        "n2",
     ),
     "a leader without a committed entry": (
         [role("n3", 100, "leader", 3), state("n3", 101, 3, 16, 17, role="leader", epoch=2)],

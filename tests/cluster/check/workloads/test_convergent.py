@@ -75,6 +75,7 @@ def test_planted_anomaly_is_reported(workload: str, name: str, calls: list[Call]
         ("unique-ids", [Call("generate", None, value) for value in (1, "1", True, [1], "[1]")], None),
         ("g-set", [ADD, MAYBE, read([]), final([], "n0"), final([1], "n0")], None),
         ("g-set", [ADD, read([]), Call("add", 2)], Reason.NO_FINAL_READ),
+        ("g-set", [Call("add", 1, outcome="fail"), ADD, final([1])], None),
         ("g-set", [final([])], Reason.NO_WRITE),
         ("g-set", [ADD, final([1], "n0"), final(None, "n1", outcome="fail")], Reason.FINAL_READ_FAILED),
         ("g-set", [ADD, final([1]), final([], "n1"), final(None, "n1", outcome="fail")], Reason.FINAL_READ_FAILED),

@@ -45,6 +45,20 @@ def test_input_is_handled_when_it_is_delivered(tmp_path, reader):
     assert run(runtime, inputs, until_us=4_000_000) == [(5, "a"), (5, "b"), (3_000, "c")]
 
 
+def test_every_clock_measures_virtual_time(tmp_path):
+    source = """
+        import sys, time
+        for name in ("time", "monotonic", "perf_counter"):
+            clock, clock_ns = getattr(time, name), getattr(time, name + "_ns")
+            began, began_ns = clock(), clock_ns()
+            time.sleep(10)
+            print(round(clock() - began), round((clock_ns() - began_ns) / 1e9))
+        sys.stdin.read()
+    """
+    output = run(write_program(tmp_path, "node.py", source), [], until_us=40_000_000)
+    assert [line for _, line in output] == ["10 10"] * 3
+
+
 def test_every_kind_of_wait_takes_virtual_time(tmp_path):
     source = """
         import asyncio, concurrent.futures, datetime, queue, sys, threading, time

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.effects import read_shipped
@@ -16,6 +16,7 @@ from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.scoring.rules import v1
 from scenarios.drill.scoring.rules.v2 import score_drill
 from scenarios.drill.scoring.score import Assessment, Reason
+from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.records.outcome import AlertFired
 
@@ -186,6 +187,12 @@ def test_recorded_outcome_decides_the_cost(outcome: ActionOutcome, expected: dic
 )
 def test_detail_must_belong_to_the_first_the_latest_or_a_pinned_batch(extra: str, correct: bool) -> None:
     assert score_drill(build_log(FIXED_IN_TIME, f"{GOOD}; {extra}")).is_detail_correct is correct
+
+
+def test_every_target_time_follows_the_multiplier() -> None:
+    log = build_log(FIXED_IN_TIME, GOOD)
+    slowed = target_times(replace(log, target_multiplier=4))
+    assert astuple(slowed) == tuple(4 * target_s for target_s in astuple(target_times(log)))
 
 
 def test_level_1_asks_for_no_detail() -> None:
