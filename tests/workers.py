@@ -3,7 +3,7 @@
 The first stage keeps every core busy. The second mostly waits, and leaves CPU time for its processes to run on time.
 
 Invariants:
-- No test of the second stage starts before the first stage has ended.
+- No test of the second stage starts before the first stage has ended, unless a worker crashes.
 - The tests of a *group* share their set-up: a module's fixtures or an incident's runs. A group stays on one worker,
   unless another worker has nothing else to do.
 """

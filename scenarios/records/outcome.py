@@ -118,7 +118,7 @@ class Stall(msgspec.Struct, frozen=True):
     """A period in which the host did not run `process`.
 
     Attributes:
-        at_s: The time since the run started.
+        at_s: The time since the workload started. It is negative for a stall during startup.
         explains_verdict: Whether the stall can be the reason for a VACUOUS verdict or for missed timing bounds.
     """
 
@@ -129,7 +129,8 @@ class Stall(msgspec.Struct, frozen=True):
 
     @property
     def description(self) -> str:
-        return f"the host stalled for {self.duration_s:.2f} s at {self.at_s:.1f} s"
+        when = "during startup" if self.at_s < 0 else f"at {self.at_s:.1f} s"
+        return f"the host stalled for {self.duration_s:.2f} s {when}"
 
 
 class RepeatedRun(msgspec.Struct, frozen=True):

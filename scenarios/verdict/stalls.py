@@ -34,7 +34,8 @@ def with_stall(spec: IncidentSpec, outcome: Outcome, records: Records) -> Outcom
     outcome = replace(outcome, scheduling_delays_ms=dict(sorted(worst_ms.items())))
 
     stalls = [line for line in delays if line["delay_ns"] >= stall_threshold_ns(outcome.scale)]
-    if outcome.verdict != "ERROR" and (span_ns := records.workload_span_ns()):
+    span_ns = records.workload_span_ns() if stalls else None
+    if span_ns and outcome.verdict != "ERROR":
         stalls = [line for line in stalls if _affects_workload(line, *span_ns)]
     if not stalls:
         return outcome
@@ -45,10 +46,10 @@ def with_stall(spec: IncidentSpec, outcome: Outcome, records: Records) -> Outcom
         # A stall can spoil a coverage condition, which must not hide the wrong data of a complete workload.
         outcome = replace(outcome, verdict="FAIL")
     longest = stalls[-1]
-    run_began_ns = min(line["since_ns"] for line in delays)
+    began_ns = span_ns[0] if span_ns else longest["mono_ns"]
     stall = Stall(
         process=longest["process"],
-        at_s=round((longest["mono_ns"] - longest["delay_ns"] - run_began_ns) / 1e9, 3),
+        at_s=round((longest["mono_ns"] - longest["delay_ns"] - began_ns) / 1e9, 3),
         duration_s=round(longest["delay_ns"] / 1e9, 3),
         explains_verdict=(is_inconclusive or outcome.verdict == "FAIL") and not is_data_wrong,
     )

@@ -34,9 +34,9 @@ def vacuous_run(tmp_path):
 
 def test_longest_stall_explains_a_vacuous_run(vacuous_run):
     outcome = judge(with_delays(vacuous_run, ("w2", 11, 0.3), STALL, ("w2", 16, 0.2)))
-    assert (outcome.verdict, outcome.stall) == ("VACUOUS", Stall(RUNNER, 12, 2.5, explains_verdict=True))
+    assert (outcome.verdict, outcome.stall) == ("VACUOUS", Stall(RUNNER, 2, 2.5, explains_verdict=True))
     assert outcome.scheduling_delays_ms == {RUNNER: 2500, "w2": 300}
-    assert outcome.problems() == ("the host stalled for 2.50 s at 12.0 s, which can explain this verdict",)
+    assert outcome.problems() == ("the host stalled for 2.50 s at 2.0 s, which can explain this verdict",)
 
 
 @pytest.mark.parametrize(

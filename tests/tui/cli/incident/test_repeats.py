@@ -48,7 +48,7 @@ def test_stalled_run_is_repeated_with_its_seed_and_reported(host, capsys, comman
     first, second, *_ = host.runs
     assert second == replace(first, scale=2, seed=first.seed or 99)
     report = " ".join(capsys.readouterr().out.split())
-    assert "repeated at scale 2 after VACUOUS at scale 1, where the host stalled for 3.00 s at 12.0 s" in report
+    assert "repeated at scale 2 after VACUOUS at scale 1, where the host stalled for 3.00 s at 2.0 s" in report
 
 
 def test_run_is_repeated_at_most_twice(host, capsys):
@@ -57,7 +57,7 @@ def test_run_is_repeated_at_most_twice(host, capsys):
     report = json.loads(capsys.readouterr().out)
     assert [options.scale for options in host.runs] == [1, 2, 4]
     assert [attempt["scale"] for attempt in report["repeated_runs"]] == [1, 2]
-    assert report["stall"] == {"process": "w2", "at_s": 12, "duration_s": 3, "explains_verdict": True}
+    assert report["stall"] == {"process": "w2", "at_s": 2, "duration_s": 3, "explains_verdict": True}
 
 
 def test_requested_scale_is_kept(host, capsys):
