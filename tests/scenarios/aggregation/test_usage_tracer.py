@@ -18,7 +18,9 @@ async def test_usage_counts_only_admitted_requests_of_each_user(tmp_path: Path) 
     tracer = UsageTracer(cast(Process, process), lambda: limiter)
     admitted = [await tracer.admit(user, 0.0) for user in ["carol"] * 99 + ["mallory"] * 400]
     assert sum(admitted) == 99 + 250
-    assert [(fields["user"], fields["admitted"]) for _, fields in process.traced] == [
+    first, *usage = process.traced
+    assert first == ("quota.first_request", {})
+    assert [(fields["user"], fields["admitted"]) for _, fields in usage] == [
         ("mallory", 100),
         ("mallory", 200),
     ]
