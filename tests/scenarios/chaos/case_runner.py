@@ -38,6 +38,7 @@ TIMEOUT_FACTOR = 3.0  # the timeout is this multiple of the run's maximum durati
 _FOLLOWED = ("phases.jsonl", "supervisor.jsonl", "faults.jsonl")
 _READ_BYTES = 1 << 18
 _EARLIEST = 0.005
+_LEAK_GRACE_S = 5.0  # a longer wait would miss a leaked process that later exits by itself
 
 
 class ChaosResult(msgspec.Struct, frozen=True):
@@ -217,7 +218,7 @@ def processes_left(base: Path) -> list[str]:
             if path.name.isdigit() and _is_from(path, base):
                 command = (path / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
                 with closing(ProcessWatcher([int(path.name)])) as watched:
-                    if watched.still_there():
+                    if watched.still_there(_LEAK_GRACE_S):
                         left.append(f"process {command}")
                         os.kill(int(path.name), signal.SIGKILL)
     return left
