@@ -34,7 +34,7 @@ SLUGS = (
 # These specs pass a fixed schedule to processes that otherwise follow events.
 SCHEDULED_SLUGS = ("lww-lost-update", "one-quorum-stale", "stale-config-read")
 # Its spec starts processes by their old names, its `play.py` imports an old module, and it has no tight timers.
-IN_DEFAULT_SUITE = "bloom-skips-urls"
+IN_CI = "bloom-skips-urls"
 
 LOAD_INCIDENTS = """
 import importlib, json, random, sys
@@ -102,7 +102,7 @@ def test_released_oracle_checks_released_run(fork, tmp_path):
 @pytest.mark.parametrize(
     "slug",
     [
-        pytest.param(slug, marks=[] if slug == IN_DEFAULT_SUITE else [pytest.mark.slow])
+        pytest.param(slug, marks=[] if slug == IN_CI else [pytest.mark.slow])
         for slug in (*SLUGS, *SCHEDULED_SLUGS)
     ],
 )

@@ -1,6 +1,6 @@
 """Every incident in manual mode: the run pauses before each fault; approving reproduces it and declining does not.
 
-These tests are slow and run only with `--all`. The default tests cover manual mode with one incident.
+These tests are slow and run only with `--all`. CI covers manual mode with one incident.
 """
 
 from __future__ import annotations
