@@ -50,6 +50,15 @@ def _find_go(name: str) -> str | None:
     return path if version and int(version[1]) >= _GO_MINOR_MIN else None
 
 
+def _find_node_release(name: str) -> str | None:
+    """Find a release such as `node24` under that name, or as `node`."""
+    path = shutil.which(name) or shutil.which("node")
+    if path is None:
+        return None
+    output = subprocess.run([path, "--version"], capture_output=True, text=True, check=False).stdout
+    return path if output.startswith(f"v{name.removeprefix('node')}.") else None
+
+
 def _find_python_header(name: str) -> str | None:
     path = Path(sysconfig.get_path("include"), name)
     return str(path) if path.is_file() else None
@@ -75,10 +84,14 @@ PROGRAMS = {
     "mosquitto": Program("apt-get install mosquitto", "brew install mosquitto", _find_server),
     "nginx": Program("apt-get install nginx-light", "brew install nginx", _find_server),
     "node": Program("apt-get install nodejs", "brew install node"),
+    "node20": Program("nvm install 20", "brew install node@20", _find_node_release),
+    "node24": Program("nvm install 24", "brew install node@24", _find_node_release),
     "openssl": Program("apt-get install openssl", "brew install openssl"),
     "patroni": Program(_INSTALL_PATRONI, _INSTALL_PATRONI),
     "postgres": Program("apt-get install postgresql", "brew install postgresql@17", _find_postgres),
     "promtool": Program("apt-get install prometheus", "brew install prometheus"),
+    "python3.11": Program("uv python install 3.11", "brew install python@3.11"),
+    "python3.14": Program("uv python install 3.14", "brew install python@3.14"),
     "redis-cli": Program("apt-get install redis-tools", "brew install redis"),
     "redis-server": Program("apt-get install redis-server", "brew install redis"),
     "setpriv": Program("apt-get install util-linux", "not available"),
