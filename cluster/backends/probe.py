@@ -21,11 +21,12 @@ import msgspec
 
 from cluster.backends.address import Address, UrlFormat, parse_urls
 from cluster.backends.group import load_backend_kind
-from cluster.backends.reachability import build_tls_context, diagnose_connection, find_tls_failure, uses_tls
+from cluster.backends.reachability import TLS_REJECTION_WAIT_S, build_tls_context, diagnose_connection, uses_tls
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import launch
 
 CHECK_TIMEOUT_S = 4.0  # for the check of one server
+_LATE_REJECTION_WAIT_S = 2.0
 PROBE_TIMEOUT_S = 10.0  # for the whole subprocess
 
 
@@ -90,7 +91,7 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
 
     async def check_server(url: str) -> ProbeResult:
         (address,) = parse_urls(url_format, url)
-        reason = await _diagnose_connection(url_format, address)
+        reason = await _diagnose_connection(url_format, address, TLS_REJECTION_WAIT_S)
         if reason:
             return ProbeResult(f"{address.endpoint}: {reason}")
         try:
@@ -101,7 +102,8 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
                 f"{address.endpoint}: connected, but received no valid response within {CHECK_TIMEOUT_S:g} s"
             )
         except (EnvironmentFailed, UsageError) as error:
-            if reason := find_tls_failure(error):  # a slow server's rejection came too late for the diagnosis
+            # A slow server's TLS alert can miss the first diagnosis, and a client that has sent data may get a reset.
+            if reason := await _diagnose_connection(url_format, address, _LATE_REJECTION_WAIT_S):
                 return ProbeResult(f"{address.endpoint}: {reason}")
             if address.scheme == url_format.plain_scheme and await uses_tls(address):
                 return ProbeResult(
@@ -116,7 +118,7 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
     return ProbeResult(min_ttl_ms=max(result.min_ttl_ms for result in results))
 
 
-async def _diagnose_connection(url_format: UrlFormat, address: Address) -> str:
+async def _diagnose_connection(url_format: UrlFormat, address: Address, rejection_wait_s: float) -> str:
     if address.scheme != url_format.tls_scheme:
         return await diagnose_connection(address)
     files = {url_format.file_options[name]: name for name in ("cacert", "cert", "key")}
@@ -124,7 +126,7 @@ async def _diagnose_connection(url_format: UrlFormat, address: Address) -> str:
         tls = build_tls_context(**{files[name]: value for name, value in address.options.items() if name in files})
     except OSError as error:
         return f"cannot load the certificates: {error.strerror or error}"
-    return await diagnose_connection(address, tls)
+    return await diagnose_connection(address, tls, rejection_wait_s)
 
 
 async def _main() -> None:

@@ -13,7 +13,7 @@ import ssl
 from cluster.backends.address import Address
 
 RESPONSE_TIMEOUT_S = 3.0
-_TLS_REJECTION_WAIT_S = 0.3
+TLS_REJECTION_WAIT_S = 0.3
 _REASON_BY_ERRNO = {
     errno.ECONNREFUSED: "connection refused",
     errno.EHOSTUNREACH: "no route to host",
@@ -33,7 +33,9 @@ def build_tls_context(cacert: str = "", cert: str = "", key: str = "") -> ssl.SS
     return context
 
 
-async def diagnose_connection(address: Address, tls: ssl.SSLContext | None = None) -> str:
+async def diagnose_connection(
+    address: Address, tls: ssl.SSLContext | None = None, rejection_wait_s: float = TLS_REJECTION_WAIT_S
+) -> str:
     """Try to connect, with TLS if `tls` is given. Return the reason for failure, or "" on success."""
     try:
         async with asyncio.timeout(RESPONSE_TIMEOUT_S):
@@ -42,7 +44,7 @@ async def diagnose_connection(address: Address, tls: ssl.SSLContext | None = Non
             else:
                 reader, writer = await asyncio.open_unix_connection(address.path)
         try:
-            return await _wait_for_tls_rejection(reader) if tls is not None else ""
+            return await _wait_for_tls_rejection(reader, rejection_wait_s) if tls is not None else ""
         finally:
             writer.close()
     except TimeoutError:
@@ -60,21 +62,14 @@ async def diagnose_connection(address: Address, tls: ssl.SSLContext | None = Non
         return f"{_describe_os_error(error)}{stage}"
 
 
-async def _wait_for_tls_rejection(reader: asyncio.StreamReader) -> str:
-    """Wait briefly for an `SSLError`: in TLS 1.3, a server rejects a client certificate only after the handshake."""
+async def _wait_for_tls_rejection(reader: asyncio.StreamReader, wait_s: float) -> str:
+    """Wait for an `SSLError`: in TLS 1.3, a server rejects a client certificate only after the handshake."""
     try:
-        async with asyncio.timeout(_TLS_REJECTION_WAIT_S):
+        async with asyncio.timeout(wait_s):
             await reader.read(1)
     except TimeoutError:
         pass
     return ""
-
-
-def find_tls_failure(error: BaseException | None) -> str:
-    """Describe the TLS error behind a client library's exception, or return "" if there is none."""
-    while error is not None and not isinstance(error, ssl.SSLError):
-        error = error.__cause__ or error.__context__
-    return "" if error is None else _describe_tls_failure(error)
 
 
 def _describe_tls_failure(error: ssl.SSLError) -> str:

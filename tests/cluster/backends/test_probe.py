@@ -6,7 +6,6 @@ import asyncio
 import socket
 from pathlib import Path
 from typing import Any
-from unittest.mock import AsyncMock
 
 import pytest
 
@@ -75,7 +74,7 @@ def test_redis_with_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
         found = refused(
             "redis", f"{secure}&cert={files['cert']}&key={files['key']}", secure, f"redis://localhost:{port}"
         )
-        monkeypatch.setattr(probe, "diagnose_connection", AsyncMock(return_value=""))  # as if the rejection came late
+        monkeypatch.setattr(probe, "TLS_REJECTION_WAIT_S", 0)  # as if the rejection came late
         late = asyncio.run(probe._check_servers(probe.ProbeRequest("redis", (secure,), 1)))
     assert late.error.endswith(found[1])
     assert found[0] == ""
