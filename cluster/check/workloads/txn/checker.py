@@ -32,9 +32,9 @@ from cluster.check.workloads.txn.graph import Graph
 from cluster.check.workloads.txn.list_append import analyze_list, observed_elements
 from cluster.check.workloads.txn.rw_register import (
     add_realtime_overwrites,
+    adopt_default_value,
     analyze_register,
     observed_values,
-    replace_default_values,
 )
 from cluster.check.workloads.txn.schedule import SearchOutcome, search_for_schedule
 from cluster.check.workloads.txn.transactions import Transaction, parse_transactions
@@ -74,7 +74,7 @@ class _Checker:
         self._models = [MODELS[name] for name in model_names]
         self._has_lists = is_list_append
         self._transactions, self._keys = parse_transactions(operations, "append" if is_list_append else "w")
-        self._warnings = [] if is_list_append else replace_default_values(self._keys)
+        self._warnings = [] if is_list_append else adopt_default_value(self._keys)
         self._graph = Graph(self._transactions)
         self._orders_added = {""}
         self._unordered_writes: dict[Hashable, UnorderedWrites] = {}
@@ -100,7 +100,7 @@ class _Checker:
             for cycle in unproven_cycles:
                 self._warnings.append(Anomaly("unproven-cycle", cycle.operations, {"cycle": cycle.name}))
             reason = self._find_inconclusive_reason(permitted)
-            if reason is None and all(read.value in (None, ()) for history in self._keys for read in history.reads):
+            if reason is None and all(read.value in (key.initial, ()) for key in self._keys for read in key.reads):
                 self._warnings.append(Anomaly("writes-never-read", ()))
         for name in self._model_names:
             if not prohibited and reason is None:

@@ -27,8 +27,8 @@ _DIRECT_EDGES_MAX = 8
 _DEFAULT_VALUES = (0, -1, "")  # what programs commonly return for an absent key, such as Go's zero values
 
 
-def replace_default_values(keys: Sequence[KeyHistory]) -> list[Anomaly]:
-    """If the system always returns one default value instead of null, turn it into null and return a warning."""
+def adopt_default_value(keys: Sequence[KeyHistory]) -> list[Anomaly]:
+    """If the system always returns one default value instead of null, make it the initial state, with a warning."""
     unwritten = [(history, read) for history in keys for read in history.reads if read.value not in history.writers]
     # A system that also returns null distinguishes the two values, so the other one is `never-written`.
     if len({read.value for _, read in unwritten}) != 1:
@@ -38,8 +38,8 @@ def replace_default_values(keys: Sequence[KeyHistory]) -> list[Anomaly]:
         return []
     details = {"key": value_of(history.key), "value": first.value}
     warning = Anomaly("default-value", (first.reader.operation,), details, count=len(unwritten))
-    for _, read in unwritten:
-        read.value = None
+    for history, _ in unwritten:
+        history.initial = first.value
     return [warning]
 
 
@@ -57,7 +57,7 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
     key = history.key
     readers: dict[Transaction | None, list[Transaction]] = {}
     for read in _check_own_writes(history, log):
-        if read.value is None:
+        if read.value == history.initial:
             if not read.prior_write_count:
                 readers.setdefault(None, []).append(read.reader)
             continue
@@ -76,7 +76,7 @@ def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> Unor
     for writer, its_readers in readers.items():
         value = None if writer is None else writer.writes[key][-1]
         if writer is None:
-            graph.add_anti_dependencies(its_readers, writers, EdgeLabel(key, None, None, Basis.INITIAL))
+            graph.add_anti_dependencies(its_readers, writers, EdgeLabel(key, history.initial, None, Basis.INITIAL))
             continue
         updaters = [reader for reader in its_readers if key in reader.writes]
         label = EdgeLabel(key, value, None, Basis.READ_THEN_WRITE)

@@ -50,12 +50,14 @@ class KeyHistory(msgspec.Struct, gc=False):
     Attributes:
         writers: The writer of each value, whether or not it committed.
         has_repeated_write: Whether a value was written twice, so that a read does not identify its writer.
+        initial: What a read of a register returns before the first write.
     """
 
     key: Hashable
     reads: list[Read] = []
     writers: dict[Hashable, Transaction] = {}
     has_repeated_write: bool = False
+    initial: Hashable = None
 
     def committed_writers(self) -> list[Transaction]:
         return [writer for writer in dict.fromkeys(self.writers.values()) if writer.is_committed]

@@ -211,6 +211,19 @@ def test_default_value_counts_as_the_initial_state(default: str) -> None:
     assert anomaly_names(check(REGISTERS, operations, STRICT)) == {"G-single-realtime"}
 
 
+@pytest.mark.parametrize(
+    ("transactions", "name", "field", "expected"),
+    [
+        (["r x 0; w x 1", "r x 0; w x 2"], "lost-update", "value", 0),
+        (["w x 1; r x 0"], "internal", "value", 0),
+        (["w x 1", "r x 0; r x 1"], "non-repeatable-read", "values", [0, 1]),
+    ],
+)
+def test_witness_has_the_default_value_that_the_node_sent(transactions, name, field, expected) -> None:
+    result = check(REGISTERS, build_history(calls_of(transactions)), SERIALIZABLE)
+    assert [anomaly.details[field] for anomaly in result.anomalies if anomaly.name == name] == [expected]
+
+
 @pytest.mark.parametrize("other_read", ["r y null", "r y -1"])
 def test_zero_is_never_written_unless_it_is_the_only_default(other_read: str) -> None:
     result = check(REGISTERS, build_history(calls_of([f"r x 0; w x 1; {other_read}"])), UNCOMMITTED)
