@@ -1,4 +1,4 @@
-"""`faultline attach [RUN]`: attach another client to a running lab, or stop the lab."""
+"""`faultline attach [RUN]`: attach another client to a running lab, run commands in it, or stop the lab."""
 
 from __future__ import annotations
 
@@ -23,10 +23,27 @@ from tui.cli.exits import GOOD
     is_flag=True,
     help="Stop the lab instead of attaching to it.",
 )
+@click.option(
+    "--do",
+    "commands",
+    multiple=True,
+    metavar="COMMAND",
+    help="Run a command, such as 'crash leader', and exit once it is in effect (repeatable).",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print the results of --do as JSON.")
 @click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
-def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_only: bool) -> int:
+def command(
+    run: str,
+    observe: bool,
+    stop: bool,
+    lines: bool,
+    theme: str,
+    ascii_only: bool,
+    commands: Sequence[str] = (),
+    as_json: bool = False,
+) -> int:
     """Attach to a running lab.
 
     RUN is the lab's name or number. You can omit RUN if only one lab is running. If you omit it while several labs
@@ -36,6 +53,10 @@ def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_
     from tui.cli.dashboard import is_dumb_terminal, require_terminal
     from tui.cli.lab.dashboard import attach_and_show_lab
 
+    if as_json and not commands:
+        raise UsageError("--json needs --do COMMAND")
+    if commands and (observe or stop or lines or theme or ascii_only):
+        raise UsageError("--do cannot be combined with --observe, --stop, --lines, --theme or --ascii")
     base = base_dir()
     others = [*other_bases(base)]
     if not run and len(labs := list_running(base, others)) > 1:
@@ -44,6 +65,10 @@ def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_
     run_dir = find_running_lab(base, run, others, numbered=not stop)
     if stop:
         return asyncio.run(_stop_lab(run_dir))
+    if commands:
+        from tui.cli.lab.one_shot import run_commands
+
+        return asyncio.run(run_commands(run_dir, commands, as_json=as_json))
     if lines or is_dumb_terminal():
         from tui.cli.lab.lines import attach_line_client
 

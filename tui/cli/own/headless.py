@@ -151,6 +151,10 @@ class OwnRun:
         if self.phase == PHASE_RUNNING:
             for line in format_client_addresses(self.reporter.view):
                 print_error(line, GOOD)
+            if self.reporter.view.servers:
+                print_error(
+                    f"ready; to inject a fault: faultline attach {self._session.run_dir.name} --do COMMAND", GOOD
+                )
         async with asyncio.TaskGroup() as tasks:
             script = tasks.create_task(self._run_script(duration_us))
             await self._wait_until(lambda: self.phase != PHASE_RUNNING)  # a nemesis run finishes at its first violation

@@ -25,3 +25,9 @@ def test_several_labs_are_listed_and_none_is_chosen(
     assert how in head
     assert {line.split()[-1] for line in lines} == {lab.path.name for lab in labs}
     assert all("not responding" in line for line in lines)
+
+
+@pytest.mark.parametrize("arguments", [["--json"], ["--do", "heal", "--stop"], ["--do", "heal", "--observe"]])
+def test_option_that_would_have_no_effect_is_rejected(arguments, capsys):
+    assert run(["attach", *arguments]) == USAGE
+    assert arguments[-1] in capsys.readouterr().err

@@ -1,0 +1,70 @@
+"""`faultline attach --do COMMAND`: run commands in a running lab, and return once they are in effect."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from cluster.commands import parse
+from cluster.session.commander import APPLY_TIMEOUT_S, CHANGES_FAULTS, LabCommander
+from cluster.session.driver import READY_TIMEOUT_S
+from cluster.session.live import LiveSession
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.traffic import PHASE_STARTING
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, UNKNOWN, VIOLATION, print_error
+
+
+async def run_commands(run_dir: Path, commands: Sequence[str], *, as_json: bool) -> int:
+    """Run the commands in order until one does not succeed. Print their results and return the exit code."""
+    # With a unique name, the responses to an earlier caller's `every` cannot be taken for ours.
+    session = await LiveSession.attach(run_dir, f"shell-{os.getpid()}")
+    lab = LabCommander(session)
+    entries = []
+    code = GOOD
+    try:
+        for text in commands:  # a misspelled `heal` must not leave the fault before it active
+            parse(text, lab.view.dialect)
+        await _wait_for_start(lab)
+        for text in commands:
+            result = CommandResult(CommandOutcome.NOT_RUN) if code else await _run_command(lab, text)
+            detail = name_servers(lab.view, result.detail) if result.value is None else result.detail
+            entries.append({"text": text, **msgspec.structs.asdict(result), "detail": detail})
+            repeats_command = result.fault and result.outcome.succeeded
+            line = ": ".join(filter(None, (result.outcome.replace("_", " "), "" if repeats_command else text, detail)))
+            if not result.outcome.succeeded:
+                code = print_error(line, code or (VIOLATION if result.outcome is CommandOutcome.MISSED else UNKNOWN))
+            elif not as_json:
+                print(mask_controls(line), flush=True)
+    finally:
+        await session.close()
+    if as_json:
+        print(json.dumps({"exit_code": code, "lab": run_dir.name, "commands": entries}, ensure_ascii=False))
+    return code
+
+
+async def _wait_for_start(lab: LabCommander) -> None:
+    if lab.view.has_user_nodes:
+        await lab.wait_until(lambda: lab.view.traffic.phase != PHASE_STARTING, None)  # the supervisor has a timeout
+    elif not lab.view.faults and not lab.view.past_faults and not lab.view.frozen:
+        with suppress(TimeoutError):  # a command that needs a leader is then rejected
+            await lab.wait_until(lambda: find_running_leader(lab.view), READY_TIMEOUT_S)
+
+
+async def _run_command(lab: LabCommander, text: str) -> CommandResult:
+    result = (await lab.execute(text)).result
+    if result.outcome.succeeded and isinstance(parse(text, lab.view.dialect), CHANGES_FAULTS):
+        try:
+            await lab.wait_until(lab.are_faults_applied, APPLY_TIMEOUT_S)
+        except TimeoutError:
+            return CommandResult(
+                CommandOutcome.FAILED, f"not in effect after {APPLY_TIMEOUT_S:g} s", None, result.fault
+            )
+    return result
