@@ -4,7 +4,7 @@ For example, the server n1 reaches n2 by connecting to n2's proxy port. The prox
 the connection, finds n1, and relays the data subject to the faults between n1 and n2.
 
 The kernel knows the caller as the owner of the connecting socket. A caller that is not a server but runs as the same
-user is a *client*. Connections from other users are refused.
+user is a *client*. Connections from other users are refused by default.
 
 Faults and traffic counters are kept per link.
 """
@@ -45,16 +45,25 @@ class ServerProxy:
     Args:
         tasks: The task group that runs the proxy's tasks. Call `close` before leaving it.
         rng: The random source for latency jitter.
+        allow_other_users: Treat the processes of every local user as clients.
 
     Attributes:
         refusals: The number of refused connections, by reason.
     """
 
-    def __init__(self, tasks: asyncio.TaskGroup, rng: Rng, now_us: Callable[[], Micros] = monotonic.now_us) -> None:
+    def __init__(
+        self,
+        tasks: asyncio.TaskGroup,
+        rng: Rng,
+        now_us: Callable[[], Micros] = monotonic.now_us,
+        *,
+        allow_other_users: bool = False,
+    ) -> None:
         self.refusals: Counter[Refusal] = Counter()
         self._front_end = FrontEnd[ServerConnection](tasks, CONNECTIONS_MAX, self._count_refusal)
         self._rng = rng
         self._now_us = now_us
+        self._allow_other_users = allow_other_users
         self._links = LinkTable()
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
         self._listeners: dict[str, Listener] = {}  # by endpoint
@@ -174,9 +183,9 @@ class ServerProxy:
         owner = await self._find_owner(source, route)
         if owner is NonNodeOwner.UNKNOWN:
             return await self._deliver_unidentified(accepted, route)
-        if owner is NonNodeOwner.OTHER_USER:
+        if owner is NonNodeOwner.OTHER_USER and not self._allow_other_users:
             return Refusal.OTHER_USER
-        links = self._links_between(CLIENT if owner is NonNodeOwner.CLIENT else owner, route)
+        links = self._links_between(CLIENT if isinstance(owner, NonNodeOwner) else owner, route)
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
             return Refusal.CONNECTION_LIMIT
         return ServerConnection(links, source, self._rng, self._now_us, self._dial, self._front_end.connections.remove)
