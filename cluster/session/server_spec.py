@@ -6,7 +6,7 @@ The command line and the Python API both use this module.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -17,6 +17,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.server_file.config import check_addresses, check_workload
+from cluster.external.server_file.host import resolve_localhost
 from cluster.external.server_file.loading import load_server_file, require_programs
 from cluster.external.server_file.model import Server, ServerFile
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
@@ -32,7 +33,7 @@ _REDIS_PROGRAMS = ("redis-server", "valkey-server")
 
 
 def build_server_spec(
-    path: str,
+    path: str | Sequence[str],
     *,
     workload: str | None = None,
     rate: float = 20.0,
@@ -41,15 +42,16 @@ def build_server_spec(
     record: str = "",
     keep: bool = False,
     allow_external: bool = False,
+    allow_other_users: bool = False,
     params: Mapping[str, object] | None = None,
-    proxy_port: int = 0,
+    proxy_ports: Mapping[str, int] | None = None,
     ready_timeout_us: Micros = 0,
     options: UserNodeOptions = _DEFAULT_OPTIONS,
 ) -> LabSpec:
     """Read a server file, and return the specification of its lab.
 
     Args:
-        path: The path of the file, or `[NAME=]HOST:PORT` for one server that is already running.
+        path: The path of the file, or one `[NAME=]ADDRESS` for each server that is already running.
         workload: Overrides the file's workload. With `NO_WORKLOAD`, the servers run only for the user's own clients.
         rate: The operations per second of all workload clients together.
         clients: The number of workload clients. If 0, two are started for each server whose entry in the file has a
@@ -57,7 +59,8 @@ def build_server_spec(
         record: The path of the recording to write, or "" for none.
         keep: Whether the lab keeps running after the last user detaches from it.
         allow_external: Whether servers may have addresses other than loopback.
-        proxy_port: The fixed proxy port of the file's only server, or 0 to leave the choice to the file.
+        allow_other_users: Turns on the file's `allow_other_users`.
+        proxy_ports: Fixed proxy ports by server name. The name "" stands for the only server.
         params: Overrides values of the file's `[param]` table.
         ready_timeout_us: Overrides the file's `ready_timeout`, unless it is 0.
         options: The remaining options of `faultline own`, such as `nemesis` and `log_dir`.
@@ -68,17 +71,17 @@ def build_server_spec(
     """
     file = _select_workload(load_server_file(path, WORKLOADS, params), workload)
     file = replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
-    if proxy_port:
-        if len(file.servers) > 1:
-            raise UsageError(f"{path} has several servers; set `proxy_port` in the table of one of them")
-        file = replace(file, servers=(replace(file.servers[0], proxy_port=proxy_port),))
+    file = replace(file, allow_other_users=allow_other_users or file.allow_other_users)
+    for name, port in (proxy_ports or {}).items():
+        file = _set_proxy_port(file, name, port)
     check_addresses(file, allows_external=allow_external)
+    file = replace(file, servers=tuple(map(resolve_localhost, file.servers)))
     attached = next((server for server in file.servers if server.is_attached), None)
     if attached and {"pause", "kill"} & set(options.nemesis):
         raise UsageError(f"--nemesis cannot pause or kill {attached.name}, which faultline did not start")
     if count_ports(file) > PORTS_PER_LAB_MAX:
         raise UsageError(
-            f"{path}: the servers and proxies need {count_ports(file)} ports; the limit is {PORTS_PER_LAB_MAX}"
+            f"{file.path}: the servers and proxies need {count_ports(file)} ports; the limit is {PORTS_PER_LAB_MAX}"
         )
     require_programs(file)
     for server in file.servers:
@@ -110,6 +113,15 @@ def dialect_of(spec: LabSpec) -> Dialect:
     if spec.user_nodes is None:
         return LAB
     return USER_NODE_LAB if spec.user_nodes.servers is None else build_server_dialect(spec.user_nodes.servers.servers)
+
+
+def _set_proxy_port(file: ServerFile, name: str, port: int) -> ServerFile:
+    if not name and len(file.servers) > 1:
+        raise UsageError(f"--proxy-port: the lab has several servers; name one, as in {file.names[0]}={port}")
+    if name and name not in file.names:
+        raise UsageError(f"--proxy-port: unknown server {name[:40]!r} (choose from {', '.join(file.names)})")
+    servers = (replace(server, proxy_port=port) if name in ("", server.name) else server for server in file.servers)
+    return replace(file, servers=tuple(servers))
 
 
 def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:

@@ -114,7 +114,9 @@ async def test_running_server_gets_only_network_faults_and_its_clients_bytes(lab
     async with responding(b"pong\n", closes=False) as (port, requests):
         with closing(ports.allocate(1)) as allocated:
             (proxy_port,) = allocated.ports
-            lab = await start(labs, f"cache=127.0.0.1:{port}", proxy_port=proxy_port, ready_timeout_us=60 * SECOND)
+            lab = await start(
+                labs, f"cache=127.0.0.1:{port}", proxy_ports={"cache": proxy_port}, ready_timeout_us=60 * SECOND
+            )
         assert (lab.view.traffic.phase, lab.view.servers[0].client_address) == (
             PHASE_RUNNING,
             f"127.0.0.1:{proxy_port}",

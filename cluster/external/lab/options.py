@@ -70,7 +70,7 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
         raise UsageError("no program given; for example: faultline own ./node.py -w echo")
     name = words[0]
     if "://" in name and not os.path.exists(name):
-        raise UsageError("expected a program, not a URL; for a running server, pass HOST:PORT, as in 127.0.0.1:5432")
+        raise UsageError("expected a program, not a URL; for a running server, use `own URL` or Lab(servers=URL)")
     if name.endswith(".toml"):
         raise UsageError(f"{name} is a server file, not a program; pass it without --bin")
     if "/" not in name and os.path.isfile(name) and (os.access(name, os.X_OK) or not shutil.which(name)):

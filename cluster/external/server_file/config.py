@@ -108,6 +108,7 @@ def parse_server_file(
         constants=constants,
         names_workload="workload" in document,
         ready_timeout_us=_parse_ready_timeout(path, root.ready_timeout),
+        allow_other_users=root.allow_other_users,
     )
     check_workload(file, file.workload)
     for server in expand_servers(file, {server.node: _sample_allocation(server) for server in programs}, "run"):
@@ -305,6 +306,7 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         is_setup=group.kind == "setup",
         host=host,
         attached_port=attached_port,
+        is_on_localhost=expand_constants(table.address, constants).strip().lower().startswith("localhost:"),
         proxy_port=_parse_proxy_port(group, constants),
         password=group.to_strings("password", [password])[0],
     )

@@ -5,11 +5,14 @@ from __future__ import annotations
 import glob
 import os
 import re
+import socket
 import sys
 from collections.abc import Mapping
+from functools import partial
 
 from msgspec.structs import replace
 
+from cluster.external.server_file.addresses import LOOPBACK
 from cluster.external.server_file.model import Server
 from cluster.external.server_file.placeholders import expand_constants
 
@@ -18,6 +21,32 @@ def read_host_values(path: str) -> dict[str, str]:
     """Return the values of `{dir}`, `{python}` and every `{env.NAME}`, for the file at `path`."""
     variables = {f"env.{name}": value for name, value in os.environ.items()}
     return {"dir": os.path.dirname(os.path.abspath(path)), "python": sys.executable, **variables}
+
+
+def resolve_localhost(server: Server) -> Server:
+    """Return the server with the host ::1, if its address says localhost and only ::1 accepts connections."""
+    port = server.attached_port
+    if not server.is_on_localhost or _accepts_connections(LOOPBACK, port) or not _accepts_connections("::1", port):
+        return server
+    # Only the server's own port moves. Its proxy stays on 127.0.0.1.
+    to_ipv6 = partial(re.sub, rf"(?i)(localhost|127\.0\.0\.1|\{{host\}})(?=:(\{{client\}}|{port}\b))", "[::1]")
+    return replace(
+        server,
+        host="::1",
+        address=to_ipv6(server.address),
+        ready=server.ready and replace(server.ready, url=to_ipv6(server.ready.url)),
+        role=server.role and replace(server.role, url=to_ipv6(server.role.url)),
+        client=server.client
+        and replace(server.client, address=to_ipv6(server.client.address).replace("{host}", LOOPBACK)),
+    )
+
+
+def _accepts_connections(host: str, port: int) -> bool:
+    try:
+        socket.create_connection((host, port), timeout=1).close()
+    except OSError:
+        return False
+    return True
 
 
 def switches_user(server: Server) -> bool:

@@ -1,15 +1,15 @@
-"""Reads a server file from disk or builds one from an address, and checks that its programs are installed."""
+"""Reads a server file from disk or builds one from addresses, and checks that its programs are installed."""
 
 from __future__ import annotations
 
 import os
 import pwd
-import re
 import shlex
 import shutil
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 
 from cluster.core.errors import EnvironmentFailed
+from cluster.external.server_file.arguments import is_address, parse_arguments
 from cluster.external.server_file.config import parse_server_file
 from cluster.external.server_file.host import build_search_path, read_host_values, switches_user
 from cluster.external.server_file.model import Server, ServerFile
@@ -18,30 +18,30 @@ from cluster.text.escaping import escape_line
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
 
-_NAMED_ADDRESS = re.compile(r"(?:(?P<name>[\w-]+)=)?(?P<address>(?:[\w.-]*|\[[\w:.]+\]):[0-9]+)", re.ASCII)
-
-
-def is_address(argument: str) -> bool:
-    """Return whether a command-line argument is `[NAME=]HOST:PORT`, which describes one attached server."""
-    return _NAMED_ADDRESS.fullmatch(argument) is not None and not os.path.exists(argument)
-
 
 def is_server_file(path: str) -> bool:
     """Return whether a command-line argument names a server file rather than a program."""
     return path.lower().endswith(".toml") or is_address(path)
 
 
-def load_server_file(path: str, workloads: Collection[str], params: Mapping[str, object] | None = None) -> ServerFile:
+def load_server_file(
+    source: str | Sequence[str], workloads: Collection[str], params: Mapping[str, object] | None = None
+) -> ServerFile:
     """Read and validate a server file. Raise `UsageError` if it is unreadable or invalid.
 
+    `source` is the file's path, or one or more `[NAME=]ADDRESS` arguments.
     `workloads` are the workload names that the file may use, such as "lin-kv". `params` overrides values of the file's
     `[param]` table.
     """
-    if is_address(path) and (found := _NAMED_ADDRESS.fullmatch(path)):
-        # The server should be running, so a wrong port is reported early.
-        text = f'ready_timeout = "3s"\nserver.{found["name"] or "db"}.address = "{found["address"]}"'
-    else:
+    arguments = [source] if isinstance(source, str) else source
+    if len(arguments) == 1 and not is_address(arguments[0]):
+        path = arguments[0]
         text = read_text(path, SERVER_FILE_BYTES_MAX)
+    else:
+        addresses = parse_arguments(arguments).items()
+        path = " ".join(address if address in arguments else f"{name}={address}" for name, address in addresses)
+        text = 'ready_timeout = "3s"\n'  # the servers should be running, so a wrong port is reported early
+        text += "".join(f'server.{name}.address = "{address}"\n' for name, address in addresses)
     return parse_server_file(text, path, workloads, params, read_host_values(path))
 
 

@@ -107,6 +107,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         files: The contents of the files to write before the first start, by path relative to the data directory.
         host, attached_port: Where an attached server listens. Its one port is named "client". For any other server,
             `attached_port` is 0.
+        is_on_localhost: Whether its `address` key says localhost, which can mean 127.0.0.1 or ::1.
         proxy_port: The fixed number of the proxy port of `client_port`, or 0 for a free one.
         password: The password of its workload client, and the value of `{password}`.
         masked: The texts to mask in its command line and output: all of the file's passwords. Set by expansion.
@@ -153,6 +154,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     proxy_port: int = 0
     password: str = ""
     masked: tuple[str, ...] = ()
+    is_on_localhost: bool = False
 
     @property
     def is_attached(self) -> bool:
@@ -177,6 +179,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
         constants: The values of the placeholders that are known before the run, such as `dir` and `param.NAME`.
         names_workload: Whether `workload` is in the file, and not just the default.
         ready_timeout_us: How long a server or setup step may take to start, or 0 for the default.
+        allow_other_users: Whether the proxies also relay the processes of this machine's other users.
     """
 
     path: str
@@ -186,6 +189,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     constants: dict[str, str] = {}
     names_workload: bool = False
     ready_timeout_us: Micros = 0
+    allow_other_users: bool = False
 
     @property
     def programs(self) -> tuple[Server, ...]:

@@ -62,5 +62,6 @@ class FileTable(msgspec.Struct, frozen=True):
     server: dict[str, ServerTable]
     setup: dict[str, SetupTable] = {}
     param: dict[str, str | int | float | bool] = {}
+    allow_other_users: bool = False
     ready_timeout: str = ""
     workload: str = "lin-kv"

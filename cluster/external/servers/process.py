@@ -35,7 +35,10 @@ from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
 _REFUSAL_TEXTS = {
-    Refusal.OTHER_USER: "the proxy refused a connection from another user's process",
+    Refusal.OTHER_USER: (
+        "the proxy refused a connection from another user's process; to allow it, "
+        "pass --allow-other-users, or set allow_other_users in the server file or in Lab()"
+    ),
     Refusal.UNKNOWN_OWNER: "the proxy dropped a connection whose owner it could not identify",
     Refusal.CONNECTION_LIMIT: "the proxy refused a connection because too many are open",
     Refusal.PORT_TAKEN: "a proxy cannot reopen its port, because another program took it while the server was down",
@@ -63,7 +66,10 @@ class ServerRouter:
         self._clock = clock = router.clock
         self._outbox = outbox = router.outbox
         self._roles = ShardRoles(clock, outbox)
-        self._proxy = ServerProxy(tasks, router.create_rng("network"))
+        assert spec.options.servers is not None
+        self._proxy = ServerProxy(
+            tasks, router.create_rng("network"), allow_other_users=spec.options.servers.allow_other_users
+        )
         self._links = LinkSampler()
         self._workload = ServerWorkload(spec, self._roles, clock, outbox, tasks, router.create_rng, router.wake)
         self._monitors = {

@@ -65,7 +65,7 @@ def test_embedded_valkey_replaces_only_a_missing_redis(build, monkeypatch, tmp_p
         build(text.replace("redis-server", "etcd"))
 
 
-# Building a specification neither resolves nor contacts an address.
+# Building a specification neither resolves nor contacts an external address.
 @pytest.mark.parametrize("address", ["192.0.2.1:5432", "[2001:db8::1]:5432", "db.invalid:5432", "0.0.0.0:5432"])
 def test_external_address_needs_permission(address):
     with pytest.raises(UsageError, match="--allow-external"):
@@ -77,7 +77,7 @@ def test_external_address_needs_permission(address):
 @pytest.mark.parametrize(
     ("argument", "name", "host"),
     [
-        ("localhost:5432", "db", "127.0.0.1"),
+        ("127.0.0.1:5432", "db", "127.0.0.1"),
         ("cache=127.0.0.2:5432", "cache", "127.0.0.2"),
         ("[::1]:5432", "db", "::1"),
     ],
@@ -108,6 +108,65 @@ def test_fixed_proxy_port_must_be_free_and_differ_from_the_servers():
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
         with pytest.raises(EnvironmentFailed, match=f"port {port} is in use"):
-            build_server_spec("127.0.0.1:1", proxy_port=port)
+            build_server_spec("127.0.0.1:1", proxy_ports={"": port})
         with pytest.raises(UsageError, match="its own port"):
-            build_server_spec(f"localhost:{port}", proxy_port=port)
+            build_server_spec(f"localhost:{port}", proxy_ports={"db": port})
+
+
+@pytest.mark.parametrize(
+    ("argument", "expected"),
+    [
+        ("DB=127.0.0.1:7", "db=127.0.0.1:7"),
+        ("cache=redis://:hunter2@127.0.0.1:7/0", "cache=127.0.0.1:7"),
+        ("redis://app:x@hunter2@[::1]", "db=[::1]:6379"),
+        ("postgresql+psycopg://127.0.0.1/shop?password=hunter2", "db=127.0.0.1:5432"),
+        ("jdbc:mysql://127.0.0.1:7/shop", "db=127.0.0.1:7"),
+    ],
+)
+def test_only_the_host_and_port_of_a_url_are_kept(argument, expected):
+    spec = build_server_spec(argument)
+    (server,) = spec.user_nodes.servers.servers
+    assert f"{server.name}={server.address.format(client=server.attached_port)}" == expected
+    assert "hunter2" not in repr(spec)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "cause"),
+    [
+        (["db=redis://:hunter2@db.invalid"], "--allow-external"),
+        (["db=redis://hunter2:1/x@127.0.0.1"], "percent-encode"),
+        (["db=redis://app:hunter2"], "invalid address"),
+        (["app:hunter2@127.0.0.1:7"], "invalid address"),
+        (["db=user=app password=hunter2"], "invalid address"),
+        (["db=70000"], "invalid address"),
+        (["db=other://:hunter2@127.0.0.1"], "needs a port"),
+        (["db=postgres://:hunter2@/shop"], "one TCP host"),
+        (["db=postgres://127.0.0.1/shop?port=7"], "one TCP host"),
+        (["db=mongodb://127.0.0.1:7,127.0.0.1:8"], "one TCP host"),
+        (["127.0.0.1:7", "DB=127.0.0.1:8"], "two servers"),
+        (["lab.toml", "redis://:hunter2@127.0.0.1"], "argument 1"),
+        ([], "no server"),
+    ],
+)
+def test_invalid_address_is_rejected_without_its_password(arguments, cause):
+    with pytest.raises(UsageError, match=cause) as raised:
+        build_server_spec(arguments)
+    assert "hunter2" not in str(raised.value)
+
+
+@pytest.mark.parametrize("argument", ["db={}", ":{}", "localhost:{}", "redis://LOCALHOST:{}/0"])
+@pytest.mark.parametrize(("host", "family"), [("127.0.0.1", socket.AF_INET), ("::1", socket.AF_INET6)])
+def test_localhost_is_the_loopback_address_on_which_the_server_listens(refused_port, argument, host, family):
+    try:
+        listener = socket.create_server((host, refused_port if host == "::1" else 0), family=family)
+    except OSError:
+        pytest.skip(f"this machine cannot listen on {host}")
+    with listener:
+        (server,) = build_server_spec(argument.format(listener.getsockname()[1])).user_nodes.servers.servers
+    assert server.host == host
+    assert host in server.ready.url
+
+
+def test_other_users_are_allowed_only_on_request(build):
+    specs = [build(SERVER), build(SERVER, allow_other_users=True), build(f"allow_other_users = true\n{SERVER}")]
+    assert [spec.user_nodes.servers.allow_other_users for spec in specs] == [False, True, True]

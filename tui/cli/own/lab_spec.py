@@ -11,7 +11,9 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
-from cluster.external.server_file.loading import is_address, is_server_file
+from cluster.external.server_file.addresses import PORT_MAX
+from cluster.external.server_file.arguments import is_address
+from cluster.external.server_file.loading import is_server_file
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
@@ -49,9 +51,7 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
     from cluster.session.server_spec import build_server_spec
 
     path, *arguments = options["program"]
-    if arguments and is_address(path):
-        raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; several servers need a server file")
-    if arguments:
+    if arguments and not any(map(is_address, options["program"])):
         raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set `extra_args` in the server file")
     context = click.get_current_context()
     for option in context.command.params:
@@ -59,15 +59,16 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
         if name in _MESSAGE_NODE_OPTIONS and context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
             raise UsageError(f"{option.opts[-1]} does not apply to a server file; {_MESSAGE_NODE_OPTIONS[name]}")
     spec = build_server_spec(
-        path,
+        options["program"],
         workload=options["workload"],
         rate=options["rate"],
         seed=options["seed"],
         record=options["record"],
         keep=options["keep"],
         allow_external=options["allow_external"],
+        allow_other_users=options["allow_other_users"],
         params=dict(map(_parse_param, options["param"])),
-        proxy_port=options["proxy_port"] or 0,
+        proxy_ports=dict(map(_parse_proxy_port, options["proxy_port"])),
         ready_timeout_us=options["init_timeout"] or 0,
         options=parse_shared_options(options, command=()),
     )
@@ -79,6 +80,11 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
     return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
 
 
+def _parse_proxy_port(text: str) -> tuple[str, int]:
+    name, _, port = text.rpartition("=")
+    return name.strip().lower(), click.IntRange(1, PORT_MAX).convert(port, click.Option(["--proxy-port"]), None)
+
+
 def _parse_param(text: str) -> tuple[str, str]:
     name, separator, value = text.partition("=")
     if not separator:
@@ -87,9 +93,9 @@ def _parse_param(text: str) -> tuple[str, str]:
 
 
 def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
-    for name in ("allow_external", "param", "proxy_port"):
+    for name in ("allow_external", "allow_other_users", "param", "proxy_port"):
         if options[name]:
-            raise UsageError(f"--{name.replace('_', '-')} applies only to a server file (FILE.toml)")
+            raise UsageError(f"--{name.replace('_', '-')} applies only to a server file (FILE.toml) or an address")
     if options["workload"] == "none":
         raise UsageError("--workload none applies only to a server file (FILE.toml); use --rate 0")
     nodes = own_options.select_nodes(options)

@@ -58,15 +58,16 @@ Examples:
   faultline own ./raft.py --nemesis partition --headless --for 60s
   faultline own ./raft.py --headless --script faults.txt --json
   faultline own db=127.0.0.1:5432 --proxy-port 6432
+  faultline own db=5432 cache=redis://localhost:6379/0
   faultline own etcd.toml
   faultline own redis.toml --headless --nemesis partition
 
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
 
-A FILE.toml describes real servers, which faultline starts behind a TCP proxy (see docs/servers.md). [NAME=]HOST:PORT
-puts the proxy in front of a server that is already running. For example nodes and server files, run
-`faultline examples DIR`.
+A FILE.toml describes real servers, which faultline starts behind a TCP proxy (see docs/servers.md). [NAME=]ADDRESS
+puts a proxy in front of a server that is already running: give HOST:PORT, a URL or NAME=PORT. For example nodes and
+server files, run `faultline examples DIR`.
 
 \b
 Exit codes:
@@ -95,7 +96,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 @click.command("own", cls=_OwnCommand, epilog=EPILOG)
-@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml | HOST:PORT")
+@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml | ADDRESS...")
 @click.option(
     "--bin",
     "binary",
@@ -175,16 +176,17 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     "init_timeout",
     type=Duration(),
     help="How long to wait for a node to acknowledge init, or for a server to become ready.  "
-    "[default: 10s; servers: as in FILE.toml, or 30s; HOST:PORT: 3s]",
+    "[default: 10s; servers: as in FILE.toml, or 30s; ADDRESS: 3s]",
 )
 @click.option("--strict", is_flag=True, help="Fail the run if there is any warning.")
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
 @click.option(
     "--proxy-port",
-    type=click.IntRange(1, 65_535),
-    metavar="PORT",
-    help="Port on which the proxy of a single server listens.  [default: a free port]",
+    multiple=True,
+    metavar="[NAME=]PORT",
+    help="Port on which a server's proxy listens. Repeatable.  [default: a free port]",
 )
+@click.option("--allow-other-users", is_flag=True, help="Let every user of this machine connect to the proxies.")
 @click.option("--allow-external", is_flag=True, help="Allow server addresses other than loopback.")
 @click.option(
     "--for",

@@ -79,6 +79,10 @@ def test_defaults_depend_on_the_kind_of_lab(runs, line, workload, timeout_s):
         ("missing.toml", 2, "missing.toml"),
         ("absent.toml", 4, "apt install db"),
         ("node --allow-external", 2, "--allow-external"),
+        ("node --allow-other-users", 2, "--allow-other-users"),
+        ("lab.toml --proxy-port 7000", 2, "db1=7000"),
+        ("lab.toml --proxy-port cache=7000", 2, "'cache'"),
+        ("lab.toml --proxy-port db1=x", 2, "--proxy-port"),
         ("node -w none", 2, "--workload none"),
     ],
 )
@@ -87,6 +91,15 @@ def test_error_is_one_line_that_names_the_cause(runs, capsys, line, code, cause)
     (error,) = capsys.readouterr().err.splitlines()
     assert cause in error
     assert not runs
+
+
+def test_several_running_servers_share_a_lab(runs, monkeypatch):
+    monkeypatch.setattr("cluster.session.server_spec.is_free", lambda _port: True)
+    line = "db=127.0.0.1:7 Cache=redis://127.0.0.1:8 --proxy-port CACHE=9 --allow-other-users --headless"
+    assert run(["own", *line.split()]) == 0
+    file = runs[0][0].user_nodes.servers
+    ports = {server.name: (server.attached_port, server.proxy_port) for server in file.servers}
+    assert (ports, file.allow_other_users) == ({"db": (7, 0), "cache": (8, 9)}, True)
 
 
 def build_report(lab):
