@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from cluster.runtime.platform.processes import close_all_but
+from cluster.runtime.platform.shared_memory import remove_leaked_segments
 
 # Dying child processes may still write files while the removal begins.
 _REMOVE_ATTEMPTS = 50
@@ -54,6 +55,7 @@ def _remove_after_owner_exits(pipe: int, path: Path) -> None:
     close_all_but(pipe)
     os.read(pipe, 1)
     for _ in range(_REMOVE_ATTEMPTS):
+        remove_leaked_segments(path)
         shutil.rmtree(path, ignore_errors=True)
         if not path.exists():
             return

@@ -20,6 +20,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.runtime.platform.shared_memory import remove_leaked_segments
 from cluster.runtime.platform.sockets import SOCKET_PATH_BYTES_MAX
 
 SOCKET_NAME = "control.sock"
@@ -47,6 +48,7 @@ class RunDir:
         return self.path.name
 
     def close(self) -> None:
+        remove_leaked_segments(self.path)
         # Remove the `pid` file last, so that a partly removed directory is still recognized as stale.
         for part in self.path.iterdir() if self.path.is_dir() else ():  # it may have been removed from outside
             if part.is_dir():
@@ -176,6 +178,7 @@ def remove_stale(base: Path) -> list[Path]:
     """Remove the directories of dead supervisors, and return their paths."""
     stale = [path for path in _list_run_dirs(base) if not is_alive(path)]
     for path in stale:
+        remove_leaked_segments(path)
         shutil.rmtree(path, ignore_errors=True)
     return stale
 

@@ -19,6 +19,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import NodeId
 from cluster.faults.fault_table import FaultTable
 from cluster.processes import ports
+from cluster.runtime.platform.shared_memory import remove_leaked_segments
 from cluster.supervisor import data_dir
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
@@ -156,6 +157,7 @@ class ProcessLauncher:
     def erase_data(self, node: NodeId) -> None:
         """Delete everything that a node has stored. The node must be down."""
         assert not self._fleet.has_process(node), f"{node} still has a process"
+        remove_leaked_segments(self._data_dir(node))
         shutil.rmtree(self._data_dir(node), ignore_errors=True)
         self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
 

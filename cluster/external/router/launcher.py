@@ -16,6 +16,7 @@ from cluster.external.maelstrom.control import LaunchSpec, ServerSetup
 from cluster.processes.accounts import switch_user
 from cluster.processes.environment import server_environment
 from cluster.runtime.platform.marks import inherited_mark_variables
+from cluster.runtime.platform.shared_memory import remove_leaked_segments
 
 EXIT_CANNOT_EXECUTE: Final = 127
 HANDOVER_PIPES: Final = 4  # the number of file descriptors that a `Handover` carries
@@ -52,6 +53,8 @@ def run(payload: bytes) -> None:
     os.dup2(stderr_write, 2)
     for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(signum, signal.SIG_DFL)  # an ignored signal would stay ignored in the program
+    if spec.server is not None and _needs_init(Path(spec.data_dir), spec.server):
+        remove_leaked_segments(Path(spec.data_dir))  # it imports a module, so it must precede the change of user
     if spec.server is not None and spec.server.user:
         _switch_user(spec.server.user, spec.data_dir)
     environment = _build_environment(spec)
@@ -72,10 +75,13 @@ def _switch_user(user: str, data_dir: str) -> None:
         _fail(f"cannot switch to the user {user}: {error.strerror}")
 
 
+def _needs_init(data_dir: Path, setup: ServerSetup) -> bool:
+    return bool(setup.init) and not (data_dir / _INITIALIZED_MARKER).exists()
+
+
 def _prepare_data_dir(data_dir: Path, setup: ServerSetup, environment: dict[str, str]) -> None:
     """Create the server's files, and run its `init` command unless that has succeeded in this directory."""
-    marker = data_dir / _INITIALIZED_MARKER
-    needs_init = bool(setup.init) and not marker.exists()
+    needs_init = _needs_init(data_dir, setup)
     for leftover in data_dir.iterdir() if needs_init else ():  # of an `init` that a crash interrupted
         if leftover.is_dir() and not leftover.is_symlink():
             shutil.rmtree(leftover)
@@ -89,7 +95,7 @@ def _prepare_data_dir(data_dir: Path, setup: ServerSetup, environment: dict[str,
         _execute_or_exit(setup.init, environment)
     if status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
         os._exit(status if status > 0 else 128 - status)  # silently, so that the command's own error is quoted
-    marker.touch()
+    (data_dir / _INITIALIZED_MARKER).touch()
 
 
 def _execute_or_exit(command: tuple[bytes, ...], environment: dict[str, str]) -> None:
