@@ -24,8 +24,14 @@ Connection = psycopg.Connection[tuple[Any, ...]]
 NOT_SUPPORTED = 10
 TEMPORARILY_UNAVAILABLE = 11
 CRASH = 13
+ABORT = 14
 KEY_DOES_NOT_EXIST = 20
 PRECONDITION_FAILED = 22
+
+# The SQLSTATE classes and codes that mean a rollback: invalid data, a constraint, a read-only server, a serialization
+# failure, a deadlock, a missing privilege and a lock timeout. Others can follow a commit, as a shutdown (57P01) and
+# "statement completion unknown" (40003) can.
+ROLLED_BACK = ("22", "23", "25", "40000", "40001", "40002", "40P01", "42", "55P03")
 
 CONNECTIONS_MAX = 32
 STATEMENTS = {
@@ -79,12 +85,22 @@ class Adapter:
             connection = self._take_connection()
         except psycopg.Error as error:
             return build_error(TEMPORARILY_UNAVAILABLE, error)
+        warnings: list[str | None] = []
+
+        def collect_warning(notice: psycopg.errors.Diagnostic) -> None:
+            if notice.severity_nonlocalized == "WARNING":
+                warnings.append(notice.message_primary)
+
+        connection.add_notice_handler(collect_warning)
         try:
             response = self._query(connection, request)
-        except psycopg.errors.ReadOnlySqlTransaction as error:
-            response = build_error(TEMPORARILY_UNAVAILABLE, error)
         except psycopg.Error as error:
-            response = build_error(CRASH, error)  # the commit may have happened before the connection broke
+            response = build_error(ABORT if (error.sqlstate or "").startswith(ROLLED_BACK) else CRASH, error)
+        connection.remove_notice_handler(collect_warning)
+        if warnings:
+            # A commit whose wait for synchronous replication is cancelled succeeds with only a warning, which has no
+            # SQLSTATE of its own. A failover can still lose that commit.
+            response = build_error(CRASH, warnings[0])
         if not connection.closed:
             self._idle.put(connection)
         return response
@@ -93,7 +109,9 @@ class Adapter:
         try:
             return self._idle.get_nowait()
         except queue.Empty:
-            return psycopg.connect(self._conninfo, autocommit=True, connect_timeout=2)
+            connection = psycopg.connect(self._conninfo, autocommit=True, connect_timeout=2)
+            connection.execute("SET client_min_messages = warning")  # the server's setting could hide warnings
+            return connection
 
     def _query(self, connection: Connection, request: Body) -> Body:
         kind = request["type"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import pwd
 import shutil
@@ -11,12 +12,17 @@ import sysconfig
 import tempfile
 from pathlib import Path
 
+import psycopg
 import pytest
 
+from cluster.examples.postgres_adapter import Adapter
+from cluster.external.maelstrom.errors import is_definite
 from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import PHASE_RUNNING, PHASE_STARTING
+from tests.cluster.external.servers.test_kv_clients import describe_servers, write_through_gateway
+from tests.cluster.processes.test_leaked_segments import has_segment
 from tests.e2e import cli_process, test_real_server_files
 from tests.e2e.operated_run import wait_for_successes
 from tests.e2e.test_servers import finish, list_failed_checks, start, start_text
@@ -42,6 +48,51 @@ async def test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash(lab
     assert (labs.base / "logs/db.log").read_text().count("automatic recovery in progress") == 1
 
 
+# A write of a SQLSTATE raises that error.
+RAISING_TABLE = """
+CREATE TABLE kv (key text PRIMARY KEY, value text NOT NULL);
+CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS
+    $$ BEGIN RAISE 'planted' USING ERRCODE = btrim(NEW.value, '"'); END $$;
+CREATE TRIGGER fail BEFORE INSERT ON kv FOR EACH ROW WHEN (NEW.value <> '0') EXECUTE FUNCTION fail();
+"""
+CANCEL_REPLICATION_WAIT = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+
+
+@needs("postgres")
+async def test_postgres_outcomes_are_definite_only_if_promised_and_a_wipe_frees_its_segment(labs):
+    settings = '"-c", "synchronous_standby_names=absent", "-c", "client_min_messages=error", "-c",'
+    text = (EXAMPLES / "postgres.toml").read_text().replace('"-c",', settings, 1)
+    lab = await start_text(labs, text, workload="none", ready_timeout_us=60_000_000)
+    (server,) = lab.view.servers
+    conninfo = f"host=127.0.0.1 port={server.ports[0].port} user=postgres"
+    adapter = Adapter(conninfo, "kv")
+
+    def write(value):
+        return adapter._execute({"type": "write", "key": 0, "value": value})
+
+    with psycopg.connect(conninfo, autocommit=True, options="-c synchronous_commit=local") as admin:
+        admin.execute(RAISING_TABLE)
+        for state, definite in {"40001": True, "40P01": True, "42501": True, "40003": False, "57P01": False}.items():
+            response = write(state)
+            assert (is_definite(response["code"]), response["text"]) == (definite, "planted"), state
+        admin.execute("CHECKPOINT")  # commits wait for a standby only once the checkpointer has started
+        waiting = asyncio.create_task(asyncio.to_thread(write, 0))
+        while not waiting.done() and not admin.execute(CANCEL_REPLICATION_WAIT).rowcount:
+            await asyncio.sleep(0.05)
+        response = await waiting
+    adapter._take_connection().close()
+    assert not is_definite(response["code"])
+    assert "synchronous replication" in response["text"]
+
+    lock_file = await asyncio.to_thread(Path(server.data_dir, "pg/postmaster.pid").read_text)
+    key, segment = map(int, lock_file.splitlines()[6].split())
+    await lab.order("crash db")
+    await lab.until(lambda view: view.nodes["n1"].process == "down")
+    assert has_segment(key, segment)
+    await lab.order("wipe db")
+    assert not has_segment(key, segment)
+
+
 @needs("redis-server")
 async def test_redis_client_authenticates_and_the_report_names_the_commonest_error(labs):
     lab = await start_text(
@@ -60,6 +111,23 @@ async def test_redis_client_authenticates_and_the_report_names_the_commonest_err
     view = await finish(lab)  # after reads have succeeded
     assert any(note.startswith("most common error") and "NOREPLICAS" in note for note in view.traffic.result.notes)
     assert "hunter2" not in repr((view, lab.heard))
+
+
+@needs("redis-server")
+async def test_write_that_redis_rejects_fails_definitely_with_its_message(labs):
+    lab = await start_text(
+        labs,
+        """
+        [server.db]
+        ports = ["client"]
+        command = ["redis-server", "--port", "{client}", "--bind", "127.0.0.1", "--dir", "{data}", "--maxmemory", "1"]
+        client = "redis://127.0.0.1:{client}"
+        """,
+        rate=0,
+    )
+    line = await write_through_gateway(describe_servers(lab.view.servers[0].ports[0].port))
+    assert line.kind == "fail"
+    assert "OOM command not allowed" in line.error
 
 
 async def start_redis_cluster(labs, **params):

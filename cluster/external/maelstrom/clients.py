@@ -84,6 +84,7 @@ class Clients:
         ready: The nodes that accept requests. A request to any other node fails without being sent.
         route: Maps a client's assigned node to the node that gets its next request. If it returns None, the request
             fails with "no leader".
+        describe_error: Returns the history's text for an error response, given its `code` and `text` fields.
         unsolicited: For each node, the number of its responses that matched no request.
         silent_since_us: For each node that has produced no output since a request, when the earliest such request
             was sent. The caller removes the entry when the node produces output.
@@ -104,6 +105,7 @@ class Clients:
         self._recorded_us: Micros = 0
         self.ready: set[NodeId] = set()
         self.route: Callable[[NodeId], NodeId | None] = lambda node: node
+        self.describe_error: Callable[[int, object], str] = lambda code, _text: describe_code(code)
         self.unsolicited: dict[str, int] = {}
         self.silent_since_us: dict[NodeId, Micros] = {}
         self.late = 0
@@ -212,7 +214,7 @@ class Clients:
         try:
             body = decode_response(message, operation.request["type"])
             if body["type"] == "error":
-                self._handle_error(request, message, body.get("code"))
+                self._handle_error(request, message, body.get("code"), body.get("text"))
                 return
             if len(message.line) > _VALUE_BYTES_MAX:
                 raise InvalidMessage(
@@ -229,7 +231,7 @@ class Clients:
             self._warn(message, operation.f, flaw)
         self._complete(request, "ok", value, flaw or ("late response" if request.on_done is None else ""))
 
-    def _handle_error(self, request: _Request, message: Message, code: Any) -> None:
+    def _handle_error(self, request: _Request, message: Message, code: Any, text: object) -> None:
         operation = request.operation
         if code is None:
             code = ErrorCode.TIMEOUT.value  # Maelstrom's Go library omits a code of 0
@@ -243,7 +245,7 @@ class Clients:
             if code == ErrorCode.NOT_SUPPORTED:
                 self._warn(message, "unsupported", describe_unsupported(operation.f))
             outcome = "fail" if operation.is_read or is_definite(code) else "info"
-            self._complete(request, outcome, error=describe_code(code))
+            self._complete(request, outcome, error=self.describe_error(code, text))
 
     # ---- timeouts ---------------------------------------------------------------------------------------------------
 

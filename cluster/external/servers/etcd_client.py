@@ -13,12 +13,17 @@ from cluster.net import http
 from cluster.net.loopback import Connection, InvalidResponse
 
 # The HTTP statuses for invalid, unauthenticated, forbidden and unknown requests. etcd rejects these requests before
-# they reach its Raft log, so they definitely have no effect.
+# they reach its Raft log, so they definitely have no effect. Status 429 is not among them: etcd can apply a write and
+# still report "database space exceeded".
 _REJECTED = (400, 401, 403, 404)
 
 
 class _KeyValue(msgspec.Struct):
     value: bytes = b""
+
+
+class _Error(msgspec.Struct):
+    message: str
 
 
 class _Result(msgspec.Struct):
@@ -52,9 +57,16 @@ class EtcdClient(KvClient):
             connection.close()
         if response.status != 200:
             is_rejected = response.status in _REJECTED
-            text = f"HTTP {response.status}: {quote(response.body)}"
+            text = f"HTTP {response.status}: {_extract_message(response.body)}"
             raise RequestFailed(text, is_definite=is_rejected, is_expected=not is_rejected)
         try:
             return msgspec.json.decode(response.body, type=_Result)
         except UNDECODABLE:
             raise InvalidResponse(f"not an etcd response: {quote(response.body)}") from None
+
+
+def _extract_message(body: bytes) -> str:
+    try:
+        return msgspec.json.decode(body, type=_Error).message
+    except UNDECODABLE:
+        return quote(body)

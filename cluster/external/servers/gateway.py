@@ -40,6 +40,7 @@ from cluster.external.servers.adapter import Adapter
 from cluster.external.servers.etcd_client import EtcdClient
 from cluster.external.servers.kv_client import KvClient, Redirected
 from cluster.external.servers.redis_client import RedisClient
+from cluster.text.escaping import escape_line
 
 _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}
 _REDIRECTS_MAX = 3
@@ -56,7 +57,7 @@ class Gateway:
     `has_duplicated`, `next_id` and `send`. Problems are reported to `outbox`.
 
     Attributes:
-        nodes_by_port: The server behind each port. A built-in client follows a redirection only to one of these.
+        nodes_by_address: The server behind each host and port. A redirection is followed only to one of these.
     """
 
     has_duplicated = False  # the gateway never delivers a message twice
@@ -81,8 +82,11 @@ class Gateway:
             for server in servers
             if server.client and server.client.kind in _BUILT_IN
         }
-        self.nodes_by_port = {
-            server.client.port: server.node for server in servers if server.client and server.node in self._built_in
+        self._hosts = {server.node: server.host for server in servers}
+        self.nodes_by_address = {
+            (server.client.host, server.client.port): server.node
+            for server in servers
+            if server.client and server.node in self._built_in
         }
         self._masked = servers[0].masked
         self._error_counts = Counter[str]()  # by the error's text without its numbers
@@ -92,6 +96,7 @@ class Gateway:
         self._ready_servers: set[NodeId] = set()
         self._requests: dict[str, asyncio.Task[None]] = {}  # of the built-in clients, by client name
         self.clients = Clients(workload, self, clock, outbox, allows_extra_fields=True)
+        self.clients.describe_error = self._describe_error
 
     def next_id(self) -> int:
         return 0  # requests to servers are not logged, so they need no ID
@@ -143,12 +148,20 @@ class Gateway:
         total = self._error_counts.total()
         return f"most common error ({count} of {total} error responses): {self._first_errors[kind]}"
 
+    def _describe_error(self, code: int, text: object) -> str:
+        # A code from a built-in client or an adapter only encodes the outcome: "crash" would mislead.
+        return f"error: {self._sanitize(text)}" if text else describe_code(code)
+
+    def _sanitize(self, text: object) -> str:
+        """Return a server's message as one short, printable line without passwords."""
+        return escape_line(" ".join(mask_passwords(str(text), self._masked).split())[:_ERROR_CHARS_MAX])
+
     def _count_error(self, body: Body) -> None:
         code = body.get("code")
         if code in _RESULT_CODES:
             return
         text = body.get("text") or describe_code(code if isinstance(code, int) else ErrorCode.TIMEOUT)
-        text = " ".join(mask_passwords(str(text), self._masked).split())[:_ERROR_CHARS_MAX]
+        text = self._sanitize(text)
         kind = re.sub(r"[0-9]+", "", text)
         if kind in self._first_errors or len(self._first_errors) < _ERROR_KINDS_MAX:
             self._first_errors.setdefault(kind, text)
@@ -182,19 +195,22 @@ class Gateway:
 
     async def _follow_redirects(self, request: Message) -> Body:
         node = request.dest
+        is_migrating = False
         for _ in range(_REDIRECTS_MAX + 1):
             try:
-                return await self._built_in[node].execute(decode_body(request))
+                return await self._built_in[node].execute(decode_body(request), is_migrating=is_migrating)
             except Redirected as redirection:
-                node = self.nodes_by_port.get(redirection.port, "")
+                is_migrating = redirection.is_temporary
+                host, port = redirection.address
+                node = self.nodes_by_address.get((host or self._hosts[node], port), "")  # no host means the same one
                 if node not in self._built_in:
-                    reason = f"{redirection}, which does not belong to a server with a `client` setting"
+                    reason = f"{redirection}: not followed, because no server with a `client` setting has that address"
                     return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, reason)
                 self.clients.redirect(request.src, node)
         return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, "too many redirections")
 
     def _warn(self, node: NodeId, text: str) -> None:
-        text = mask_passwords(text, self._masked)
+        text = self._sanitize(text)
         self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", ProblemKind.WARNING)
 
     # ---- adapters ---------------------------------------------------------------------------------------------------

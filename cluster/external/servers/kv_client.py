@@ -31,11 +31,15 @@ class RequestFailed(Exception):
 
 
 class Redirected(Exception):
-    """The server did not execute the request, because the key belongs to the server at `port`."""
+    """The server did not execute the request, because the key belongs to the server at `address`.
 
-    def __init__(self, port: int) -> None:
-        super().__init__(f"redirected to port {port}")
-        self.port = port
+    A redirection that `is_temporary` applies to one request, for a key that is migrating to that server.
+    """
+
+    def __init__(self, text: str, address: tuple[str, int], *, is_temporary: bool) -> None:
+        super().__init__(text)
+        self.address = address
+        self.is_temporary = is_temporary
 
 
 class KvClient:
@@ -50,10 +54,10 @@ class KvClient:
         self._warn = warn
         self._idle: list[Connection] = []
 
-    async def execute(self, request: Body) -> Body:
+    async def execute(self, request: Body, *, is_migrating: bool = False) -> Body:
         """Return the Maelstrom response to a `read`, `write` or `cas`, or raise `Redirected`.
 
-        There is no timeout: cancel the call instead.
+        Set `is_migrating` after a temporary redirection. There is no timeout: cancel the call instead.
         """
         try:
             connection = self._take_idle() or await self._connect()
@@ -64,6 +68,8 @@ class KvClient:
             return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, str(error))
         is_reusable = False
         try:
+            if is_migrating:
+                await self._allow_migrating_key(connection)
             response = await self._dispatch(connection, request)
             is_reusable = True
         except Redirected:
@@ -123,6 +129,9 @@ class KvClient:
         return error_body(ErrorCode.PRECONDITION_FAILED, "the key does not have the expected value")
 
     async def _authenticate(self, connection: Connection) -> None:
+        raise NotImplementedError
+
+    async def _allow_migrating_key(self, connection: Connection) -> None:
         raise NotImplementedError
 
     async def _read(self, connection: Connection, key: bytes) -> bytes | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 
-from cluster.external.maelstrom.message import quote
+from cluster.external.server_file.addresses import LOOPBACK
 from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, Redirected, RequestFailed
 from cluster.net.loopback import Connection, InvalidResponse
 
@@ -13,16 +13,25 @@ _COMPARE_AND_SET = (
     b"if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"
 )
 # The error codes of a server that cannot serve the request at the moment. The request has not been executed.
-_UNAVAILABLE = frozenset(
-    (b"READONLY", b"LOADING", b"MASTERDOWN", b"NOREPLICAS", b"BUSY", b"CLUSTERDOWN", b"TRYAGAIN", b"ASK")
+_UNAVAILABLE = re.compile(r"(READONLY|LOADING|MASTERDOWN|NOREPLICAS|BUSY|CLUSTERDOWN|TRYAGAIN)\b")
+# Redis also returns these instead of executing a command, but faults do not cause them. A failed script is not rolled
+# back, so they are definite for `_COMPARE_AND_SET` only because its one write is its last command.
+_REJECTED = re.compile(
+    r"(OOM|MISCONF|NOAUTH|NOPERM|WRONGPASS|DENIED|WRONGTYPE|CROSSSLOT"
+    r"|ERR (unknown command|max number of clients|ACL failure in script|The user executing the script))\b"
 )
-_MOVED = re.compile(rb"MOVED [0-9]+ \S*:([0-9]{1,5})")
+# Redis 6 reports an error inside a script as "ERR Error running script …: -READONLY …".
+_SCRIPT_PREFIX = re.compile(r"^ERR Error running script .*? -(?=[A-Z])")
+_REDIRECTION = re.compile(r"(MOVED|ASK) [0-9]+ (\S*):([0-9]{1,5})")
 
 
 class RedisClient(KvClient):
     async def _authenticate(self, connection: Connection) -> None:
         credentials = filter(None, (self._client.user, self._password))
         await _call(connection, b"AUTH", *(word.encode() for word in credentials))
+
+    async def _allow_migrating_key(self, connection: Connection) -> None:
+        await _call(connection, b"ASKING")
 
     async def _read(self, connection: Connection, key: bytes) -> bytes | None:
         return await _call(connection, b"GET", key)
@@ -52,11 +61,16 @@ async def _read_reply(reader: asyncio.StreamReader) -> bytes | None:
     if kind in (b"+", b":"):
         return text
     if kind == b"-":
-        if moved := _MOVED.fullmatch(text):
-            raise Redirected(int(moved[1]))
-        # Redis 6 reports an error inside a script as "ERR Error running script …: -READONLY …".
-        is_unavailable = text.partition(b" ")[0] in _UNAVAILABLE or b" -READONLY " in text
-        raise RequestFailed(quote(text), is_definite=is_unavailable, is_expected=is_unavailable)
+        raise _parse_error(text.decode(errors="replace"))
     if kind != b"$" or int(text) > RESPONSE_BYTES_MAX:
         raise ValueError("unexpected reply")
     return None if int(text) < 0 else (await reader.readexactly(int(text) + 2))[:-2]
+
+
+def _parse_error(text: str) -> Redirected | RequestFailed:
+    if found := _REDIRECTION.fullmatch(text):
+        host = LOOPBACK if found[2] == "localhost" else found[2]
+        return Redirected(text, (host, int(found[3])), is_temporary=found[1] == "ASK")
+    cause = _SCRIPT_PREFIX.sub("", text)
+    is_unavailable = bool(_UNAVAILABLE.match(cause))
+    return RequestFailed(text, is_definite=is_unavailable or bool(_REJECTED.match(cause)), is_expected=is_unavailable)

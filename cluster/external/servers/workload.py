@@ -16,6 +16,7 @@ from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.maelstrom.workloads.base import Workload
 from cluster.external.maelstrom.workloads.durable_kv import DurableKv
 from cluster.external.router.live_clock import LiveClock
+from cluster.external.server_file.addresses import LOOPBACK
 from cluster.external.servers.gateway import Gateway
 from cluster.external.servers.roles import ShardRoles
 
@@ -61,8 +62,8 @@ class ServerWorkload:
         else:
             self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
         self.gateway = Gateway(spec.servers, self._workload, clock, outbox, tasks, on_response)
-        for node, _, proxy_port, port, *_ in spec.proxies:
-            self.gateway.nodes_by_port.update({proxy_port: node, port: node})
+        for node, _, proxy_port, port, host, _ in spec.proxies:
+            self.gateway.nodes_by_address.update({(LOOPBACK, proxy_port): node, (host, port): node})
         self._clients = self.gateway.clients
         self._clients.route = self._route
         count = spec.clients if self._servers else 0

@@ -60,7 +60,13 @@ async def test_response_is_translated(client_type, request_body, response, expec
     ("client_type", "response", "definite", "warns"),
     [
         (RedisClient, b"-READONLY You can't write against a read only replica.\r\n", True, False),
-        (RedisClient, b"-NOAUTH Authentication required.\r\n", False, True),
+        (RedisClient, b"-NOAUTH Authentication required.\r\n", True, True),
+        (RedisClient, b"-OOM command not allowed\r\n", True, True),
+        (RedisClient, b"-MISCONF Errors writing to the AOF file\r\n", True, True),
+        (RedisClient, b"-NOPERM this user has no permissions\r\n", True, True),
+        (RedisClient, b"-ERR Error running script (call to f_1): @user_script:1: -OOM not allowed\r\n", True, True),
+        (RedisClient, b"-ERR upstream timed out\r\n", False, True),
+        (EtcdClient, http_response(b'{"message":"etcdserver: mvcc: database space exceeded"}', 429), False, False),
         (RedisClient, b"", False, False),
         (RedisClient, b"$99999999999\r\n", False, True),
         (RedisClient, http_response(b""), False, True),
@@ -99,22 +105,48 @@ async def test_redis_client_authenticates_once_and_prefixes_its_keys():
     assert commands == [[b"AUTH", b"app", b"pw"], [b"GET", b"run/0"], [b"GET", b"run/0"]]
 
 
-async def test_gateway_follows_moved_only_to_its_own_servers():
+def describe_servers(*ports, **fields):
+    clients = {f"n{number}": Client(kind="redis", address=f"127.0.0.1:{port}") for number, port in enumerate(ports, 1)}
+    return [
+        Server(node=node, name=node, group="db", command=("db",), client=client, **fields)
+        for node, client in clients.items()
+    ]
+
+
+@pytest.mark.parametrize(
+    ("redirection", "commands"),
+    [
+        (b"MOVED 7 127.0.0.1", [b"SET"]),
+        (b"MOVED 7 ", [b"SET"]),
+        (b"ASK 7 127.0.0.1", [b"ASKING", b"SET"]),
+        (b"MOVED 7 ?", []),  # another host with the same port
+    ],
+)
+async def test_gateway_follows_redirections_only_to_its_own_servers(redirection, commands):
     async with (
-        responding(b"+OK\r\n") as (owner, requests),
-        responding(b"-MOVED 7 127.0.0.1:%d\r\n" % owner) as (port, _),
+        responding(b"+OK\r\n", closes=False) as (owner, requests),
+        responding(b"-%b:%d\r\n" % (redirection, owner)) as (port, _),
     ):
-        servers = [
-            Server(node=node, name=node, group="db", command=("db",), client=Client(kind="redis", address=address))
-            for node, address in (("n1", f"127.0.0.1:{port}"), ("n2", f"127.0.0.1:{owner}"))
-        ]
-        assert await write_through_gateway(servers[:1]) == ("fail", "n1")
-        assert not requests
-        assert await write_through_gateway(servers) == ("ok", "n2")
+        line = await write_through_gateway(describe_servers(port))
+        assert (line.kind, line.node, requests) == ("fail", "n1", [])
+        line = await write_through_gateway(describe_servers(port, owner))
+    assert (line.kind, line.node) == (("ok", "n2") if commands else ("fail", "n1"))
+    assert [(connection, request.split()[2]) for connection, request in requests] == [(1, name) for name in commands]
+
+
+async def test_history_has_the_servers_message_without_passwords():
+    async with responding(b"-NOPERM not with hunter2\r\n") as (port, _):
+        line = await write_through_gateway(describe_servers(port, masked=("hunter2",)))
+    assert (line.kind, line.error) == ("fail", "error: NOPERM not with ***")
+
+
+async def test_etcd_error_is_reduced_to_its_message():
+    result, _ = await execute(EtcdClient, http_response(b'{"code":14,"message":"etcdserver: no leader"}', 503), WRITE)
+    assert result["text"] == "HTTP 503: etcdserver: no leader"
 
 
 async def write_through_gateway(servers):
-    """Send one write to n1, and return its outcome and node in the history."""
+    """Send one write to n1, and return its last line in the history."""
     clock = SimpleNamespace(lab_us=0, machine_us=0, update=lambda: None)
     outbox = Outbox(clock)
     workload = LinKv(UserNodeOptions(command=()), ["n1"], random.Random(1))
@@ -123,5 +155,4 @@ async def write_through_gateway(servers):
         gateway.set_server_ready("n1", True)
         gateway.clients.invoke(gateway.clients.create("n1"), build_write(0, 5), lambda *_: None)
     gateway.close()
-    line = outbox.take()[-1].lines[-1]
-    return line.kind, line.node
+    return outbox.take()[-1].lines[-1]
