@@ -70,13 +70,23 @@ def explain_difference(repro: ProgramRepro, program: ProgramIdentity, outcome: P
     stored = repro.program
     if outcome.trace_hash == repro.trace_hash:
         return ""
+    changes = []
     if program.hash != stored.hash:
-        return "the program has changed"
+        changes.append("the program has changed")
     if (program.runtime, program.runtime_version) != (stored.runtime, stored.runtime_version):
-        return f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {program.runtime_version}"
+        changes.append(
+            f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {program.runtime_version}"
+        )
     if program.shim_version != stored.shim_version:
-        return "the simulator has changed"
-    return "the program's arguments, a file that it imports, or the repro's setup have changed"
+        changes.append("the simulator has changed")
+    return (
+        ", and ".join(changes) or "the program's arguments, a file that it imports, or the repro's setup have changed"
+    )
+
+
+def may_hide_failure(repro: ProgramRepro, program: ProgramIdentity) -> bool:
+    """Return whether the simulator has changed and the program has not, so that a pass is no sign of a fix."""
+    return program.shim_version != repro.program.shim_version and program.hash == repro.program.hash
 
 
 def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:

@@ -21,7 +21,7 @@ from cluster.external.sim.determinism import find_divergence
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import SweepPlan, build_plan
 from cluster.external.sim.report import build_program_report, derive_sweep_verdict
-from cluster.external.sim.repro import ProgramRepro, decode_program_repro, explain_difference
+from cluster.external.sim.repro import ProgramRepro, decode_program_repro, explain_difference, may_hide_failure
 from cluster.external.sim.setup import parse_commands
 from cluster.external.sim.sweep import FailureGroup, Program, ProgramTotals, open_program, sweep_program
 from cluster.sim.repro import REPRO_BYTES_MAX
@@ -30,12 +30,13 @@ from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count
 from tui.cli.debug.sim_program_report import format_program_report
 from tui.cli.debug.sweep_progress import Progress, derive_exit_status
-from tui.cli.exits import ENVIRONMENT, GOOD, VIOLATION, print_error
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_shared_options
 from tui.option_types import list_given_options
 
 _REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after")
+_SEARCH_SEEDS_MIN = 50
 
 
 def simulate_program(ctx: click.Context, engine: Engine) -> int:
@@ -161,8 +162,28 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         "swept": outcome.verdict in ("pass", "vacuous") and totals.divergence is None,
         "stored": {"monitor": repro.finding.check, "code": repro.finding.code, "evidence": repro.finding.evidence},
     }
+    report = build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
+    if not replay["reproduced"] and totals.divergence is None and may_hide_failure(repro, program.identity):
+        return _search(ctx, program, repro, engine, report)
     if not replay["swept"]:
-        return build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
+        return report
     seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else repro.seeds
     print_error(f"the stored run no longer fails; sweeping seeds {seeds[0]}..{seeds[1]} again", GOOD)
     return _sweep(ctx.params, program, repro.plan, seeds, engine) | {"replay": replay}
+
+
+def _search(
+    ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine, replayed: dict[str, Any]
+) -> dict[str, Any]:
+    """Sweep for a failure that the replay missed after the simulator changed. The result is never a pass."""
+    first, last = repro.seeds
+    seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else (first, max(last, first + _SEARCH_SEEDS_MIN - 1))
+    print_error(f"the simulator has changed; searching seeds {seeds[0]}..{seeds[1]} for the stored failure", GOOD)
+    report = _sweep(ctx.params, program, repro.plan, seeds, engine) | {"replay": replayed["replay"] | {"swept": True}}
+    if report["exit_code"] in (GOOD, UNKNOWN) and replayed["violations"]:
+        return replayed
+    if report["exit_code"] != GOOD:
+        return report
+    searched = format_count(report["seeds"], "seed")
+    reason = f"the simulator has changed, and {searched} missed the stored failure; search more with --seeds"
+    return report | {"verdict": "unknown", "exit_code": int(UNKNOWN), "reason": reason}

@@ -47,7 +47,7 @@ def _replay_rows(replay: Mapping[str, Any], *, is_checked: bool) -> list[Row]:
     if is_checked and not replay["reproduced"]:
         stored = replay["stored"]
         rows.append(
-            ("", f"it no longer shows the stored failure ({display_check(stored['monitor'])}: {stored['evidence']})")
+            ("", f"it does not show the stored failure ({display_check(stored['monitor'])}: {stored['evidence']})")
         )
     return rows
 

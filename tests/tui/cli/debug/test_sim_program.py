@@ -59,7 +59,7 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
         patch.setattr(driver, "_MESSAGES_PER_NODE_S_MAX", 0)
         patch.setattr(driver, "_MESSAGES_PER_NODE_OPERATION_MAX", 0)
         code, out, _ = sim("--repro", repro, *NODE)
-    assert (code, "message storm" in out, "no longer" in out) == (3, True, False)
+    assert (code, "message storm" in out, "does not show" in out) == (3, True, False)
 
     # With a setup that misses the bug, only the new sweep can find it.
     document = json.loads(Path(repro).read_text(encoding="utf-8"))
@@ -76,6 +76,24 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
     Path(repro).write_text(json.dumps(document), encoding="utf-8")
     code, _, err = sim("--repro", repro, *NODE)
     assert (code, "a client that does not exist" in err) == (2, True)
+
+
+@pytest.mark.exhaustive
+def test_repro_that_a_changed_simulator_misses_is_searched_for_and_never_passes(sim):
+    (failure,) = json.loads(sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--json")[1])["violations"]
+    path = Path(failure["repro"])
+    document = json.loads(path.read_text(encoding="utf-8"))
+    document["program"] |= {"shim_version": 1, "runtime_version": "3.9.0"}
+    document["setup"]["faults"] = []
+    path.write_text(json.dumps(document), encoding="utf-8")
+
+    code, out, err = sim("--repro", str(path), *NODE, "no retry", "--stop", "1")
+    assert (code, "searching seeds 0..49" in err, "-found.json" in out) == (1, True, True)
+
+    code, out, _ = sim("--repro", str(path), *NODE, "--seeds", "0..0")
+    assert (code, "gone" in out) == (3, False)
+    assert "and the simulator has changed" in out
+    assert failure["evidence"] in out
 
 
 @pytest.mark.exhaustive
