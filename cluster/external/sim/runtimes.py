@@ -25,7 +25,7 @@ from cluster.processes.rundir import base_dir
 from cluster.processes.state_dir import user_dir
 
 SHIMS_DIR: Final = Path(__file__).with_name("shims")
-SHIM_VERSION: Final = 2  # increase it when a change to a shim can change a trace
+SHIM_VERSION: Final = 3  # increase it when a change to a shim can change a trace
 USE_OWN: Final = "run it in real time with faultline own"
 
 _PYTHON_NAME: Final = re.compile(r"python[0-9.]*")

@@ -1,18 +1,26 @@
-"""Replaces the clocks of `time` and `datetime` with the scheduler's virtual clock."""
+"""Replaces the clocks of `time`, `datetime`, `os` and `resource` with the scheduler's virtual clock."""
 
 from __future__ import annotations
 
 import datetime as dt
+import gc
+import os
 import queue
+import resource
+import sys
 import threading
 import time
 from collections.abc import Callable
+from time import asctime as real_asctime
 from time import strftime as real_strftime
+from typing import Any
 
-from . import patch
+from . import patch, wrap
 from .scheduler import SCHEDULER
 
 _FREE_YIELDS = 8
+_CLOCK_READ_CPU_NS = 1_000
+_WALL_CLOCKS = [getattr(time, name, None) for name in ("CLOCK_REALTIME", "CLOCK_TAI")]
 
 
 def _monotonic_ns() -> int:
@@ -31,6 +39,33 @@ def _time() -> float:
     return _time_ns() / 1e9
 
 
+def _process_time_ns() -> int:
+    SCHEDULER.count_busy_call()
+    SCHEDULER.charge_cpu(_CLOCK_READ_CPU_NS)
+    return SCHEDULER.cpu_ns
+
+
+def _thread_time_ns() -> int:
+    _process_time_ns()
+    return SCHEDULER.current.cpu_ns
+
+
+def _clock_gettime_ns(clock: int) -> int:
+    if clock == time.CLOCK_PROCESS_CPUTIME_ID:
+        return _process_time_ns()
+    if clock == time.CLOCK_THREAD_CPUTIME_ID:
+        return _thread_time_ns()
+    return _time_ns() if clock in _WALL_CLOCKS else _monotonic_ns()
+
+
+def _getrusage(who: int) -> resource.struct_rusage:
+    """Report the CPU time. The other fields are 0, because their real values differ between runs."""
+    usage: Any = [0.0, 0.0] + [0] * 14
+    if who != resource.RUSAGE_CHILDREN:
+        usage[0] = time.process_time() if who == resource.RUSAGE_SELF else time.thread_time()
+    return resource.struct_rusage(usage)
+
+
 def _sleep(seconds: float) -> None:
     if seconds < 0:
         raise ValueError("sleep length must be non-negative")
@@ -41,45 +76,49 @@ def _sleep(seconds: float) -> None:
         SCHEDULER.count_empty_poll((), (), _FREE_YIELDS)
 
 
-class _Builtin:
-    """Wraps a function so that, like a built-in one, it is not bound as a method when a class stores it."""
-
-    def __init__(self, function: Callable[..., object]) -> None:
-        self._function = function
-
-    def __call__(self, *args: object) -> object:
-        return self._function(*args)
+def _default_to_now(convert: Callable[[float], object]) -> Callable[..., object]:
+    return lambda seconds=None: convert(_time() if seconds is None else seconds)
 
 
-def _default_to_now(convert: Callable[[float], object]) -> _Builtin:
-    return _Builtin(lambda seconds=None: convert(_time() if seconds is None else seconds))
+def _now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
+    return cls.fromtimestamp(_time(), tz)
 
 
-class _DateTime(dt.datetime):
-    @classmethod
-    def now(cls, tz: dt.tzinfo | None = None) -> _DateTime:
-        return cls.fromtimestamp(_time(), tz)
+def _utcnow(cls: type[dt.datetime]) -> dt.datetime:
+    return _now(cls, dt.timezone.utc).replace(tzinfo=None)  # noqa: UP017 - `datetime.UTC` needs 3.11
 
-    @classmethod
-    def utcnow(cls) -> _DateTime:
-        return cls.now(dt.timezone.utc).replace(tzinfo=None)  # noqa: UP017 - `datetime.UTC` needs 3.11
+
+def _patch_class_methods(immutable: type, **functions: Any) -> None:
+    """Change a class that is written in C. A subclass would not do, because serializers look up the exact type."""
+    (attributes,) = gc.get_referents(vars(immutable))
+    attributes.update({name: classmethod(function) for name, function in functions.items()})
+    getattr(sys, "_clear_internal_caches" if sys.version_info >= (3, 13) else "_clear_type_cache")()
 
 
 def install() -> None:
-    for name in ("monotonic", "perf_counter", "process_time", "thread_time"):
-        patch(time, **{name: _Builtin(_monotonic), f"{name}_ns": _Builtin(_monotonic_ns)})
     patch(
         time,
-        time=_Builtin(_time),
-        time_ns=_Builtin(_time_ns),
-        sleep=_Builtin(_sleep),
-        clock_gettime=lambda clock: _time() if clock == time.CLOCK_REALTIME else _monotonic(),
-        clock_gettime_ns=lambda clock: _time_ns() if clock == time.CLOCK_REALTIME else _monotonic_ns(),
-        gmtime=_default_to_now(time.gmtime),
-        localtime=_default_to_now(time.localtime),
-        ctime=_default_to_now(time.ctime),
+        time=_time,
+        time_ns=_time_ns,
+        monotonic=_monotonic,
+        monotonic_ns=_monotonic_ns,
+        perf_counter=_monotonic,
+        perf_counter_ns=_monotonic_ns,
+        process_time=lambda: _process_time_ns() / 1e9,
+        process_time_ns=_process_time_ns,
+        thread_time=lambda: _thread_time_ns() / 1e9,
+        thread_time_ns=_thread_time_ns,
+        clock_gettime=lambda clock: _clock_gettime_ns(clock) / 1e9,
+        clock_gettime_ns=_clock_gettime_ns,
+        sleep=_sleep,
+        asctime=lambda moment=None: real_asctime(moment or time.localtime()),
         strftime=lambda pattern, moment=None: real_strftime(pattern, moment or time.localtime()),
     )
+    wrap(time, ("gmtime", "localtime", "ctime"), _default_to_now)
+    patch(os, times=lambda: os.times_result((time.process_time(), 0.0, 0.0, 0.0, _monotonic())))
+    patch(os, sched_yield=lambda: _sleep(0))
+    patch(resource, getrusage=_getrusage)
     patch(threading, _time=_monotonic)
     patch(queue, time=_monotonic)
-    patch(dt, datetime=_DateTime)
+    _patch_class_methods(dt.datetime, now=_now, utcnow=_utcnow)
+    _patch_class_methods(dt.date, today=lambda cls: cls.fromtimestamp(_time()))

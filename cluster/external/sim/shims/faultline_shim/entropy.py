@@ -1,4 +1,4 @@
-"""Derives random numbers, UUIDs and the PID from the seed, and hashes tasks and threads without their addresses."""
+"""Derives random numbers and UUIDs from the seed, and hashes tasks and threads without their addresses."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ import concurrent.futures
 import itertools
 import os
 import random
+import sys
 import threading
 import uuid
+from collections.abc import Collection, Iterable
 from typing import Any
 
-from . import patch
+from . import patch, wrap
 
 _rng = random.Random(0)
 _real_seed = random.Random.seed
@@ -31,24 +33,41 @@ def _hash_by_first_use(instance: Any) -> int:
     return number
 
 
+def _deduplicate(awaitables: Iterable[object] = ()) -> Collection[object]:
+    """Replace `set` in asyncio, whose `as_completed` would start coroutines in the order of their addresses."""
+    items = list(awaitables)
+    if all(map(asyncio.isfuture, items)):
+        return set(items)
+    return dict.fromkeys(items)
+
+
 def install() -> None:
     patch(os, urandom=_rng.randbytes)
+    wrap(os, ("getrandom",), lambda _: lambda size, flags=0: _rng.randbytes(size))
+    wrap(sys.modules.get("ssl"), ("RAND_bytes",), lambda _: _rng.randbytes)  # asyncio has imported it, if it exists
     patch(random.Random, seed=_seed)
     patch(random, _urandom=_rng.randbytes, seed=vars(random)["_inst"].seed)
     patch(threading.Thread, __hash__=_hash_by_first_use)
     patch(concurrent.futures.Future, __hash__=_hash_by_first_use)
+    patch(concurrent.futures._base, id=hash)  # the order in which `wait` locks futures
     # asyncio's classes are written in C and cannot be changed, so subclasses replace them.
     future = type("Future", (asyncio.Future,), {"__hash__": _hash_by_first_use, "__slots__": ()})
     task = type("Task", (asyncio.Task, future), {"__hash__": _hash_by_first_use, "__slots__": ()})
     gathering = type("_GatheringFuture", (vars(asyncio.tasks)["_GatheringFuture"], future), {})
     patch(asyncio, Future=future, Task=task)
     patch(asyncio.futures, Future=future)
-    patch(asyncio.tasks, Task=task, _GatheringFuture=gathering)
+    patch(asyncio.tasks, Task=task, _GatheringFuture=gathering, set=_deduplicate)
+    wrap(asyncio, ("eager_task_factory",), lambda _: vars(asyncio)["create_eager_task_factory"](task))
 
 
 def set_seed(seed: int) -> None:
+    global _hashes  # noqa: PLW0603 - a fork has hashed the main thread, and a fresh process has not
+    _hashes = itertools.count(1)
+    patch(threading.main_thread(), _faultline_hash=0)
     _rng.seed(f"entropy {seed}")
     random.seed()
-    pid = _rng.randrange(1_000, 4_000_000)
-    patch(os, getpid=lambda: pid)
     patch(uuid, _generate_time_safe=None, _node=1 << 40)  # one MAC address, as for real processes on one machine
+
+
+def choose_process_number() -> int:
+    return _rng.randrange(1_000, 4_000_000)

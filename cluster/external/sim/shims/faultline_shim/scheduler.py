@@ -8,7 +8,6 @@ Invariants:
 
 from __future__ import annotations
 
-import _thread
 import gc
 import heapq
 import itertools
@@ -16,6 +15,8 @@ import json
 import math
 import os
 import random
+from _thread import allocate_lock
+from builtins import open as real_open
 from collections import deque
 from collections.abc import Sequence
 from select import select
@@ -31,6 +32,7 @@ _BUSY_SLEEP_MAX_S = 0.025
 # A thread that keeps polling for input sleeps for this long, doubling each time. Input ends the sleep.
 _POLL_SLEEP_MIN_S = 0.0125
 _POLL_SLEEP_MAX_S = 0.2
+_STARTUP_CPU_NS = 20_000_000  # the seed adds up to as much again
 
 
 class Task:
@@ -38,10 +40,11 @@ class Task:
 
     def __init__(self, ident: int) -> None:
         self.ident = ident
-        self.gate = _thread.allocate_lock()
+        self.gate = allocate_lock()
         self.gate.acquire()
         self.wakeups = 0  # a timer or a place in a queue is stale once this has changed
         self.timed_out = False
+        self.cpu_ns = 0
         self.reset_activity()
 
     def reset_activity(self) -> None:
@@ -59,8 +62,10 @@ class Scheduler:
         self.now_us = 0
         self.epoch_ns = 0  # the wall-clock time at which `now_us` is 0
         self.skew_ns = 0  # so that two nodes do not read the same nanosecond
+        self.cpu_ns = 0
         self.current = Task(1)
         self.stalls_threads = False
+        self.outputs: Sequence[os.stat_result] = ()  # the pipes that the simulator reads
         self._seed = 0
         self._rng = random.Random(0)
         self._has_ticked = False
@@ -81,9 +86,12 @@ class Scheduler:
         self._rng.seed(seed)
         self.now_us = now_us
         self.epoch_ns = epoch_ns
-        self.skew_ns = seed % 1_000
+        seconds, node_offset_ns = divmod(epoch_ns, 10**9)  # the seconds differ between runs
+        self.skew_ns = node_offset_ns + seconds % 1_000
+        self.charge_cpu(_STARTUP_CPU_NS + seed % _STARTUP_CPU_NS)
         self.stalls_threads = stalls_threads
-        self._ticks = open(os.dup(0), "rb")
+        self.outputs = (os.fstat(1), os.fstat(2))
+        self._ticks = real_open(os.dup(0), "rb")
         self._reports_fd = os.dup(1)
         read_end, self._input_fd = os.pipe()
         os.dup2(read_end, 0)
@@ -97,14 +105,18 @@ class Scheduler:
         self.count_busy_call()
         return self.now_us
 
+    def charge_cpu(self, duration_ns: int) -> None:
+        self.cpu_ns += duration_ns
+        self.current.cpu_ns += duration_ns
+
     def wait(self, timeout_s: float | None = None) -> bool:
         """Block the current thread until `wake` is called for it. Return False if the timeout expired first."""
         self.current.reset_activity()
         return self._suspend(timeout_s)
 
-    def wait_for_io(self, readers: Sequence[Any], writers: Sequence[Any], timeout_s: float | None) -> None:
+    def wait_for_io(self, readers: Sequence[Any], writers: Sequence[Any], timeout_s: float | None) -> bool:
         self._io_waits[self.current] = (readers, writers)
-        self.wait(timeout_s)
+        return self.wait(timeout_s)
 
     def wake(self, task: Task, *, timed_out: bool = False) -> None:
         task.wakeups += 1
@@ -124,6 +136,7 @@ class Scheduler:
         if task.busy_calls > _BUSY_CALLS and not self._is_switching:
             task.busy_calls = 0
             self._suspend(task.busy_sleep_s)
+            self.charge_cpu(round(task.busy_sleep_s * 1e9))
             task.busy_sleep_s = min(2 * task.busy_sleep_s, _BUSY_SLEEP_MAX_S)
 
     def count_empty_poll(self, readers: Sequence[Any], writers: Sequence[Any], free_polls: int) -> None:
@@ -185,7 +198,10 @@ class Scheduler:
             except (BlockingIOError, BrokenPipeError):  # the program is not reading its input
                 pass
         for task, (readers, writers) in list(self._io_waits.items()):
-            if any(select(readers, writers, (), 0)):
+            try:
+                if any(select(readers, writers, (), 0)):
+                    self.wake(task)
+            except (OSError, ValueError):  # a file was closed, which only the waiting thread should notice
                 self.wake(task)
 
     def _wake_for_timers(self) -> None:

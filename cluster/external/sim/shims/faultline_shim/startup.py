@@ -6,7 +6,6 @@ the interpreter's normal startup, so they run the program and exit exactly as a 
 
 from __future__ import annotations
 
-import faulthandler
 import gc
 import importlib
 import json
@@ -14,7 +13,7 @@ import os
 import signal
 import socket
 
-from . import clocks, streams, threads
+from . import clocks, process_locks, refusals, signals, streams, threads
 from .scheduler import SCHEDULER
 
 _PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
@@ -25,20 +24,22 @@ def start() -> None:
     clocks.install()
     threads.install()
     streams.install()
+    process_locks.install()
     # Only now, because asyncio and logging create locks and copy functions when they are imported.
-    from . import entropy, refusals
+    from . import entropy
 
     entropy.install()
+    refusals.install()
     for name in _PRELOADED_MODULES:
         importlib.import_module(name)
     if "FAULTLINE_FORK_FD" in os.environ:
         gc.freeze()  # a collection in a child would copy every page
         _serve_forks(socket.socket(fileno=int(os.environ.pop("FAULTLINE_FORK_FD"))))
     seed = int(os.environ["FAULTLINE_SEED"])
-    threads.adopt_main_thread()
     entropy.set_seed(seed)
-    refusals.install()
-    faulthandler.register(signal.SIGUSR1, all_threads=True, chain=False)
+    signals.install(entropy.choose_process_number())
+    threads.adopt_main_thread()
+    refusals.start_auditing()
     now_us = int(os.environ["FAULTLINE_NOW"])
     SCHEDULER.connect(seed, now_us, int(os.environ["FAULTLINE_EPOCH_NS"]), os.environ["FAULTLINE_STALL_THREADS"] == "1")
     gc.freeze()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import _thread
+import contextvars
 import functools
 import importlib
 import itertools
@@ -13,15 +14,17 @@ import threading
 from _thread import start_new_thread
 from collections import deque
 from collections.abc import Callable
-from types import FrameType
+from types import FrameType, SimpleNamespace
 from typing import Any
 
-from . import patch
+from . import patch, wrap
 from .scheduler import SCHEDULER, Task
 
 _threading: Any = threading  # for its private names
-_import_locks = importlib.import_module("importlib._bootstrap")._module_locks
+_importer = importlib.import_module("importlib._bootstrap")
+_import_locks = _importer._module_locks
 _LIBRARY_PATHS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<frozen")
+_SQLITE_SHIM_PATH = os.path.join(os.path.dirname(__file__), "sqlite.py")
 _idents = itertools.count(2)
 
 
@@ -33,6 +36,8 @@ class Lock:
         self._waiters: deque[tuple[Task, int]] = deque()
 
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if timeout != -1:
+            _check_timeout(blocking, timeout)
         SCHEDULER.count_busy_call()
         if not self._is_held:
             self._is_held = True
@@ -61,27 +66,56 @@ class Lock:
     _at_fork_reinit = __init__
 
 
+def _check_timeout(blocking: bool, timeout: float) -> None:
+    if not blocking:
+        raise ValueError("can't specify a timeout for a non-blocking call")
+    if timeout < 0:
+        raise ValueError("timeout value must be a non-negative number")
+    if timeout > threading.TIMEOUT_MAX:
+        raise OverflowError("timeout value is too large")
+
+
+def _return_bool(acquire: Callable[..., int]) -> Callable[..., bool]:
+    return lambda lock, blocking=True, timeout=-1: bool(acquire(lock, blocking, timeout))
+
+
+def _derive_native_id(task: Task) -> int:
+    return os.getpid() + task.ident - 1  # as on Linux, where it differs between processes
+
+
 def _start(thread: Any) -> None:
     if thread._started.is_set():
         raise RuntimeError("threads can only be started once")
     task = Task(next(_idents))
-    thread._ident = thread._native_id = task.ident
+    thread._ident = task.ident
+    thread._native_id = _derive_native_id(task)
     thread._faultline_running = Lock()
     thread._faultline_running.acquire()
     thread._started.set()
     _threading._active[task.ident] = thread
-    start_new_thread(_run, (task,))
+    start_new_thread(_run, (task, _choose_context(thread)))
     _enable_stalls()
     SCHEDULER.wake(task)
     SCHEDULER.yield_turn()
 
 
-def _run(task: Task) -> None:
+def _choose_context(thread: Any) -> contextvars.Context:
+    context: contextvars.Context | None = thread._context if sys.version_info >= (3, 14) else None
+    if context is not None:
+        return context
+    return contextvars.copy_context() if getattr(sys.flags, "thread_inherit_context", 0) else contextvars.Context()
+
+
+def _run(task: Task, context: contextvars.Context) -> None:
     SCHEDULER.park(task)
     thread = _threading._active[task.ident]
     _enable_stalls()
+    if _threading._trace_hook:
+        sys.settrace(_threading._trace_hook)
+    if _threading._profile_hook:
+        sys.setprofile(_threading._profile_hook)
     try:
-        thread.run()
+        context.run(thread.run)
     except BaseException:  # noqa: BLE001 - reported as `threading` reports it
         thread._invoke_excepthook(thread)
     sys.setprofile(None)
@@ -141,25 +175,30 @@ def _stall_at_call(frame: FrameType, event: str, _argument: object) -> None:
         caller = frame.f_back if event == "call" else None  # the frame of a C function's event is its caller's
         if caller is None or caller.f_code.co_filename.startswith(_LIBRARY_PATHS):
             return
-    # An import holds a real lock, on which a second importing thread would block the whole process.
-    if len(_threading._active) > 1 and not _import_locks:
+    # Imports and SQLite hold real locks, on which a second thread would block the whole process.
+    if len(_threading._active) > 1 and not _import_locks and frame.f_code.co_filename != _SQLITE_SHIM_PATH:
         SCHEDULER.maybe_stall()
 
 
 def install() -> None:
     patch(threading, Lock=Lock, _allocate_lock=Lock, RLock=_threading._PyRLock, _shutdown=_shut_down)
-    patch(threading, get_ident=lambda: SCHEDULER.current.ident, get_native_id=lambda: SCHEDULER.current.ident)
+    patch(threading, get_ident=lambda: SCHEDULER.current.ident)
+    patch(threading, get_native_id=lambda: _derive_native_id(SCHEDULER.current))
     patch(threading.Thread, start=_start, join=_join, is_alive=_is_alive)
+    wrap(_threading._PyRLock, ("acquire",), _return_bool)
     patch(threading.Event, is_set=_is_set)
     patch(functools, RLock=_threading._PyRLock)  # before 3.12, `cached_property` calls the user's code under a lock
-    patch(_thread, start_new_thread=_start_bare_thread)
+    patch(_importer, _thread=SimpleNamespace(**vars(_thread)))  # a long import must not count as a busy loop
+    patch(_thread, start_new_thread=_start_bare_thread, allocate_lock=Lock, LockType=Lock)
+    patch(_thread, get_ident=threading.get_ident, get_native_id=threading.get_native_id)
     patch(queue, SimpleQueue=vars(queue)["_PySimpleQueue"])
 
 
 def adopt_main_thread() -> None:
     """Give the main thread a repeatable identifier. Call this after a fork, which resets it."""
     main = _threading.main_thread()
-    main._ident = main._native_id = SCHEDULER.current.ident
+    main._ident = SCHEDULER.current.ident
+    main._native_id = _derive_native_id(SCHEDULER.current)
     main._faultline_running = Lock()
     main._faultline_running.acquire()
     _threading._active.clear()

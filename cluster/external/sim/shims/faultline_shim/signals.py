@@ -1,0 +1,70 @@
+"""Gives the node a simulated PID, and delivers the signals that it sends to itself.
+
+Invariant: no signal leaves the process. A simulated PID is never a real one, so this holds even if native code uses it.
+"""
+
+from __future__ import annotations
+
+import _thread
+import errno
+import faulthandler
+import os
+import signal
+import threading
+from collections.abc import Callable
+from signal import raise_signal
+
+from . import patch, wrap
+from .refusals import refuse
+
+_PARENT_PID = 1 << 22  # real PIDs are lower, on both Linux and macOS
+_STACK_SIGNAL = signal.SIGUSR1  # the simulator sends it to a hung node
+_STOP_SIGNALS = (signal.SIGSTOP, signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+
+
+def _raise_signal(number: int) -> None:
+    if number == 0:
+        return
+    handler = signal.getsignal(number)
+    if callable(handler):
+        # The handler would run in the main thread, out of turn.
+        if threading.current_thread() is not threading.main_thread():
+            refuse("a signal from another thread to a handler")
+    elif handler != signal.SIG_IGN:
+        if number in _STOP_SIGNALS:
+            refuse(signal.Signals(number).name)
+        if number == _STACK_SIGNAL:
+            faulthandler.unregister(_STACK_SIGNAL)
+    raise_signal(number)
+
+
+def _kill(pid: int, number: int) -> None:
+    if pid == os.getpid():
+        _raise_signal(number)
+    elif number != 0:
+        refuse("a signal to another process")
+    elif pid > 0 and pid != _PARENT_PID:  # such as the PID in a lock file from before a crash
+        raise ProcessLookupError(errno.ESRCH, os.strerror(errno.ESRCH))
+
+
+def _kill_thread(ident: int, number: int) -> None:
+    if ident != threading.get_ident():
+        refuse("a signal to another thread")
+    _raise_signal(number)
+
+
+def _interrupt_main(number: int = signal.SIGINT) -> None:
+    if callable(signal.getsignal(number)):
+        _raise_signal(number)
+
+
+def _accept_own_pid(function: Callable[..., object]) -> Callable[..., object]:
+    return lambda pid, *args: function(0 if pid == os.getpid() else pid, *args)
+
+
+def install(process_number: int) -> None:
+    patch(os, getpid=lambda: _PARENT_PID + process_number, getppid=lambda: _PARENT_PID, kill=_kill)
+    wrap(os, ("getpgid", "getsid", "sched_getaffinity", "sched_setaffinity"), _accept_own_pid)
+    patch(signal, raise_signal=_raise_signal, pthread_kill=_kill_thread)
+    patch(_thread, interrupt_main=_interrupt_main)
+    faulthandler.register(_STACK_SIGNAL, all_threads=True, chain=False)
