@@ -13,6 +13,8 @@ from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_M
 PLATFORM_PACKAGE = "cluster/runtime/platform/"
 # These files only report whether the system is supported.
 MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/setup/doctor.py")
+# (file, expression). A shim runs in the user's interpreter, and cannot import the platform package.
+_ALLOWED = {("cluster/external/sim/shims/faultline_shim/sqlite.py", "ctypes.CDLL")}
 
 _RELEVANT_NODES = (ast.Attribute, ast.ImportFrom, ast.Call, ast.Constant, ast.BinOp, ast.JoinedStr)
 _SYSTEM_FLAGS = ("IS_LINUX", "IS_MACOS", "IS_WINDOWS")
@@ -36,6 +38,7 @@ def platform_dependencies(source: Source) -> list[Finding]:
         for node in source.nodes
         if isinstance(node, _RELEVANT_NODES)
         for what in _dependencies(node, source.path)
+        if (source.path, what) not in _ALLOWED
     ]
 
 
