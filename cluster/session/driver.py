@@ -67,17 +67,24 @@ class LabDriver:
                 await self._changed.wait()
 
     async def wait_until_ready(self, timeout_s: float = READY_TIMEOUT_S) -> bool:
-        """Wait until all nodes are up and one of them leads.
+        """Wait until all nodes are up, one of them leads, and the workload clients have connected.
 
         On failure, return False; `describe_failure` has the reason.
         """
         reporter = self.reporter
+
+        def describe_missing() -> str:
+            if not reporter.all_ready:
+                return "not all nodes started"
+            if not reporter.has_leader:
+                return "no leader was elected"
+            ops = reporter.view.ops
+            return "not all workload clients started" if ops is None or ops.clients_starting else ""
+
         try:
-            await self.wait_until(
-                lambda: self._first_node_down() or (reporter.all_ready and reporter.has_leader), timeout_s
-            )
+            await self.wait_until(lambda: self._first_node_down() or not describe_missing(), timeout_s)
         except TimeoutError:
-            missing = "no leader was elected" if reporter.all_ready else "not all nodes started"
+            missing = describe_missing() or "the lab was not ready"
             self.failure = f"{missing} within {timeout_s:g} s"
         self._first_down = self._first_node_down()
         return not (self.failure or self._first_down)

@@ -27,6 +27,7 @@ class OperationStats:
         self.latencies_us: list[Micros] = []
         self.gaps = GapMeter()
         self.target_rate = 0
+        self.clients_starting = False
         self.write_listeners: list[Callable[[Micros], None]] = []
         self._has_succeeded: dict[str, bool] = {}  # by operation type
         self._earlier_unavailable_us = 0  # before the last `reset_gap_meter`
@@ -62,6 +63,7 @@ class OperationStats:
             p50_us=quantile(latencies_us, 0.5),
             p99_us=quantile(latencies_us, 0.99),
             rate=self.target_rate,
+            clients_starting=self.clients_starting,
             unavailable_us=self._unavailable_us(),
             longest_gap_us=self._longest_gap_us(),
             unsuccessful_types=tuple(name for name, has_succeeded in self._has_succeeded.items() if not has_succeeded),

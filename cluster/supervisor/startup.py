@@ -5,6 +5,7 @@ The remaining stages start the non-voting nodes and the workload, and send a rum
 
 from __future__ import annotations
 
+from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.workload import LEADER_TIMEOUT_US
@@ -16,6 +17,7 @@ _STAGE_TIMEOUT_US: Micros = 500 * MS
 
 def complete(lab: Lab) -> None:
     """Schedule the remaining startup stages. Each waits for its own precondition."""
+    lab.checkers.stats.clients_starting = True
     lab.tasks.create_task(_start_non_voters(lab))
     lab.tasks.create_task(_start_workload(lab))
     lab.tasks.create_task(_send_first_rumour(lab))
@@ -44,6 +46,10 @@ async def _start_workload(lab: Lab) -> None:
     lab.launcher.start_clients("started")
     await lab.event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US)
     lab.workload.set_rate(lab.workload.rate if lab.workload.enabled else 0.0)
+    while not await lab.workload.wait_for_clients():
+        continue  # the process that started the lab enforces the timeout
+    lab.checkers.stats.clients_starting = False
+    lab.event_hub.emit(lab.checkers.stats.build_event(now_us()))
 
 
 async def _send_first_rumour(lab: Lab) -> None:

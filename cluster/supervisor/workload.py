@@ -16,6 +16,7 @@ from cluster.telemetry.control import AckedWritesResult
 from cluster.telemetry.roster import find_running_leader
 
 LEADER_TIMEOUT_US: Micros = 30 * SECOND  # how long to wait for a leader to be elected
+_CLIENT_START_TIMEOUT_US: Micros = 30 * SECOND
 _READ_BACK_TIMEOUT_S = 8.0
 
 
@@ -53,6 +54,17 @@ class Workload:
         self._checkers.stats.target_rate = ceil(rate)  # only a stopped workload has the rate 0
         self._clients.set_rate(rate / max(1, len(self._fleet.clients)))
 
+    async def wait_for_clients(self) -> bool:
+        """Wait until every client has connected or exited. Return False on timeout."""
+
+        def is_starting(client: str) -> bool:
+            is_expected = self._fleet.never_started(client) or self._fleet.has_process(client)
+            return is_expected and client not in self._clients.connected
+
+        return await self._event_hub.wait_until(
+            lambda _: not any(map(is_starting, self._fleet.clients)), _CLIENT_START_TIMEOUT_US
+        )
+
     def verify_acked_writes(self) -> None:
         """Start a background task in which every client reads back its acknowledged writes.
 
@@ -64,9 +76,10 @@ class Workload:
     async def _verify(self) -> None:
         """Make the clients read back their acknowledged writes, and pass the results to the checkers.
 
-        First wait until the lab is not frozen and has a leader.
+        First wait until the clients have started, and the lab is not frozen and has a leader.
         """
         assert isinstance(self._checkers, BuiltInCheckers), "other labs override `verify_acked_writes`"
+        await self.wait_for_clients()
         while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_TIMEOUT_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
         if not await self._event_hub.wait_until(lambda view: find_running_leader(view) is not None, LEADER_TIMEOUT_US):

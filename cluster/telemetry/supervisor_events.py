@@ -213,6 +213,7 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
     unavailable_us: Micros = 0
     longest_gap_us: Micros = 0  # the longest single such period
     unsuccessful_types: tuple[str, ...] = ()  # the operation types, such as "cas", that have not succeeded yet
+    clients_starting: bool = False  # whether a new lab still waits for a workload client to connect
 
 
 class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
