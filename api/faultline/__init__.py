@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from faultline._errors import EnvironmentFailed as EnvironmentFailed
     from faultline._errors import ExpectationMissed as ExpectationMissed
     from faultline._errors import FaultlineError as FaultlineError
+    from faultline._errors import IdleFaultWarning as IdleFaultWarning
     from faultline._errors import LabStopped as LabStopped
     from faultline._errors import UsageError as UsageError
     from faultline._errors import WaitTimeout as WaitTimeout
@@ -59,7 +60,7 @@ else:  # hidden from type checkers, which would otherwise accept any misspelled 
         "_base_lab": ("CommandResult", "Endpoint", "Fault"),
         "_errors": (
             *("CommandError", "CommandFailed", "CommandRejected", "EnvironmentFailed", "ExpectationMissed"),
-            *("FaultlineError", "LabStopped", "UsageError", "WaitTimeout"),
+            *("FaultlineError", "IdleFaultWarning", "LabStopped", "UsageError", "WaitTimeout"),
         ),
         "_events": (
             *("CheckChanged", "Event", "EventsDropped", "FaultEnded", "FaultStarted", "LeaderElected", "NodeChanged"),

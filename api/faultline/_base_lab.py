@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import warnings
 import weakref
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
@@ -13,8 +14,8 @@ from types import NoneType
 from typing import ClassVar, Literal, TypeVar
 
 from faultline import _events
-from faultline._connection import Call, Connection, Message, StrPath, decode
-from faultline._errors import LabStopped, UsageError, is_deliberate
+from faultline._connection import Call, Connection, Message, StrPath, borrow_engine, copy_as_json, decode, take_engine
+from faultline._errors import IdleFaultWarning, LabStopped, UsageError, is_deliberate
 from faultline._events import Event, EventLog
 from faultline._report import Report
 
@@ -135,7 +136,8 @@ class BaseLab:
     Args:
         nodes: The number of nodes, by default 5. With `servers`, the server file sets the number instead.
         program: The command of a node that speaks the Maelstrom protocol, as for `faultline own`.
-        servers: The path of a server file, or the `[NAME=]HOST:PORT` of a server that is already running.
+        servers: The path of a server file, the `[NAME=]HOST:PORT` or URL of a server that is already running, or a
+            list of such addresses.
         workload: The client workload for `program` or `servers`, such as "broadcast". With `servers`, "none" runs no
             clients.
         rate: The workload's operations per second. With 0, it is off until a `workload` command.
@@ -148,7 +150,8 @@ class BaseLab:
         tuning: Gossip and failure detector settings of the built-in cluster, as for `--set`.
         leader_message: The message that identifies a program's leader, as `TYPE` or `TYPE.TERM_FIELD`.
         consistency: The consistency models for a program's transactions, separated by commas.
-        strict: Whether a warning about `program` or `servers` makes the verdict "violation".
+        strict: Whether a warning about `program` or `servers` makes the verdict "violation". Without
+            `finish()`, a fault that affected no traffic raises `IdleFaultWarning`.
         ready_timeout: The seconds to wait for startup. The default is 20 for the built-in cluster, 10 for each node of
             a program, and 30 for each server.
         params: Values for the `[param]` table of the server file, as for `--param`.
@@ -161,13 +164,17 @@ class BaseLab:
 
     _PUBLIC_NAME: ClassVar[str]
     _BLOCK: ClassVar[str]  # the statement that starts the lab
+    _fault_keys: ClassVar[Iterator[int]] = itertools.count()
+    # These exist once the lab has been entered. Until then it is plain data, which can be copied and pickled.
+    _engine: Connection
+    _updates: _Updates
 
     def __init__(
         self,
         *,
         nodes: int | None = None,
         program: StrPath | Sequence[StrPath] | None = None,
-        servers: StrPath | None = None,
+        servers: StrPath | Sequence[str] | None = None,
         workload: str | None = None,
         rate: float | None = None,
         seed: int | None = None,
@@ -184,30 +191,20 @@ class BaseLab:
         params: Mapping[str, object] | None = None,
         allow_external: bool = False,
     ) -> None:
-        self._options = {name: value for name, value in locals().items() if name != "self"}  # the arguments
+        arguments = {name: value for name, value in locals().items() if name != "self"}
+        self._options = copy_as_json(arguments | {"strict": bool(strict)})
         self._cwd = os.getcwd()
-        self._recording = Path(os.path.abspath(record)) if record else None
         self._was_entered = False
         self._is_stopping = False
-        self._fault_keys = itertools.count()
         self._finishing: Call[Report] | None = None
-        self._connect()
+        self._validate()
 
-    def _connect(self) -> None:
-        """Start an engine, which validates the options."""
-        self._environ = dict(os.environ)
-        updates = self._updates = _Updates()
-        self._engine = Connection("lab", updates.receive, self._cwd)
-        self._engine.exited.add_done_callback(lambda _: updates.events.close())
-        weakref.finalize(self, self._engine.close)
-        try:
-            self._engine.call(NoneType, "configure", options=self._options).wait()
-        except BaseException:
-            self._engine.close()
-            raise
+    def _validate(self) -> None:
+        with borrow_engine() as engine:
+            engine.call(NoneType, "validate_lab", options=self._options).wait()
 
     def __repr__(self) -> str:
-        state = self._updates.state
+        state = self._updates.state if self._was_entered else None
         return f"<faultline.{self._PUBLIC_NAME}{', not started' if state is None else ' ' + state.title}>"
 
     @property
@@ -223,10 +220,11 @@ class BaseLab:
     @property
     def recording(self) -> Path | None:
         """The path of the recording, if there is one. The file is complete once the lab has stopped."""
-        return self._recording
+        record = self._options["record"]
+        return Path(os.path.normpath(Path(self._cwd, record))) if record else None
 
     def _get_state(self) -> LabState:
-        if self._updates.state is None:
+        if not self._was_entered or self._updates.state is None:
             raise UsageError(
                 f"the lab has not started: use it inside `{self._BLOCK} faultline.{self._PUBLIC_NAME}(...) as lab`"
             )
@@ -248,11 +246,24 @@ class BaseLab:
     def _request_start(self) -> Call[None]:
         if self._was_entered:
             raise UsageError("a lab can be started only once: create a new one")
+        updates = self._updates = _Updates()
+        self._engine = take_engine(self._cwd)
         self._was_entered = True
-        if os.environ != self._environ:  # the lab's processes inherit the engine's environment
-            self._engine.close()
-            self._connect()
-        return self._engine.call(NoneType, "start")
+        self._engine.exited.add_done_callback(lambda _: updates.events.close())
+        weakref.finalize(self, self._engine.close)
+        return self._engine.start_lab(self._options, updates.receive)
+
+    def _request_idle_faults(self) -> Call[list[str]] | None:
+        """Request a description of each new fault that affected no traffic. Return None unless servers are running."""
+        if self._is_running and self._options["servers"] and self._updates.state:
+            return self._request(list[str], "take_idle_faults")
+        return None
+
+    def _report_idle_faults(self, descriptions: Sequence[str]) -> None:
+        if descriptions and self._options["strict"]:
+            raise IdleFaultWarning("\n".join(descriptions))
+        for description in descriptions:
+            warnings.warn(description, IdleFaultWarning, stacklevel=3)
 
     def _request_fault_end(self, key: int) -> Call[None] | None:
         """Heal the fault that `start_fault` started under `key`. Return None if the lab has stopped."""
@@ -282,4 +293,5 @@ class BaseLab:
     def _stop(self) -> None:
         """Stop the lab if it is still running, and block until its processes have exited."""
         self._is_stopping = True
-        self._engine.close()
+        if self._was_entered:
+            self._engine.close()

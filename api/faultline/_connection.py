@@ -2,6 +2,9 @@
 
 A thread reads the engine's messages, so a connection works from any thread and any event loop.
 
+A call often takes less time than starting an engine, so calls share idle engines. A lab takes one when it starts, and
+closes it when it stops.
+
 Invariants:
 - Every call ends when the engine exits.
 - The engine exits when the connection is closed or this process ends.
@@ -9,23 +12,25 @@ Invariants:
 
 from __future__ import annotations
 
+import atexit
 import itertools
 import json
+import numbers
 import os
 import subprocess
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Generic, TypeVar
 
 import msgspec
 
 from faultline import _errors
-from faultline._errors import EnvironmentFailed, LabStopped, is_deliberate
+from faultline._errors import EnvironmentFailed, LabStopped, UsageError, is_deliberate
 
 __tracebackhide__ = is_deliberate
 
@@ -37,20 +42,15 @@ _EXIT_TIMEOUT_S = 30.0
 _API_DIR = Path(__file__).resolve().parents[1]
 # The folder that contains `cluster`: in an installation, or else in a checkout.
 _PACKAGES_DIR = _API_DIR / "faultline_packages" if (_API_DIR / "faultline_packages").is_dir() else _API_DIR.parent
-# The supervisor starts first, so that both processes import their modules in parallel.
 _ENGINE_SCRIPT = """\
 import gc, sys
-packages, api, kind = sys.argv[1:]
+packages, api = sys.argv[1:]
 sys.path[:0] = [packages] if api in sys.path else [packages, api]
 gc.disable()
-if kind == "lab":
-    from cluster.processes import prestart
-    prestart.start("cluster.supervisor")
-    import faultline._engine.lab
 from faultline._engine.server import main
 gc.freeze()
 gc.enable()
-main(kind)
+main()
 """
 
 
@@ -77,28 +77,23 @@ class Call(Generic[T]):
 
 
 class Connection:
-    """A running engine. `on_update` is called in the reading thread, with each message that is not a response.
+    """A running engine. It inherits the file descriptors `inherited`.
 
     Attributes:
         exited: Resolves when the engine has exited, with a description of the exit.
     """
 
-    def __init__(
-        self,
-        kind: Literal["lab", "functions"],
-        on_update: Callable[[Message], None] = lambda update: None,
-        cwd: str | None = None,
-    ) -> None:
+    def __init__(self, inherited: Sequence[int] = ()) -> None:
         self.exited: Future[str] = Future()
-        self._exit_error = LabStopped if kind == "lab" else EnvironmentFailed
-        self._on_update = on_update
+        self._exit_error = EnvironmentFailed
+        self._on_update: Callable[[Message], None] = lambda update: None
         self._ids = itertools.count()
         self._responses: dict[int, Future[Message]] = {}
         self._write_lock = threading.RLock()
         try:
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-c", _ENGINE_SCRIPT, _PACKAGES_DIR, _API_DIR, kind],
-                cwd=cwd,
+                [sys.executable, "-P", "-c", _ENGINE_SCRIPT, _PACKAGES_DIR, _API_DIR],
+                pass_fds=inherited,
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 start_new_session=True,  # Ctrl-C interrupts only the user's code, which then closes the connection
@@ -113,6 +108,18 @@ class Connection:
     def is_usable(self) -> bool:
         """Whether the engine is running, and belongs to this process rather than to one from which it was forked."""
         return not self.exited.done()
+
+    def start_lab(self, options: Message, on_update: Callable[[Message], None]) -> Call[None]:
+        """Dedicate the engine to a lab. The reading thread calls `on_update` with each message except responses."""
+        self._exit_error = LabStopped
+        self._on_update = on_update
+        return self.call(type(None), "start", options=options)
+
+    def send_context(self, cwd: str | None) -> None:
+        """Give the engine this process's environment, and `cwd` or else this process's working directory."""
+        with suppress(FileNotFoundError):  # the directory was deleted, which matters only to relative paths
+            cwd = cwd or os.getcwd()
+        self._write(json.dumps({"cwd": cwd or "/", "environ": dict(os.environ)}))
 
     def disown(self) -> None:
         """Give up the engine after a fork. This copy of its input pipe would keep it alive if the parent is killed."""
@@ -188,6 +195,39 @@ class Connection:
 
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
+_idle_engines: list[Connection] = []
+
+
+def take_engine(cwd: str | None = None) -> Connection:
+    """Return an idle or a new engine, which the caller must close."""
+    try:
+        while not (engine := _idle_engines.pop()).is_usable:
+            pass
+    except IndexError:
+        engine = Connection()
+    engine.send_context(cwd)
+    return engine
+
+
+@contextmanager
+def borrow_engine() -> Iterator[Connection]:
+    """Yield an engine, and keep it afterwards for the next call."""
+    engine = take_engine()
+    try:
+        yield engine
+    except UsageError:
+        _idle_engines.append(engine)
+        raise
+    except BaseException:
+        engine.close()  # it may still be working
+        raise
+    _idle_engines.append(engine)
+
+
+@atexit.register
+def close_idle_engines() -> None:
+    while _idle_engines:
+        _idle_engines.pop().close()
 
 
 def _disown_connections() -> None:
@@ -198,10 +238,26 @@ def _disown_connections() -> None:
 os.register_at_fork(after_in_child=_disown_connections)
 
 
+def require_numbers(**arguments: object) -> None:
+    """Raise `TypeError` unless each argument is a number or None."""
+    for name, value in arguments.items():
+        if value is not None and not isinstance(value, numbers.Real):
+            raise TypeError(f"{name} must be a number, not {value!r}")
+
+
+def copy_as_json(arguments: Mapping[str, object]) -> Message:
+    """Return the arguments as the engine would receive them now."""
+    return dict(json.loads(json.dumps(arguments, default=_encode_argument)))
+
+
 def _encode_argument(value: object) -> object:
     match value:
         case os.PathLike():
             return os.fsdecode(value)
+        case numbers.Integral():  # such as NumPy's
+            return int(value)
+        case numbers.Real():
+            return float(value)
         case Mapping():
             return dict(value)
         case Iterable() if not isinstance(value, bytes):

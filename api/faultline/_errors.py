@@ -54,3 +54,7 @@ class CommandFailed(CommandError):
 
 class ExpectationMissed(CommandError, AssertionError):
     """The condition of an `expect` command did not hold."""
+
+
+class IdleFaultWarning(FaultlineError, UserWarning):
+    """A network fault on servers affected no traffic, so it tested nothing. A `strict` lab raises this warning."""

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import atexit
 import json
 import os
 import warnings
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, field
 from enum import Enum
+from pathlib import Path
 
-from faultline._connection import Connection, StrPath
+from faultline._connection import Connection, StrPath, borrow_engine, require_numbers
 from faultline._errors import UsageError
 from faultline._verdicts import BaseReport
 
-# A check often takes less time than starting an engine, so engines are reused.
-_idle_engines: list[Connection] = []
+_SYMLINKS_MAX = 40
 
 
 class _Initial(Enum):
@@ -60,12 +59,18 @@ def check(
         steps: The maximum number of search steps, after which the verdict is "unknown".
         strict: Whether a warning makes the verdict "violation".
     """
-    if isinstance(history, str | os.PathLike):
-        source: dict[str, object] = {"path": history, "cwd": os.getcwd()}
-    else:
-        source = {"text": _encode_records(history)}
-    engine = _take_engine()
-    try:
+    require_numbers(steps=steps)
+    with ExitStack() as stack:
+        descriptor = None
+        if isinstance(history, str | os.PathLike):
+            source: dict[str, object] = {"path": history}
+            descriptor = _find_descriptor(os.fsdecode(history))
+        else:
+            source = {"text": _encode_records(history)}
+        if descriptor == 0:  # the engine starts with its requests on that number
+            descriptor = source["stdin"] = os.dup(0)
+            stack.callback(os.close, descriptor)
+        engine = stack.enter_context(borrow_engine() if descriptor is None else closing(Connection([descriptor])))
         report, messages = engine.call(
             tuple[CheckReport, list[str]],
             "check",
@@ -73,30 +78,28 @@ def check(
             consistency=consistency,
             initial=None if initial is _Initial.UNKNOWN else json.dumps(initial),
             steps=steps,
-            strict=strict,
+            strict=bool(strict),
             **source,
         ).wait()
-    except BaseException:
-        engine.close()  # it may still be checking
-        raise
-    _idle_engines.append(engine)
     for message in messages:
         warnings.warn(message, stacklevel=2)
     return report
 
 
-def _take_engine() -> Connection:
-    with suppress(IndexError):
-        while not (engine := _idle_engines.pop()).is_usable:
-            pass
-        return engine
-    return Connection("functions")
-
-
-@atexit.register
-def close_idle_engines() -> None:
-    while _idle_engines:
-        _idle_engines.pop().close()
+def _find_descriptor(name: str) -> int | None:
+    """Return the file descriptor of this process to which a path such as /dev/stdin or /dev/fd/63 refers, if any."""
+    directories = {os.path.realpath(each) for each in ("/dev/fd", "/proc/thread-self/fd")}
+    path = Path(name)
+    for _ in range(_SYMLINKS_MAX):
+        for part in (path, *path.parents):
+            if part.name.isdecimal() and os.path.realpath(part.parent) in directories:
+                if not os.path.exists(part):
+                    raise UsageError(f"cannot read {name}: file descriptor {part.name} is not open")
+                return int(part.name)
+        if not os.path.islink(path):
+            break
+        path = path.parent / path.readlink()
+    return None
 
 
 def _encode_records(records: Iterable[Mapping[str, object]]) -> str:

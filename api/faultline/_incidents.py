@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from faultline._connection import Connection, StrPath
+from faultline._connection import Connection, StrPath, require_numbers
 from faultline._verdicts import BaseReport, Violation
 
 
@@ -22,7 +22,7 @@ class IncidentReport(BaseReport):
     """
 
     violations: tuple[Violation, ...] = field(repr=False)
-    metrics: Mapping[str, float] = field(repr=False)
+    metrics: Mapping[str, int | float] = field(repr=False)
     seed: int
     run_dir: Path
 
@@ -50,9 +50,10 @@ async def run_incident(
         UsageError: The incident is unknown, or an option is invalid.
         EnvironmentFailed: This machine cannot run the incident, for example because a package is missing.
     """
+    require_numbers(seed=seed, scale=scale)
     # The "./" keeps a relative path from being read as the name of a built-in incident.
     name = incident if isinstance(incident, str) else os.path.join(".", incident)
-    engine = Connection("functions")
+    engine = Connection()  # not a shared one, which would keep the incident's modules after they are edited
     try:
         return await engine.call(
             IncidentReport,

@@ -9,7 +9,7 @@ from types import NoneType
 from typing import Self, TypeAlias
 
 from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault
-from faultline._connection import wait_for
+from faultline._connection import require_numbers, wait_for
 from faultline._errors import LabStopped, is_deliberate
 from faultline._events import Event
 from faultline._report import Report
@@ -34,11 +34,18 @@ class Lab(BaseLab):
         try:
             await start.wait_async()
         except BaseException:
-            await self.__aexit__()
+            await self._stop_async()
             raise
         return self
 
     async def __aexit__(self, *exception: object) -> None:
+        try:
+            if not any(exception) and (idle := self._request_idle_faults()):
+                self._report_idle_faults(await idle.wait_async())
+        finally:
+            await self._stop_async()
+
+    async def _stop_async(self) -> None:
         self._is_stopping = True
         await self._engine.close_async()
 
@@ -53,6 +60,7 @@ class Lab(BaseLab):
         therefore remains the leader until it steps down or another node is elected. Raise `WaitTimeout` after `timeout`
         seconds.
         """
+        require_numbers(timeout=timeout)
         return await self._request(str, "wait_for_leader", other_than=other_than, timeout_s=timeout).wait_async()
 
     async def events(self) -> AsyncIterator[Event]:
@@ -128,8 +136,11 @@ class Lab(BaseLab):
         A violation is not an exception: assert on the report.
         """
         report = await self._request_finish().wait_async()
-        self._is_stopping = True
-        await self._engine.close_async()
+        try:
+            if report.passed and (idle := self._request_idle_faults()):
+                self._report_idle_faults(await idle.wait_async())
+        finally:
+            await self._stop_async()
         return report
 
 

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from faultline._connection import Connection, StrPath
+from faultline._connection import StrPath, borrow_engine
 from faultline._errors import UsageError
 from faultline._verdicts import BaseReport, Violation
 
@@ -78,9 +77,10 @@ def simulate(
         duration: The simulated seconds for which the workload runs.
     """
     options = {name: value for name, value in locals().items() if name != "seeds"}  # the other arguments
+    options |= {"calm": bool(calm), "gossip": bool(gossip), "bugs": bugs or ()}
     if not isinstance(seeds, range) or not seeds or seeds.step != 1 or seeds.start < 0:  # type: ignore[redundant-expr]
         raise UsageError(
             f"seeds must be a range of consecutive non-negative integers, such as range(100), not {seeds!r}"
         )
-    with closing(Connection("functions")) as engine:
+    with borrow_engine() as engine:
         return engine.call(SimulationReport, "simulate", first=seeds[0], last=seeds[-1], options=options).wait()

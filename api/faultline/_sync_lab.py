@@ -9,6 +9,7 @@ from types import NoneType
 from typing import Self
 
 from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault
+from faultline._connection import require_numbers
 from faultline._errors import LabStopped, is_deliberate
 from faultline._events import Event
 from faultline._report import Report
@@ -30,7 +31,11 @@ class SyncLab(BaseLab):
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self._stop()
+        try:
+            if not any(exception) and (idle := self._request_idle_faults()):
+                self._report_idle_faults(idle.wait())
+        finally:
+            self._stop()
 
     def leader(self) -> str:
         """Return the leader, after waiting for one if necessary."""
@@ -38,6 +43,7 @@ class SyncLab(BaseLab):
 
     def wait_for_leader(self, *, other_than: str | None = None, timeout: float = LEADER_TIMEOUT_S) -> str:
         """Wait until a node other than `other_than` is the leader, and return its name."""
+        require_numbers(timeout=timeout)
         return self._request(str, "wait_for_leader", other_than=other_than, timeout_s=timeout).wait()
 
     def events(self) -> Iterator[Event]:
@@ -84,5 +90,9 @@ class SyncLab(BaseLab):
     def finish(self) -> Report:
         """Heal all faults, run the final checks, stop the lab and return the report. Later calls return it again."""
         report = self._request_finish().wait()
-        self._stop()
+        try:
+            if report.passed and (idle := self._request_idle_faults()):
+                self._report_idle_faults(idle.wait())
+        finally:
+            self._stop()
         return report

@@ -5,17 +5,20 @@ If the test fails, the plugin keeps each lab's *recording*: the saved events, wh
 Invariants:
 - pytest loads this module in every run. Until a test requests a fixture, it imports nothing that pytest has not loaded
   already.
-- The fixtures are synchronous, so they depend on no plugin for asynchronous tests and on no event loop.
+- The fixtures are synchronous, so they depend on no plugin for asynchronous tests and on no event loop. Only a
+  project's `make_lab` that runs its own asynchronous code needs pytest-asyncio.
 - Any other fixture of the same name takes precedence.
 """
 
 from __future__ import annotations
 
+import inspect
 import os
 import shlex
 import shutil
 import sys
-from collections.abc import Generator, Iterator
+from collections.abc import AsyncIterator, Generator, Iterator
+from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -34,6 +37,7 @@ AnyLab = TypeVar("AnyLab", bound="BaseLab")
 # An attribute of a test report. xdist copies it from the workers to the process that prints the summary.
 _REPORT_ATTRIBUTE = "faultline_artifacts"
 _SCOPES = ("function", "module", "session")
+_ASYNCIO_PLUGIN = "faultline_asyncio"
 _earlier_fixtures: set[str] = set()
 
 
@@ -41,7 +45,7 @@ class _ScopeLabs:
     """The labs of one test, module or session, and the directory for their recordings and logs.
 
     Attributes:
-        shared: The labs that the fixtures have started, each with its class and options.
+        shared: The labs that the fixtures have started, each with its options.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -51,23 +55,28 @@ class _ScopeLabs:
         self.is_needed_for_failure = False
         self.has_ended = False
 
-    def add_output_paths(self, options: dict[str, Any]) -> dict[str, Any]:
-        name = f"lab{len(self.log_dirs) + 1}"
-        return options | {
-            "record": options.get("record") or self.directory / f"{name}.flt",
-            "log_dir": options.get("log_dir") or self.directory / f"{name}-logs",
-        }
-
 
 class _TestLabs:
-    """The labs that one test has used, each with its scope."""
+    """The labs that one test has used, each with its scope.
+
+    Attributes:
+        has_factory: Whether this plugin's `make_lab` was set up, alone or under a project's override.
+        is_fixture_calling: Whether `lab` or `sync_lab` is calling `make_lab`. A shared lab may replace the result.
+    """
 
     def __init__(self) -> None:
         self.scopes: dict[BaseLab, _ScopeLabs] = {}
         self.has_failed = False
+        self.has_factory = False
+        self.is_fixture_calling = False
 
-    def add(self, lab: BaseLab, scope: _ScopeLabs, log_dir: str | Path) -> None:
-        scope.log_dirs[lab] = Path(log_dir)
+    def add(self, lab: BaseLab, scope: _ScopeLabs) -> None:
+        """Add a lab that has not started, and give it default paths for its recording and logs."""
+        prefix = scope.directory / f"lab{len(scope.log_dirs) + 1}"
+        options = lab._options
+        options["record"] = options["record"] or f"{prefix}.flt"
+        options["log_dir"] = options["log_dir"] or f"{prefix}-logs"
+        scope.log_dirs[lab] = Path(options["log_dir"])
         self.scopes[lab] = scope
 
     def describe_artifacts(self) -> Iterator[str]:
@@ -80,6 +89,7 @@ class _TestLabs:
 
 
 _TEST_LABS = pytest.StashKey[_TestLabs]()
+_CUSTOM_BLOCK = pytest.StashKey[AbstractAsyncContextManager[object]]()
 _OPEN_SCOPES = pytest.StashKey[list[_ScopeLabs]]()
 
 
@@ -112,29 +122,33 @@ _faultline_session = pytest.fixture(scope="session", name="_faultline_session")(
 def make_lab(request: pytest.FixtureRequest, _faultline_function: _ScopeLabs) -> faultline.LabFactory:
     """Create faultline labs: `async with make_lab(nodes=3) as lab`. Their recordings are kept if the test fails."""
     test = request.node.stash.setdefault(_TEST_LABS, _TestLabs())
+    test.has_factory = True
 
     class RecordedLab(faultline.Lab):
-        def __init__(self, **options: Any) -> None:
-            options = _faultline_function.add_output_paths(options)
-            super().__init__(**options)
-            test.add(self, _faultline_function, options["log_dir"])
+        def _validate(self) -> None:
+            # A fixture's lab is validated when it starts. Until then, a shared lab may be using its fixed ports.
+            if not test.is_fixture_calling:
+                super()._validate()
+                test.add(self, _faultline_function)
 
     return RecordedLab
 
 
 @pytest.fixture
-def lab(request: pytest.FixtureRequest) -> Iterator[faultline.Lab]:
+def lab(request: pytest.FixtureRequest, make_lab: object) -> Iterator[faultline.Lab]:
     """A running `faultline.Lab`. Set its options with `@pytest.mark.faultline(nodes=3, scope="module")`."""
-    yield from _provide_lab(request, faultline.Lab)
+    yield from _provide_lab(request, faultline.Lab, make_lab)
 
 
 @pytest.fixture
-def sync_lab(request: pytest.FixtureRequest) -> Iterator[faultline.SyncLab]:
+def sync_lab(request: pytest.FixtureRequest, make_lab: object) -> Iterator[faultline.SyncLab]:
     """A running `faultline.SyncLab`. Set its options with `@pytest.mark.faultline(nodes=3, scope="module")`."""
-    yield from _provide_lab(request, faultline.SyncLab)
+    # A project may have chosen this fixture because its own `lab` and `make_lab` are unrelated to faultline.
+    is_related = request.node.stash.setdefault(_TEST_LABS, _TestLabs()).has_factory
+    yield from _provide_lab(request, faultline.SyncLab, make_lab if is_related else None)
 
 
-def _provide_lab(request: pytest.FixtureRequest, lab_type: type[AnyLab]) -> Iterator[AnyLab]:
+def _provide_lab(request: pytest.FixtureRequest, lab_type: type[AnyLab], factory: object) -> Iterator[AnyLab]:
     """Yield the scope's running lab that has the test's options, or start one. Heal a shared lab after the test."""
     __tracebackhide__ = True
     options = _read_markers(request.node)
@@ -145,22 +159,62 @@ def _provide_lab(request: pytest.FixtureRequest, lab_type: type[AnyLab]) -> Iter
         )
     scope: _ScopeLabs = request.getfixturevalue(f"_faultline_{scope_name}")
     test = request.node.stash.setdefault(_TEST_LABS, _TestLabs())
+    made = None
+    if callable(factory):
+        test.is_fixture_calling = True
+        try:
+            made = factory(**options)
+        finally:
+            test.is_fixture_calling = False
+        if not _is_plain_lab(made):
+            yield _enter_custom_block(request, made, scope_name)
+            return
+        options = dict(made._options)
     candidates = (each for used, each in scope.shared if used == options and each._is_running)
     running = next((each for each in candidates if isinstance(each, lab_type)), None)
     if running is None:
-        complete_options = scope.add_output_paths(options)
-        running = lab_type(**complete_options)
-        test.add(running, scope, complete_options["log_dir"])
+        running = made if isinstance(made, lab_type) else lab_type(**options)
+        test.add(running, scope)
         running._start()
         scope.shared.append((options, running))
     test.scopes[running] = scope
     yield running
-    if scope_name != "function" and running._is_running:
+    if scope_name == "function":
+        running._stop()
+    elif running._is_running:
         try:
             running._request(type(None), "heal").wait()
+            if idle := running._request_idle_faults():
+                idle.wait()  # the next test is not responsible for them
         except BaseException:
             running._stop()  # the next test starts a new lab
             raise
+
+
+def _is_plain_lab(made: object) -> bool:
+    return all(getattr(type(made), name, None) is getattr(faultline.Lab, name) for name in ("__aenter__", "__aexit__"))
+
+
+def _enter_custom_block(request: pytest.FixtureRequest, made: object, scope_name: str) -> Any:
+    """Enter the asynchronous context manager that a project's `make_lab` returned, in the test's event loop."""
+    __tracebackhide__ = True
+    problem = f"the `make_lab` fixture created a {type(made).__name__}"
+    if not isinstance(made, AbstractAsyncContextManager):
+        raise faultline.UsageError(f"{problem}: return a faultline.Lab, or rename that fixture")
+    has_asyncio = request.config.pluginmanager.has_plugin(_ASYNCIO_PLUGIN)
+    if request.fixturename != "lab" or scope_name != "function" or not has_asyncio:
+        raise faultline.UsageError(f"{problem}, which needs pytest-asyncio and the `lab` fixture without a scope")
+    if isinstance(made, faultline.Lab):
+        request.node.stash[_TEST_LABS].add(made, request.getfixturevalue("_faultline_function"))
+    request.node.stash[_CUSTOM_BLOCK] = made
+    return request.getfixturevalue("_faultline_block")
+
+
+async def _faultline_block(request: pytest.FixtureRequest) -> AsyncIterator[object]:
+    block = request.node.stash[_CUSTOM_BLOCK]
+    del request.node.stash[_CUSTOM_BLOCK]
+    async with block as running:
+        yield running
 
 
 def _read_markers(item: pytest.Item) -> dict[str, Any]:
@@ -176,6 +230,13 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line(
         "markers", "faultline(scope='function', **options): options for the fixtures `lab` and `sync_lab`"
     )
+    plugin = sys.modules.get("pytest_asyncio.plugin")
+    if plugin is not None and config.pluginmanager.is_registered(plugin):
+        # Versions before 0.24 have no `loop_scope`, and always use the test's loop.
+        scope = {"loop_scope": "function"} if "loop_scope" in inspect.signature(plugin.fixture).parameters else {}
+        fixtures = ModuleType(_ASYNCIO_PLUGIN)
+        vars(fixtures)["_faultline_block"] = plugin.fixture(**scope)(_faultline_block)
+        config.pluginmanager.register(fixtures)
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
@@ -191,6 +252,14 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 def __dir__() -> list[str]:
     """List the names among which pytest looks for this module's fixtures."""
     return [name for name in globals() if name not in _earlier_fixtures & {"lab", "sync_lab", "make_lab"}]
+
+
+@pytest.hookimpl(trylast=True)  # after the test function, and only if that passed
+def pytest_runtest_call(item: pytest.Item) -> None:
+    __tracebackhide__ = True
+    for each in item.stash.get(_TEST_LABS, _TestLabs()).scopes:
+        if idle := each._request_idle_faults():
+            each._report_idle_faults(idle.wait())
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # outermost, to see the outcome after `xfail` has been applied

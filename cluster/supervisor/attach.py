@@ -110,7 +110,7 @@ class PendingEvents:
         if kind is not None:
             older = self._periodic.get(kind)
             if coalesce and older is not None:
-                self._events.pop(older, None)
+                event = _merge_periodic(self._events.pop(older, None), event)
             self._periodic[kind] = self._next_sequence
         elif len(self._events) + self._links // _LINKS_PER_EVENT >= self._capacity:
             return False
@@ -125,6 +125,13 @@ class PendingEvents:
         taken = tuple(self._events.pop(number) for number in numbers)
         self._links -= sum(map(_count_plan_links, taken))
         return taken
+
+
+def _merge_periodic(older: Event | None, newer: Event) -> Event:
+    """Return `newer`, with the data that only the replaced event has."""
+    if isinstance(older, TrafficCounted) and isinstance(newer, TrafficCounted):
+        return replace(newer, effective_faults=tuple(sorted({*older.effective_faults, *newer.effective_faults})))
+    return newer
 
 
 def _count_plan_links(event: Event) -> int:

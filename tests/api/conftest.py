@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from faultline._histories import close_idle_engines
+from faultline._connection import close_idle_engines
 from tests.api.projects import Project
 
 

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 import faultline
-from faultline._connection import Call
+from faultline._connection import Call, close_idle_engines
 from tests.api.projects import EXAMPLES, assert_nothing_left, processes_of
 from tui.cli import run
 
@@ -162,6 +162,8 @@ def test_simulate_saves_a_programs_failure(tmp_path, runtime):
     (failure,) = report.failures
     assert (report.verdict, failure.seed, failure.repro.parent) == ("violation", 0, tmp_path)
     assert failure.repro.is_file()
+    assert len(processes_of(runtime)) == 1
+    close_idle_engines()
     assert_nothing_left(runtime)
 
 
@@ -210,6 +212,7 @@ async def test_broken_incident_has_violations(tmp_path, runtime):
     report = await faultline.run_incident("retry-double-charge", seed=7, runs_dir=tmp_path)
     assert (report.verdict, report.seed, report.run_dir.parent) == ("violation", 7, tmp_path)
     assert report.violations
+    assert repr(report.metrics) == repr(report.details["metrics"])  # integers stay integers
     assert report.details == json.loads((report.run_dir / "verdict.json").read_text())["outcome"]
     assert_nothing_left(runtime)
 

@@ -14,7 +14,7 @@ import pytest
 
 import faultline
 from cluster.core import errors
-from faultline._engine.lab import EngineLab
+from faultline._engine.options import validate_lab
 from tests.api.projects import EXAMPLES, assert_nothing_left, find_process, processes_of, run_directories
 from tests.programs import needs
 
@@ -271,6 +271,11 @@ def test_running_server_is_reached_through_its_proxy():
             assert (endpoint.pid, endpoint.data_dir, endpoint.log) == (None, None, None)
             lab.run("latency client>db 1s")
             lab.heal()
+            with pytest.raises(faultline.CommandRejected) as rejected, lab.fault("pause db"):
+                pass
+            assert rejected.value.command == "pause db"
+            assert "n1" not in str(rejected.value)
+            assert lab.finish().verdict == "vacuous"
 
 
 @pytest.mark.parametrize(
@@ -301,24 +306,22 @@ def test_running_server_is_reached_through_its_proxy():
     ],
     ids=lambda options: "-".join(options),
 )
-async def test_invalid_options_are_rejected(options):
+def test_invalid_options_are_rejected(options):
     defaults = dict.fromkeys(inspect.signature(faultline.Lab).parameters)
-    await EngineLab(print).configure(defaults)
+    validate_lab(defaults)
     with pytest.raises((errors.UsageError, faultline.UsageError)):
-        await EngineLab(print).configure(json.loads(json.dumps(defaults | options, default=str)))
+        validate_lab(json.loads(json.dumps(defaults | options, default=str)))
 
 
-def test_constructor_rejects_an_invalid_option_and_leaves_no_process(runtime):
+def test_unstarted_labs_share_one_process_with_the_functions(runtime):
+    faultline.check([])
+    (engine,) = processes_of(runtime)
     with pytest.raises(faultline.UsageError, match="no_such_bug"):
         faultline.Lab(bugs={"no_such_bug"})
-    assert processes_of(runtime) == []
-
-
-def test_lab_that_is_never_entered_leaves_no_process(runtime):
-    lab = faultline.SyncLab()
-    assert repr(lab) == "<faultline.SyncLab, not started>"
-    del lab
-    assert processes_of(runtime) == []
+    labs = [faultline.SyncLab() for _ in range(5)]
+    faultline.simulate(seeds=range(1), steps=100)
+    assert repr(labs[0]) == "<faultline.SyncLab, not started>"
+    assert processes_of(runtime) == [engine]
 
 
 def test_sync_lab_has_the_methods_of_lab():
@@ -372,3 +375,31 @@ def test_external_address_needs_permission():
     with pytest.raises(faultline.UsageError, match="not a loopback address"):
         faultline.SyncLab(servers="db=db.invalid:5432")
     assert "not started" in repr(faultline.SyncLab(servers="db=db.invalid:5432", allow_external=True))
+
+
+@pytest.mark.exhaustive
+def test_idle_fault_between_servers_names_the_command_for_clients(tmp_path):
+    (tmp_path / "db.toml").write_text("""
+        [server.db]
+        count = 2
+        ports = ["client"]
+        proxied = ["client"]
+        command = ["{python}", "-m", "http.server", "--bind", "127.0.0.1", "--directory", "{data}", "{client}"]
+    """)
+    advice = {
+        "latency db2 5s": "latency client>db2 5s",
+        "latency all 1s": "latency client>db1 1s",
+        "isolate db2": "partition client | db2",
+        "reject db1 | db2": "reject client | db1",
+    }
+
+    def inject():
+        with faultline.SyncLab(servers=tmp_path / "db.toml", ready_timeout=100) as lab:
+            for command in (*advice, "pause db1"):
+                with lab.fault(command):
+                    pass
+
+    with pytest.warns(faultline.IdleFaultWarning) as caught:
+        inject()
+    assert [str(each.message).split("'")[1] for each in caught] == list(advice.values())
+    assert {each.filename for each in caught} == {__file__}

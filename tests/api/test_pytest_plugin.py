@@ -144,3 +144,50 @@ def test_projects_own_fixtures_take_precedence(project, source):
     if source == "earlier plugin":
         command.insert(2, "-pown_fixtures")
     project.run(*command)
+
+
+SERVER_TESTS = """
+    import functools, socket
+    import pytest
+
+    pytestmark = pytest.mark.faultline(scope="module")
+
+    @pytest.fixture(scope="module")
+    def addresses():
+        with socket.create_server(("127.0.0.1", 0)) as db, socket.create_server(("127.0.0.1", 0)) as cache:
+            yield [f"db=127.0.0.1:{db.getsockname()[1]}", f"cache=127.0.0.1:{cache.getsockname()[1]}"]
+
+    @pytest.fixture
+    def make_lab(make_lab, addresses):
+        return functools.partial(make_lab, servers=addresses)
+
+    def test_reaches_the_application(sync_lab):
+        assert sync_lab.nodes == ("db", "cache")
+        print("PORT", sync_lab.endpoints["cache"].proxy_port)
+        with sync_lab.fault("reject client | cache"), pytest.raises(ConnectionError):
+            with socket.create_connection(("127.0.0.1", sync_lab.endpoints["cache"].proxy_port)) as connection:
+                connection.recv(1)
+
+    def test_misses_the_proxy(sync_lab):
+        with sync_lab.fault("reject client | cache"):
+            pass
+
+    def test_injects_nothing(sync_lab):
+        pass
+
+    @pytest.mark.faultline(strict=True, scope="function")
+    def test_strict(sync_lab):
+        sync_lab.run("latency client>db 5s")
+"""
+
+
+@pytest.mark.exhaustive
+def test_fault_that_misses_the_application_is_reported_for_its_own_test(project, runtime):
+    project.write("test_it.py", SERVER_TESTS)
+    output = project.run(*project.pytest_command("-s", "-Walways::faultline.IdleFaultWarning"), code=1)
+    assert "1 failed, 3 passed, 1 warning in" in output
+    failure, warning = output.split("warnings summary")
+    assert "IdleFaultWarning: fault #1 (latency client > db 5s)" in failure
+    assert "test_misses_the_proxy" in warning
+    assert f'lab.endpoints["cache"].proxy_port is {output.split("PORT")[1].split()[0]}' in warning
+    assert_nothing_left(runtime)

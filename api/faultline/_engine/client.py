@@ -21,6 +21,7 @@ from cluster.session.live import LiveSession
 from cluster.telemetry import traffic
 from cluster.telemetry.events import CommandDone, Event, FaultPlanApplied
 from cluster.telemetry.view import ClusterView
+from faultline._engine.idle_faults import IdleServerFaults
 from faultline._errors import EnvironmentFailed, LabStopped, UsageError
 
 _EXIT_TIMEOUT_S = 6.0
@@ -38,6 +39,7 @@ class LabClient(LabDriver):
         self._on_batch = on_batch
         self._responses: dict[int, CommandDone | None] = {}  # by request number; None until the response arrives
         self._applied_plans: dict[NodeId, int] = {}
+        self.idle_faults = IdleServerFaults()
         self.receiver = asyncio.create_task(self.receive_events())
         self.receiver.add_done_callback(lambda _: self.wake_waiters())
 
@@ -53,6 +55,8 @@ class LabClient(LabDriver):
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
         self._on_batch(batch)
         for event in batch:
+            if self.view.servers:
+                self.idle_faults.record(event)
             if isinstance(event, FaultPlanApplied):
                 self._applied_plans[event.node] = event.version
             elif isinstance(event, CommandDone) and self._is_awaited(event):

@@ -42,7 +42,7 @@ class _WarningObserver(CheckObserver):
 def check(
     *,
     path: str | None = None,
-    cwd: str = "",
+    stdin: int = 0,
     text: str = "",
     workload: str | None,
     consistency: str | None,
@@ -50,7 +50,10 @@ def check(
     steps: int | None,
     strict: bool,
 ) -> tuple[CheckReport, list[str]]:
-    """Check the file `path`, or else `text`. Return the report, and the warnings about the file. `initial` is JSON."""
+    """Check the file `path`, or else `text`. Return the report, and the warnings about the file.
+
+    `stdin` is the file descriptor to which /dev/stdin must refer. `initial` is JSON.
+    """
     steps = STEPS_MAX if steps is None else steps
     if steps < 1:
         raise UsageError(f"steps must be at least 1, not {steps}")
@@ -65,7 +68,7 @@ def check(
     if path is None:
         report = check_text(text, options, observer)
     else:
-        os.chdir(cwd)
+        os.dup2(stdin, 0)
         report = check_file("./-" if path == "-" else path, options, observer)
     if isinstance(report, RegisterReport):
         return _convert_registers(path or "history", report), observer.messages

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from cluster.clock.monotonic import now_us
 from cluster.commands import display_command, model, parse
 from cluster.commands.words import ParseError, did_you_mean
 from cluster.core.types import SECOND
@@ -20,7 +21,6 @@ from cluster.session.driver import READY_TIMEOUT_S
 from cluster.session.journal import check_recording_path
 from cluster.session.live import LiveSession
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.events import CommandDone
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import ServerInfo
@@ -35,6 +35,7 @@ from faultline._errors import (
     CommandRejected,
     EnvironmentFailed,
     ExpectationMissed,
+    LabStopped,
     UsageError,
     WaitTimeout,
 )
@@ -67,15 +68,13 @@ class EngineLab:
 
     # ---- start and end ----------------------------------------------------------------------------------------------
 
-    async def configure(self, options: Mapping[str, object]) -> None:
+    async def start(self, options: Mapping[str, object]) -> None:
         parsed = convert_options(options, LabOptions)
         self._spec = parsed.build_spec()
         user_nodes = self._spec.user_nodes
         self._ready_timeout_s = (
             user_nodes.init_timeout_us / SECOND if user_nodes else parsed.ready_timeout or READY_TIMEOUT_S
         )
-
-    async def start(self) -> None:
         try:
             self._prepare_output_paths()
             session = await LiveSession.open(self._spec, "python")
@@ -176,7 +175,7 @@ class EngineLab:
         parsed = parse(command, client.view.dialect)
         if isinstance(parsed, model.Keep):
             raise UsageError("'keep' is not available in Python: a lab always stops at the end of its block")
-        result = _result_or_raise(await client.execute(command))
+        result = await _execute(client, command, command)
         if isinstance(parsed, _CHANGES_FAULTS):
             await _wait_until_applied(client, command)
         return result
@@ -190,9 +189,10 @@ class EngineLab:
             parsed = parse(command, client.view.dialect)
             if not isinstance(parsed, model.ExpiringCommand):
                 raise UsageError(f"{command[:80]!r} is not a fault that can be healed: pass it to `lab.run` instead")
+            text = command
             if isinstance(parsed, model.Pause) and not parsed.for_us:  # it would end after ten seconds
-                command = replace(parsed, for_us=model.FAULT_DEFAULT_US).canonical()
-            fault_id = _result_or_raise(await client.execute(command)).fault_id or 0
+                text = replace(parsed, for_us=model.FAULT_DEFAULT_US).canonical()
+            fault_id = (await _execute(client, text, command)).fault_id or 0
         finally:
             if not started.cancelled():
                 started.set_result(fault_id)
@@ -204,6 +204,22 @@ class EngineLab:
         if fault_id in self._client.view.faults:
             with suppress(CommandRejected):  # the fault has just expired
                 await self.run(f"heal {fault_id}")
+
+    async def take_idle_faults(self) -> list[str]:
+        """Describe the faults since the previous call that affected no traffic. This also works after `finish`."""
+        client = self._started_client
+        assert client is not None
+        requested_us = now_us()
+
+        def is_decided() -> bool:
+            return not client.idle_faults.find() or client.view.traffic.counts.at_us > requested_us
+
+        try:
+            if not self._is_stopping:
+                await _wait(client, is_decided, _APPLY_TIMEOUT_S, "the proxies did not report their traffic")
+        except LabStopped:
+            return []  # the last counters are missing
+        return client.idle_faults.take_descriptions(client.view)
 
     async def heal(self) -> None:
         client = self._client
@@ -244,11 +260,14 @@ class EngineLab:
         return await self.run(text)
 
 
-def _result_or_raise(response: CommandDone) -> CommandResult:
-    result = response.result
+async def _execute(client: LabClient, text: str, typed: str) -> CommandResult:
+    """Run the command `text`. An error names it as the user `typed` it."""
+    result = (await client.execute(text)).result
+    quotes_data = isinstance(parse(text, client.view.dialect), model.Put | model.Get)
+    detail = result.detail if quotes_data else name_servers(client.view, result.detail)
     if not result.outcome.succeeded:
-        raise _ERRORS.get(result.outcome, CommandFailed)(response.text, result.detail)
-    return CommandResult(result.detail, result.value, result.fault or None)
+        raise _ERRORS.get(result.outcome, CommandFailed)(typed, detail)
+    return CommandResult(detail, result.value, result.fault or None)
 
 
 async def _wait(client: LabClient, condition: Callable[[], object], timeout_s: float, failure: str) -> None:

@@ -33,7 +33,7 @@ class LabOptions:
 
     nodes: int | None
     program: str | Sequence[str] | None
-    servers: str | None
+    servers: str | Sequence[str] | None
     workload: str | None
     rate: float | None
     seed: int | None
@@ -42,7 +42,7 @@ class LabOptions:
     voters: int | None
     profile: str | None
     bugs: str | Sequence[str] | None
-    tuning: Mapping[str, str | int | float] | None
+    tuning: Mapping[str, object] | None
     leader_message: str | None
     consistency: str | None
     strict: bool | None
@@ -126,13 +126,13 @@ class LabOptions:
             ),
         )
 
-    def _build_server_spec(self, path: str) -> LabSpec:
+    def _build_server_spec(self, source: str | Sequence[str]) -> LabSpec:
         from cluster.external.lab.options import user_python_path
         from cluster.session.server_spec import build_server_spec
 
         self._reject_other_options("a server file", "servers", "workload", "strict", "params", "allow_external")
         return build_server_spec(
-            path,
+            source,
             workload=self.workload,
             params=self.params,
             allow_external=bool(self.allow_external),
@@ -145,10 +145,15 @@ class LabOptions:
         )
 
 
+def validate_lab(options: Mapping[str, object]) -> None:
+    convert_options(options, LabOptions).build_spec()
+
+
 def convert_options(options: Mapping[str, object], options_type: type[T]) -> T:
     """Convert the arguments of a request. Raise `UsageError` if one has the wrong type."""
+    whole = {name: int(value) for name, value in options.items() if isinstance(value, float) and value.is_integer()}
     try:
-        return msgspec.convert(options, options_type)
+        return msgspec.convert({**options, **whole}, options_type)
     except msgspec.ValidationError as error:
         raise UsageError(f"invalid argument: {str(error).replace('`$.', '`')}") from None
 
@@ -175,7 +180,7 @@ def as_names(names: str | Sequence[str]) -> Sequence[str]:
     return (names,) if isinstance(names, str) else names
 
 
-def parse_tuning(tuning: Mapping[str, str | float] | None) -> tuple[TuningChange, ...]:
+def parse_tuning(tuning: Mapping[str, object] | None) -> tuple[TuningChange, ...]:
     return tuple(parse_assignment(f"{name}={value}") for name, value in (tuning or {}).items())
 
 

@@ -2,6 +2,7 @@
 
 Both are JSON lines:
 - A request is `{"id": 1, "method": "run", "arguments": {…}}`. An empty line asks the engine to exit.
+- `{"cwd": …, "environ": {…}}` sets the context of the requests that follow, and has no response.
 - A response is `{"id": 1, "result": …}` or `{"id": 1, "error": CLASS, "arguments": […]}`.
 - A message without an `id` is an update from a lab.
 
@@ -14,6 +15,7 @@ import asyncio
 import json
 import os
 import signal
+import tempfile
 import threading
 import traceback
 from collections.abc import Iterator, Mapping
@@ -25,11 +27,17 @@ from typing import Any
 import msgspec
 
 from cluster.core import errors
+from cluster.processes import prestart
 from faultline import _errors
 
 Request = dict[str, Any]
 
-_MODULE_BY_FUNCTION = {"check": "histories", "simulate": "simulation", "run_incident": "incidents"}
+_MODULE_BY_FUNCTION = {
+    "check": "histories",
+    "simulate": "simulation",
+    "run_incident": "incidents",
+    "validate_lab": "options",
+}
 
 
 class _Channel:
@@ -86,16 +94,29 @@ def _convert_error(error: Exception) -> _errors.FaultlineError:
             return _errors.EnvironmentFailed(f"internal error:\n{''.join(traceback.format_exception(error))}")
 
 
-def _serve_functions(channel: _Channel) -> None:
-    """Run one function at a time, in the main thread, where it can be interrupted."""
+def _serve(channel: _Channel) -> None:
+    """Run one function at a time, in the main thread, where it can be interrupted. After "start", serve that lab."""
     while request := channel.requests.get():
-        with channel.respond(request) as response:
-            module = import_module(f"faultline._engine.{_MODULE_BY_FUNCTION[request['method']]}")
-            response["result"] = getattr(module, request["method"])(**request["arguments"])
+        if "environ" in request:
+            _set_context(**request)
+        elif request["method"] == "start":
+            asyncio.run(_serve_lab(channel, request))
+        else:
+            with channel.respond(request) as response:
+                module = import_module(f"faultline._engine.{_MODULE_BY_FUNCTION[request['method']]}")
+                response["result"] = getattr(module, request["method"])(**request["arguments"])
 
 
-async def _serve_lab(channel: _Channel) -> None:
+def _set_context(cwd: str, environ: Mapping[str, str]) -> None:
+    os.chdir(cwd if os.access(cwd, os.X_OK) else "/")
+    os.environ.clear()
+    os.environ.update(environ)
+    tempfile.tempdir = None  # it caches TMPDIR
+
+
+async def _serve_lab(channel: _Channel, start: Request) -> None:
     """Run the methods of one `EngineLab` concurrently. They start in the order of their requests."""
+    prestart.start("cluster.supervisor")  # first, so that both processes import their modules in parallel
     from faultline._engine.lab import EngineLab
 
     async def handle(request: Request) -> None:
@@ -105,6 +126,7 @@ async def _serve_lab(channel: _Channel) -> None:
     lab = EngineLab(channel.send)
     try:
         async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(handle(start))
             while request := await asyncio.to_thread(channel.requests.get):
                 tasks.create_task(handle(request))
     finally:
@@ -112,15 +134,12 @@ async def _serve_lab(channel: _Channel) -> None:
         await lab.stop()
 
 
-def main(kind: str) -> None:
-    """Serve a "lab", or the "functions" such as `check`, until the input ends."""
+def main() -> None:
+    """Serve requests until the input ends."""
     signal.signal(signal.SIGINT, signal.default_int_handler)  # the user's process may ignore it
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
     channel = _Channel()
     with suppress(KeyboardInterrupt):
         threading.Thread(target=channel.read_requests, daemon=True).start()
-        if kind == "lab":
-            asyncio.run(_serve_lab(channel))
-        else:
-            _serve_functions(channel)
+        _serve(channel)
     channel.close()

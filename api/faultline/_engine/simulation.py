@@ -44,10 +44,10 @@ class _Options:
     steps: int | None
     faults: str | Sequence[str] | None
     bugs: str | Sequence[str]
-    tuning: Mapping[str, str | int | float] | None
+    tuning: Mapping[str, object] | None
     calm: bool
     gossip: bool
-    stop_after: int
+    stop_after: int | bool
     repro_dir: str | None
     program: str | Sequence[str] | None
     workload: str | None

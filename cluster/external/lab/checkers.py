@@ -302,8 +302,8 @@ class UserNodeCheckers(Checkers):
             return "" if number is None else f"partition #{number} {effect}"
         if self._servers and self._partitions.has_partitions:
             return (
-                "no connection between servers passed through a proxy; configure the servers to advertise their "
-                "{PORT.proxy} ports"
+                "no connection between servers passed through a proxy; to affect an application, write "
+                "'partition client | SERVER'; servers that connect to each other must use {PORT.proxy} ports"
             )
         return ""
 

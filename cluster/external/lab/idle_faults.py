@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
+
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT
 from cluster.faults.fault_table import ActiveFault
@@ -9,6 +12,21 @@ from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.traffic import LINKS_MAX, LinkTraffic, TrafficCounted
 
 CLIENT_ADVICE = "clients must connect to a proxy port and use it during the fault"
+_TARGET_WORD = re.compile(r"n[0-9].*|all|\*.*|[|<>-]+")
+
+
+def suggest_client_fault(text: str, servers: Sequence[str]) -> str:
+    """Explain how to apply the command `text`, a fault between `servers`, to an application's connections."""
+    verb, *words = display_command(text).split()
+    arguments = [word for word in words if not _TARGET_WORD.fullmatch(word)]
+    server = servers[0] if servers else "n1"
+    if verb == "isolate":
+        command = f"partition {CLIENT} | {server}"
+    elif "|" in words:
+        command = f"{verb} {CLIENT} | {server}"
+    else:
+        command = f"{verb} {CLIENT}>{server}"
+    return f"to affect an application, write '{' '.join([command, *arguments])}'"
 
 
 class IdleFaults:
@@ -72,4 +90,4 @@ class IdleFaults:
         subject = f"fault #{fault.id} ({display_command(fault.text)})"
         if CLIENT in fault.targets:
             return f"{subject} affected no traffic; {CLIENT_ADVICE}"
-        return f"{subject} affected no traffic between servers; to affect an application, name the target 'client'"
+        return f"{subject} affected no traffic between servers; {suggest_client_fault(fault.text, fault.targets)}"

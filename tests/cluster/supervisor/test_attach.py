@@ -31,6 +31,7 @@ from cluster.telemetry.control import (
     Welcome,
 )
 from cluster.telemetry.events import AttachmentChanged, CommandDone, Event, FaultPlanChanged, LabClosed, SupervisorTick
+from cluster.telemetry.traffic import TrafficCounted
 from tests.cluster.telemetry.sample_events import opened, ops, process, state
 
 
@@ -113,6 +114,13 @@ def test_periodic_events_are_coalesced_to_the_newest() -> None:
     for event in events:
         pending.add(event, coalesce=True)
     assert pending.take(99) == (events[1], events[3], events[4], events[6], events[7])
+
+
+def test_coalesced_traffic_keeps_the_effective_faults() -> None:
+    pending = PendingEvents()
+    pending.add(TrafficCounted(1, effective_faults=(7,)), coalesce=True)
+    pending.add(TrafficCounted(2, effective_faults=(8,)), coalesce=True)
+    assert pending.take(9) == (TrafficCounted(2, effective_faults=(7, 8)),)
 
 
 def test_sent_event_is_not_coalesced() -> None:
