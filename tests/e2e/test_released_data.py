@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import json
 import re
+import socket
 from pathlib import Path
 
 import pytest
 
+from cluster.external.server_file.loading import load_server_file
+from tests.cluster.node.lab import free_ports
 from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover
 from tests.programs import needs
-from tests.released.samples import SECOND, THIRD, copied, unpacked
+from tests.released.samples import FOURTH, SECOND, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -80,6 +83,46 @@ def test_released_server_file_passes(name, servers, runtime):
 
 
 @pytest.mark.exhaustive
+@needs("redis-server")
+def test_released_server_file_with_parameters_passes(runtime):
+    arguments = (copied(FOURTH / "servers.toml", runtime), "--param", "fsync=everysec", "--headless", "--json")
+    done = run_own(runtime, until_successes(100), *arguments, XDG_STATE_HOME=str(runtime / "state"))
+    assert json.loads(done.stdout)["verdict"] == "pass", done.stdout
+
+
+@pytest.mark.slow  # its faults last as little as 500 ms, so it needs an idle machine
+@needs("redis-server")
+def test_released_server_script_runs(runtime):
+    script = copied(FOURTH / "servers-script.txt", runtime)
+    options = ("--param", "fsync=everysec", "--headless", "--for", "8s", "--script", script, "--json")
+    done = faultline(runtime, "own", copied(FOURTH / "servers.toml", runtime), *options, XDG_STATE_HOME=str(runtime))
+    report = json.loads(done.stdout)
+    assert (len(report["servers"]), [line["outcome"] for line in report["script"]]) == (2, ["done"] * 5)
+    assert report["verdict"] == "pass"
+
+
+@pytest.mark.exhaustive
+def test_released_file_attaches_to_a_running_server(runtime):
+    file = copied(FOURTH / "attached.toml", runtime)
+    assert load_server_file(file, ["lin-kv"]).servers[0].proxy_port == 26392
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        (port,) = free_ports(1)
+        params = ("--param", f"address=127.0.0.1:{server.getsockname()[1]}", "--param", f"port={port}")
+        done = faultline(
+            runtime, "own", file, *params, "--headless", "--for", "1s", "--json", XDG_STATE_HOME=str(runtime)
+        )
+    report = json.loads(done.stdout)
+    assert (len(report["servers"]), report["verdict"]) == (1, "pass")
+    assert str(port) in json.dumps(report["servers"])
+
+
+@pytest.mark.exhaustive
+def test_released_pack_with_causes_is_valid(runtime):
+    done = faultline(runtime, "validate", str(unpacked("cause-pack.tar.gz", runtime, FOURTH) / "cause-pack"))
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.exhaustive
 def test_released_pack_is_valid_and_its_runs_are_verified(runtime):
     pack = str(unpacked("incident-pack.tar.gz", runtime, THIRD) / "incident-pack")
     unpacked("runs-1-pack.tar.gz", runtime, THIRD)
@@ -100,8 +143,11 @@ def test_released_settings_locate_released_pack(runtime):
 
 
 @pytest.mark.exhaustive
-def test_released_pack_fails_when_broken_and_passes_when_fixed(runtime):
-    pack = unpacked("incident-pack.tar.gz", runtime, THIRD) / "incident-pack"
+@pytest.mark.parametrize(
+    ("release", "name"), [(THIRD, "incident-pack"), pytest.param(FOURTH, "cause-pack", marks=pytest.mark.slow)]
+)
+def test_released_pack_fails_when_broken_and_passes_when_fixed(release, name, runtime):
+    pack = unpacked(f"{name}.tar.gz", runtime, release) / name
     done = faultline(runtime, "pair", str(pack), "--json", XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
@@ -128,6 +174,18 @@ def test_released_drill_script_gets_full_score(release, expected_verbs, runtime)
     assert verbs == expected_verbs.split()
     assert drill["score"]["recovered"] is True
     assert drill["score"]["total"] == 100
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_released_drill_script_with_rollback_keeps_its_score(runtime):
+    pack = str(unpacked("cause-pack.tar.gz", runtime, FOURTH) / "cause-pack")
+    script = copied(FOURTH / "drill-script.txt", runtime)
+    arguments = (pack, "--cause", "short_timeout", "--seed", "7", "--level", "3", "--script", script, "--json")
+    done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 1, done.stderr  # the diagnosis has no detail
+    drill = json.loads(done.stdout)
+    assert (len(drill["log"]["deeds"]), drill["score"]["total"]) == (9, 83)
 
 
 @pytest.mark.exhaustive

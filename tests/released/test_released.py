@@ -10,7 +10,7 @@ import pytest
 from cluster.commands import model, parse_script
 from scenarios.drill import effects
 from scenarios.verdict.verdicts import last_runs
-from tests.released.samples import FIRST, SECOND, THIRD, copied, unpacked
+from tests.released.samples import FIRST, FOURTH, SECOND, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
@@ -44,6 +44,7 @@ def run_json(capsys):
         (THIRD / "recording-1-tune.flt", 36, 14),
         (THIRD / "recording-1-tune-messages.flt", 12, 6),
         (THIRD / "recording-1-servers.flt", 34, 6),
+        (FOURTH / "recording-1-servers.flt", 219, 32),
     ],
     ids=sample_id,
 )
@@ -100,16 +101,18 @@ def test_recording_has_chapters(sample, starts_s, leaderless_ms, tmp_path, run_j
 
 
 @pytest.mark.parametrize(
-    ("name", "events", "tuning_changes"),
+    ("sample", "events", "tuning_changes"),
     [
-        ("recording-1-tune.flt", 326, 2),
-        ("recording-1-tune-messages.flt", 139, 1),
-        ("recording-1-own.flt", 415, 0),
-        ("recording-1-servers.flt", 133, 0),
+        (THIRD / "recording-1-tune.flt", 326, 2),
+        (THIRD / "recording-1-tune-messages.flt", 139, 1),
+        (THIRD / "recording-1-own.flt", 415, 0),
+        (THIRD / "recording-1-servers.flt", 133, 0),
+        (FOURTH / "recording-1-servers.flt", 176, 0),
     ],
+    ids=sample_id,
 )
-def test_every_kind_of_recording_is_exported_whole(name, events, tuning_changes, tmp_path, capsys):
-    assert run(["export", copied(THIRD / name, tmp_path)]) == 0
+def test_every_kind_of_recording_is_exported_whole(sample, events, tuning_changes, tmp_path, capsys):
+    assert run(["export", copied(sample, tmp_path)]) == 0
     output = capsys.readouterr()
     exported = [json.loads(line)["event"] for line in output.out.splitlines()]
     assert (len(exported), exported.count("TuningChanged"), output.err) == (events, tuning_changes, "")
@@ -121,14 +124,16 @@ def test_input_of_user_node_is_exported(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(
-    ("name", "count", "index", "text"),
+    ("sample", "count", "index", "text"),
     [
-        ("recording-1-tune.flt", 2, 0, "threshold 12 (was 8), fanout 2 (was 3)"),
-        ("recording-1-servers.flt", 4, 1, "etcd2 is isolated"),
+        (THIRD / "recording-1-tune.flt", 2, 0, "threshold 12 (was 8), fanout 2 (was 3)"),
+        (THIRD / "recording-1-servers.flt", 4, 1, "etcd2 is isolated"),
+        (FOURTH / "recording-1-servers.flt", 6, 3, "replica is stopped"),
     ],
+    ids=sample_id,
 )
-def test_chapters_name_tuning_and_servers(name, count, index, text, tmp_path, capsys):
-    assert run(["replay", copied(THIRD / name, tmp_path), "--chapters"]) == 0
+def test_chapters_name_tuning_and_servers(sample, count, index, text, tmp_path, capsys):
+    assert run(["replay", copied(sample, tmp_path), "--chapters"]) == 0
     chapters = capsys.readouterr().out.splitlines()
     assert len(chapters) == count
     assert text in chapters[index]
@@ -172,6 +177,31 @@ def test_repro_replays_the_same_run(sample, invariant, step, tmp_path, run_json)
     assert (report["monitor"], report["at_step"], report["same"]) == (invariant, step, True)
 
 
+def test_repro_keeps_going_after_its_violation(tmp_path, run_json):
+    file = copied(FOURTH / "repro-6.json", tmp_path)
+    report = run_json("sim", "--repro", file, exit_code=1)
+    assert (report["monitor"], report["at_step"], report["same"]) == ("terms begin with leave", 242, True)
+    assert [line["outcome"] for line in report["script"]] == ["done", "met"]
+    assert run_json("debug", file, "--do", "to end", exit_code=1)["answers"][0]["step"] == 2681
+
+
+@pytest.mark.exhaustive
+def test_repro_of_a_program_replays_the_same_run(tmp_path, monkeypatch, run_json):
+    monkeypatch.chdir(tmp_path)
+    file = copied(FOURTH / "repro-7.json", tmp_path)
+    report = run_json("sim", "--repro", file, copied(FOURTH / "once.py", tmp_path), exit_code=1)
+    assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
+    assert run_json("debug", file, "--do", "to 1", "--do", "to lost 0", exit_code=1)["answers"][1]["step"] == 28
+
+
+@pytest.mark.exhaustive
+def test_program_fails_on_the_same_seeds(tmp_path, monkeypatch, run_json):
+    monkeypatch.chdir(tmp_path)
+    options = ("-w", "broadcast", "-n", "3", "--for", "3s", "--seeds", "0..3")
+    (violation,) = run_json("sim", copied(FOURTH / "once.py", tmp_path), *options, exit_code=1)["violations"]
+    assert violation["seeds"] == [0, 1, 2], violation
+
+
 @pytest.mark.parametrize("archive", [FIRST / "runs.tar.gz", SECOND / "runs-1.tar.gz"], ids=sample_id)
 def test_run_directories_are_verified_and_listed(archive, tmp_path, run_json):
     runs = unpacked(archive.name, tmp_path, archive.parent)
@@ -209,14 +239,16 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
 
 
 @pytest.mark.parametrize(
-    ("name", "heading", "batches", "people"),
+    ("sample", "heading", "batches", "people"),
     [
-        ("drill-2.json", "stale-lock-holder: 100 of 100", "✓ ✓ ? ? ✖ ✓ ✓", []),
-        ("drill-3.json", "incident-pack: 36 of 100", "✓ ✓ ? ✓ ✓ ✖ ✓ ✓", ["Blue", "Ann", "Bob", "Instructor"]),
+        (THIRD / "drill-2.json", "stale-lock-holder: 100 of 100", "✓ ✓ ? ? ✖ ✓ ✓", []),
+        (THIRD / "drill-3.json", "incident-pack: 36 of 100", "✓ ✓ ? ✓ ✓ ✖ ✓ ✓", ["Blue", "Ann", "Bob", "Instructor"]),
+        (FOURTH / "drill-4.json", "cause-pack: 83 of 100", "✓ ✓ ✓ ✓ ✖ ✓ ✓", []),
     ],
+    ids=sample_id,
 )
-def test_saved_drill_is_scored_without_its_incident(name, heading, batches, people, tmp_path, capsys):
-    assert run(["drills", "--score", copied(THIRD / name, tmp_path)]) == 0
+def test_saved_drill_is_scored_without_its_incident(sample, heading, batches, people, tmp_path, capsys):
+    assert run(["drills", "--score", copied(sample, tmp_path)]) == 0
     debrief = capsys.readouterr().out
     assert [text for text in (heading, batches, *people) if text not in debrief] == []
 
