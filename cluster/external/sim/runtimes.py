@@ -30,6 +30,7 @@ USE_OWN: Final = "run it in real time with faultline own"
 
 _PYTHON_NAME: Final = re.compile(r"python[0-9.]*")
 _PYTHON_PROBE: Final = "import sys; print('%d.%d.%d %s' % (sys.version_info[:3] + (sys.executable,)))"
+_NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
 _JAVASCRIPT_SUFFIXES: Final = (".js", ".mjs", ".cjs")
 # Interpreter -> language. A program in one of these must speak tick/idle itself.
 _OTHER_LANGUAGES: Final = {"ruby": "Ruby", "java": "Java", "bb": "Babashka", "deno": "Deno", "bun": "Bun"}
@@ -78,7 +79,7 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
     name = os.path.basename(interpreter)
     if _PYTHON_NAME.fullmatch(name):
         return _resolve_python(interpreter, arguments)
-    if name in ("node", "nodejs"):
+    if _NODE_NAME.fullmatch(name):
         path, version = _find_node(interpreter, "JavaScript nodes")
         return Runtime("node", version, SHIM_VERSION, (path, *arguments), _find_script(arguments), os.getcwd())
     command = tuple(map(os.fsdecode, resolve_command(words)))
@@ -89,7 +90,7 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
 def has_shim(argv: Sequence[str]) -> bool:
     """Return whether a command line runs Python, Node.js or Go source code. This starts no process."""
     name = os.path.basename(_add_interpreter(list(argv))[0])
-    return bool(_PYTHON_NAME.fullmatch(name)) or name in ("node", "nodejs") or list(argv[:2]) == ["go", "run"]
+    return bool(_PYTHON_NAME.fullmatch(name) or _NODE_NAME.fullmatch(name)) or list(argv[:2]) == ["go", "run"]
 
 
 def build_environment(runtime: Runtime, node: str) -> dict[str, str]:

@@ -7,8 +7,11 @@
 const workerThreads = require('worker_threads');
 if (!workerThreads.isMainThread) return; // the thread that runs module loaders, such as one for TypeScript
 
+const { AsyncResource } = require('async_hooks');
 const crypto = require('crypto');
 const fs = require('fs');
+const net = require('net');
+const os = require('os');
 const path = require('path');
 const { Readable, Writable } = require('stream');
 const timerPromises = require('timers/promises');
@@ -17,18 +20,46 @@ const simulator = require('./simulator.cjs');
 
 const { state, readClockUs, randomBytes } = simulator;
 const EPOCH_US = Number(simulator.EPOCH_NS / 1000n);
+const SKEW_NS = Number(simulator.EPOCH_NS % 1_000_000_000n); // no two nodes read the same monotonic time
+const STARTED_US = Math.max(0, state.nowUs - 1000); // a process starts a little before its first statement
+const PARENT_PID = 999;
+const STDIN_PATHS = ['/dev/stdin', '/dev/fd/0', '/proc/self/fd/0'];
+const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGWINCH', 'SIGXFSZ'];
+const REFUSED_SIGNALS = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU', 'SIGUSR1']; // SIGUSR1 opens the debugger's port
 const IMMEDIATE_COST = 10; // in busy calls
+const realRandomInt = crypto.randomInt;
 const realSetImmediate = setImmediate;
 const timers = []; // sorted by deadline, and then by the order of scheduling
 const immediates = new Set();
 const timersById = new Map();
+const pendingReads = []; // each function completes one asynchronous read of stdin's descriptor
+const referencedPorts = new Set();
 let lastTimerId = 0;
 let readsStdin = false;
+let isStdinReferenced = true;
+
+// Replaces a method with `replacement(original, ...args)`. It keeps its properties, which `promisify` reads.
+function intercept(owner, name, replacement) {
+  owner[name] = new Proxy(owner[name], { apply: (original, self, args) => replacement(original.bind(self), ...args) });
+}
+
+function refuse(feature) {
+  const frames = new Error().stack.split('\n').filter((frame) => !frame.includes(__dirname));
+  const caller = frames.map((frame) => /(\/[^:]*):(\d+):\d+/.exec(frame.replace(/node:.*/, ''))).find(Boolean);
+  simulator.refuse(caller ? `${feature} (${path.basename(caller[1])}, line ${caller[2]})` : feature);
+}
+
+function viewBytes(view) {
+  return ArrayBuffer.isView(view) ? Buffer.from(view.buffer, view.byteOffset, view.byteLength) : Buffer.from(view);
+}
 
 class Timer {
+  #context = new AsyncResource('Timeout'); // carries the stores of AsyncLocalStorage to the callback
+  #isCleared = false;
+
   constructor(callback, delayMs, args, repeats) {
     if (typeof callback !== 'function') throw new TypeError('The "callback" argument must be of type function');
-    this.run = () => callback.apply(this, args);
+    this.run = () => this.#context.runInAsyncScope(callback, this, ...args);
     this.delayUs = Math.trunc(delayMs >= 1 && delayMs < 2 ** 31 ? delayMs : 1) * 1000;
     this.repeats = repeats;
     this.id = ++lastTimerId;
@@ -36,7 +67,8 @@ class Timer {
   }
 
   refresh() {
-    this.close();
+    if (this.#isCleared) return this;
+    this.unschedule();
     this.deadlineUs = state.nowUs + this.delayUs;
     timers.splice(timers.findLastIndex((other) => other.deadlineUs <= this.deadlineUs) + 1, 0, this);
     timersById.set(this.id, this);
@@ -44,6 +76,15 @@ class Timer {
   }
 
   close() {
+    this.#isCleared = true;
+    return this.unschedule();
+  }
+
+  [Symbol.dispose]() {
+    this.close();
+  }
+
+  unschedule() {
     immediates.delete(this);
     if (timersById.delete(this.id)) timers.splice(timers.indexOf(this), 1);
     return this;
@@ -72,20 +113,56 @@ function clearTimer(timer) {
   (timer instanceof Timer ? timer : timersById.get(Number(timer)))?.close();
 }
 
-function sleep(delayMs, value, { signal } = {}) {
+function createAbortError(signal) {
+  const error = new Error('The operation was aborted', { cause: signal.reason });
+  return Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' });
+}
+
+// Resolves to `value` when the timer that `schedule(callback)` returns has fired.
+function awaitTimer(schedule, value, { signal, ref = true } = {}) {
   return new Promise((resolve, reject) => {
     const abort = () => {
       clearTimer(timer);
-      const error = new Error('The operation was aborted', { cause: signal.reason });
-      reject(Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' }));
+      reject(createAbortError(signal));
     };
-    const timer = setTimeout(() => {
+    const timer = schedule(() => {
       signal?.removeEventListener('abort', abort);
       resolve(value);
-    }, delayMs);
+    });
+    if (!ref) timer.unref();
     if (signal?.aborted) abort();
     signal?.addEventListener('abort', abort, { once: true });
   });
+}
+
+function sleep(delayMs, value, options) {
+  return awaitTimer((callback) => setTimeout(callback, delayMs), value, options);
+}
+
+// The interval keeps running while the consumer is busy, and the consumer then receives the ticks that it missed.
+async function* iterateInterval(delayMs, value, { signal, ref = true } = {}) {
+  let ticks = 0;
+  let wake;
+  const interval = setInterval(() => {
+    ticks++;
+    wake?.();
+  }, delayMs);
+  const abort = () => {
+    interval.close();
+    wake?.();
+  };
+  if (!ref) interval.unref();
+  signal?.addEventListener('abort', abort);
+  try {
+    while (!signal?.aborted) {
+      if (ticks === 0) await new Promise((resolve) => (wake = resolve));
+      for (; ticks > 0; ticks--) yield value;
+    }
+    throw createAbortError(signal);
+  } finally {
+    interval.close();
+    signal?.removeEventListener('abort', abort);
+  }
 }
 
 function installTimers() {
@@ -104,10 +181,8 @@ function installTimers() {
   Object.assign(globalThis, functions);
   Object.assign(require('timers'), functions);
   timerPromises.setTimeout = sleep;
-  timerPromises.setImmediate = (value) => new Promise((resolve) => setImmediate(resolve, value));
-  timerPromises.setInterval = async function* (delayMs, value, options) {
-    for (;;) yield await sleep(delayMs, value, options);
-  };
+  timerPromises.setImmediate = (value, options) => awaitTimer(setImmediate, value, options);
+  timerPromises.setInterval = iterateInterval;
   timerPromises.scheduler.wait = (delayMs, options) => sleep(delayMs, undefined, options);
   timerPromises.scheduler.yield = timerPromises.setImmediate;
   setTimeout[promisify.custom] = sleep;
@@ -118,6 +193,39 @@ function installTimers() {
     setTimeout(() => controller.abort(reason), delayMs).unref();
     return controller.signal;
   };
+  // No other thread exists that could end the wait early.
+  intercept(Atomics, 'wait', (wait, array, index, value, timeoutMs) => {
+    const result = wait(array, index, value, 0);
+    const deadlineUs = Number.isNaN(Number(timeoutMs)) ? Infinity : state.nowUs + Math.ceil(timeoutMs * 1000);
+    while (result === 'timed-out' && state.nowUs < deadlineUs) simulator.wait(deadlineUs);
+    return result;
+  });
+}
+
+// A referenced port would keep the real event loop from draining, so the shim holds the reference instead. The real
+// loop still delivers the messages: it runs once more for every immediate.
+function adoptPort(port) {
+  port.ref = () => void referencedPorts.add(port);
+  port.unref = () => void referencedPorts.delete(port);
+  port.hasRef = () => referencedPorts.has(port);
+  port.once('close', port.unref);
+  for (const name of ['postMessage', 'ref', 'start', 'close']) {
+    intercept(port, name, (original, ...args) => {
+      setImmediate(() => {});
+      return original(...args);
+    });
+  }
+}
+
+function installChannels() {
+  workerThreads.MessageChannel = class MessageChannel extends workerThreads.MessageChannel {
+    constructor() {
+      super();
+      adoptPort(this.port1);
+      adoptPort(this.port2);
+    }
+  };
+  globalThis.MessageChannel = workerThreads.MessageChannel;
 }
 
 function installClocks() {
@@ -128,18 +236,40 @@ function installClocks() {
     apply: () => new Date().toString(),
   });
   RealDate.prototype.constructor = Date;
-  performance.now = () => readClockUs() / 1000;
-  Object.defineProperty(performance, 'timeOrigin', { value: EPOCH_US / 1000 });
-  process.uptime = () => readClockUs() / 1e6;
+  const formats = Intl.DateTimeFormat.prototype;
+  const bindFormat = Object.getOwnPropertyDescriptor(formats, 'format').get;
+  Object.defineProperty(formats, 'format', {
+    get() {
+      return (date = Date.now()) => bindFormat.call(this)(date);
+    },
+  });
+  intercept(formats, 'formatToParts', (format, date = Date.now()) => format(date));
+
+  // These clocks belong to the machine, so they continue after a restart.
+  const readMonotonicNs = () => readClockUs() * 1000 + SKEW_NS;
   process.hrtime = ([seconds, nanoseconds] = [0, 0]) => {
-    const elapsedNs = readClockUs() * 1000 - seconds * 1e9 - nanoseconds;
+    const elapsedNs = readMonotonicNs() - seconds * 1e9 - nanoseconds;
     return [Math.floor(elapsedNs / 1e9), elapsedNs % 1e9];
   };
-  process.hrtime.bigint = () => BigInt(readClockUs()) * 1000n;
+  process.hrtime.bigint = () => BigInt(readMonotonicNs());
+  os.uptime = () => readMonotonicNs() / 1e9;
+
+  // These belong to the process.
+  const readUptimeUs = () => readClockUs() - STARTED_US;
+  process.uptime = () => readUptimeUs() / 1e6;
+  process.cpuUsage = (previous) => ({ user: readUptimeUs() - (previous?.user ?? 0), system: 0 });
+  performance.now = () => readUptimeUs() / 1000;
+  Object.defineProperty(performance, 'timeOrigin', { value: (EPOCH_US + STARTED_US) / 1000 });
+  intercept(performance, 'mark', (mark, name, options) => mark(name, { startTime: performance.now(), ...options }));
+  intercept(performance, 'measure', (measure, name, start, end) => {
+    const options = typeof start === 'string' ? { start, end } : { end, ...start };
+    if (options.duration === undefined) options.end ??= performance.now();
+    return measure(name, options);
+  });
 }
 
 function fillRandomly(view, offset = 0, length = undefined) {
-  const bytes = ArrayBuffer.isView(view) ? Buffer.from(view.buffer, view.byteOffset, view.byteLength) : Buffer.from(view);
+  const bytes = viewBytes(view);
   const size = view.BYTES_PER_ELEMENT ?? 1;
   const part = bytes.subarray(offset * size, length === undefined ? undefined : (offset + length) * size);
   randomBytes(part.length).copy(part);
@@ -153,7 +283,13 @@ function randomUUID() {
   return bytes.toString('hex').replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
+function randomUUIDv7() {
+  const time = Date.now().toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
+}
+
 function randomInt(...bounds) {
+  realRandomInt(...bounds); // throws if the range is invalid
   const [low, high] = bounds.length === 1 ? [0, bounds[0]] : bounds;
   return low + Math.floor(Math.random() * (high - low));
 }
@@ -170,18 +306,48 @@ function installRandomness() {
   Math.random = () => Number(randomBytes(8).readBigUInt64BE() >> 11n) / 2 ** 53;
   Object.assign(crypto, {
     randomBytes: withOptionalCallback(randomBytes),
+    pseudoRandomBytes: withOptionalCallback(randomBytes),
     randomFill: withOptionalCallback(fillRandomly),
     randomFillSync: fillRandomly,
     randomInt: withOptionalCallback(randomInt),
     randomUUID,
   });
   Object.assign(crypto.webcrypto, { getRandomValues: fillRandomly, randomUUID });
+  if (crypto.randomUUIDv7) crypto.randomUUIDv7 = randomUUIDv7;
+}
+
+// A simulated PID can belong to an unrelated real process, so it must never reach the operating system.
+function installProcessIds() {
+  const realPid = process.pid;
+  const { signals, errno } = os.constants;
   Object.defineProperty(process, 'pid', { value: randomInt(1000, 4_000_000) });
+  Object.defineProperty(process, 'ppid', { value: PARENT_PID });
+  intercept(process, 'kill', (kill, pid, signal = 'SIGTERM') => {
+    if (signal === 0) {
+      if ([process.pid, PARENT_PID].includes(Number(pid))) return true;
+      // For example, the PID in a lock file from before a crash.
+      throw Object.assign(new Error('kill ESRCH'), { code: 'ESRCH', errno: -errno.ESRCH, syscall: 'kill' });
+    }
+    if (Number(pid) !== process.pid) refuse('a signal to another process');
+    const name = Object.keys(signals).find((each) => signals[each] === signal) ?? signal;
+    if (process.listenerCount(name) > 0) setImmediate(() => process.emit(name, name, signals[name]));
+    else if (REFUSED_SIGNALS.includes(name)) refuse(`the signal ${name}`);
+    else if (!IGNORED_SIGNALS.includes(name)) kill(realPid, signal);
+    return true;
+  });
+  for (const name of ['getPriority', 'setPriority']) {
+    intercept(os, name, (call, ...args) => call(...args.map((value) => (value === process.pid ? realPid : value))));
+  }
 }
 
 function installStreams() {
   const stdin = new Readable({ read: () => (readsStdin = true) });
-  Object.defineProperty(process, 'stdin', { value: Object.assign(stdin, { fd: 0 }) });
+  const setReferenced = (isReferenced) => {
+    isStdinReferenced = isReferenced;
+    return stdin;
+  };
+  Object.assign(stdin, { fd: 0, ref: () => setReferenced(true), unref: () => setReferenced(false) });
+  Object.defineProperty(process, 'stdin', { value: stdin });
   for (const [name, fd] of Object.entries({ stdout: 1, stderr: 2 })) {
     const write = (data, _encoding, done) => {
       simulator.write(fd, data);
@@ -189,29 +355,75 @@ function installStreams() {
     };
     Object.defineProperty(process, name, { value: Object.assign(new Writable({ write }), { fd }) });
   }
-  const { createReadStream, readSync } = fs;
-  fs.createReadStream = (file, options) =>
-    file === '/dev/stdin' || options?.fd === 0 ? stdin : createReadStream(file, options);
-  fs.readSync = (fd, buffer, ...range) => {
-    if (fd !== 0) return readSync(fd, buffer, ...range);
-    const { offset = 0, length = buffer.length - offset } =
-      typeof range[0] === 'number' ? { offset: range[0], length: range[1] } : (range[0] ?? {});
+  net.Socket = new Proxy(net.Socket, {
+    construct: (target, args, subclass) =>
+      [stdin, process.stdout, process.stderr][args[0]?.fd] ?? Reflect.construct(target, args, subclass),
+  });
+}
+
+// `file` is a path, a descriptor or a FileHandle.
+function isStdin(file) {
+  const fd = file?.fd ?? file;
+  if (typeof fd !== 'number') return STDIN_PATHS.includes(file);
+  if (fd === 0) return true;
+  try {
+    const stats = fs.fstatSync(fd);
+    return stats.isFIFO() && stats.ino === fs.fstatSync(0).ino;
+  } catch {
+    return false; // the caller's own operation reports the invalid descriptor
+  }
+}
+
+// Returns the buffer of a read, and the part to fill. Accepts (buffer, offset, length), (buffer, options) or (options).
+function parseRead(first, second, third) {
+  const range = typeof second === 'object' && second !== null ? second : { offset: second, length: third };
+  const options = ArrayBuffer.isView(first) ? { ...range, buffer: first } : first;
+  const { buffer = Buffer.alloc(16_384), offset, length } = options ?? {};
+  const rest = viewBytes(buffer).subarray(offset ?? 0);
+  return { buffer, target: rest.subarray(0, length ?? rest.length) };
+}
+
+function readStdin(args, callback) {
+  const { buffer, target } = parseRead(...args);
+  pendingReads.push(AsyncResource.bind(() => callback(null, simulator.takeInput(target), buffer)));
+}
+
+// The real stdin also carries the ticks, so no read may reach it. File streams are built on these functions.
+function installStdinFiles() {
+  intercept(fs, 'readSync', (read, fd, ...args) => {
+    if (!isStdin(fd)) return read(fd, ...args);
     while (state.input.length === 0) simulator.wait(Infinity);
-    return simulator.takeInput(buffer.subarray(offset, offset + length));
-  };
+    return simulator.takeInput(parseRead(...args).target);
+  });
+  intercept(fs, 'read', (read, fd, ...args) =>
+    isStdin(fd) ? readStdin(args.slice(0, -1), args.at(-1)) : read(fd, ...args),
+  );
+  const adoptHandle = (handle) =>
+    Object.assign(handle, {
+      read: (...args) =>
+        new Promise((resolve) => readStdin(args, (_error, bytesRead, buffer) => resolve({ bytesRead, buffer }))),
+      readableWebStream: () => Readable.toWeb(handle.createReadStream()),
+      readFile: () => refuse('readFile on stdin'),
+      readv: () => refuse('readv on stdin'),
+    });
+  intercept(fs.promises, 'open', (open, file, ...args) =>
+    isStdin(file) ? open(file, ...args).then(adoptHandle) : open(file, ...args),
+  );
+  const refuseOnStdin = (owner, name) =>
+    intercept(owner, name, (read, file, ...args) => (isStdin(file) ? refuse(`${name} on stdin`) : read(file, ...args)));
+  for (const name of ['readFile', 'readFileSync', 'readv', 'readvSync']) refuseOnStdin(fs, name);
+  refuseOnStdin(fs.promises, 'readFile');
 }
 
 function installRefusals() {
+  // Without a `feature`, each function is refused by its own name.
   const refuseAll = (feature, owner, ...names) => {
-    for (const name of names) {
+    for (const name of names.filter((each) => each in owner)) {
       owner[name] = function () {
-        const frames = new Error().stack.split('\n').filter((frame) => !frame.includes(__dirname));
-        const caller = frames.map((frame) => /(\/[^:]*):(\d+):\d+/.exec(frame.replace(/node:.*/, ''))).find(Boolean);
-        simulator.refuse(caller ? `${feature} (${path.basename(caller[1])}, line ${caller[2]})` : feature);
+        refuse(feature ?? name);
       };
     }
   };
-  const net = require('net');
   refuseAll('a socket', net.Socket.prototype, 'connect');
   refuseAll('a socket', net.Server.prototype, 'listen');
   refuseAll('a socket', require('dgram'), 'createSocket');
@@ -219,13 +431,27 @@ function installRefusals() {
   const spawners = ['exec', 'execFile', 'execFileSync', 'execSync', 'fork', 'spawn', 'spawnSync'];
   refuseAll('a subprocess', require('child_process'), ...spawners);
   refuseAll('a worker thread', workerThreads, 'Worker');
+  refuseAll('a file watcher', fs, 'watch', 'watchFile');
+  refuseAll('a file watcher', fs.promises, 'watch');
+  refuseAll('Atomics.waitAsync', Atomics, 'waitAsync');
+  refuseAll(null, process, 'execve');
+  refuseAll(null, globalThis, 'BroadcastChannel');
+  refuseAll(null, workerThreads, 'BroadcastChannel');
+  refuseAll(null, require('perf_hooks'), 'monitorEventLoopDelay');
+  // OpenSSL's own random numbers cannot be seeded.
+  for (const name of ['generateKey', 'generateKeyPair', 'generatePrime']) refuseAll(null, crypto, name, `${name}Sync`);
+  for (const exchange of [crypto.ECDH, crypto.DiffieHellman, crypto.DiffieHellmanGroup]) {
+    refuseAll(null, exchange.prototype, 'generateKeys');
+  }
+  refuseAll(null, crypto.webcrypto.subtle, 'generateKey');
 }
 
 // Runs the next callback, first waiting for a tick if none is due.
 function runNextCallback() {
   for (;;) {
     const [timer] = timers;
-    if (timer?.deadlineUs <= state.nowUs) return (timer.repeats ? timer.refresh() : timer.close()).run();
+    if (timer?.deadlineUs <= state.nowUs) return (timer.repeats ? timer.refresh() : timer.unschedule()).run();
+    if (pendingReads.length > 0 && state.input.length > 0) return pendingReads.shift()();
     if (readsStdin && state.input.length > 0) {
       const { input } = state;
       state.input = Buffer.alloc(0);
@@ -240,10 +466,18 @@ function runNextCallback() {
   }
 }
 
+// Returns whether a real process would keep running.
+function hasWork() {
+  const { stdin } = process;
+  const isPaused = stdin.isPaused() && stdin.listenerCount('readable') === 0;
+  if (readsStdin && isStdinReferenced && !stdin.destroyed && !isPaused) return true;
+  if (pendingReads.length > 0 || referencedPorts.size > 0) return true;
+  return [...immediates, ...timers].some((timer) => timer.isReferenced);
+}
+
 function installEventLoop() {
   const { emit } = process;
   process.emit = function (event, ...args) {
-    const hasWork = () => readsStdin || immediates.size > 0 || timers.some((timer) => timer.isReferenced);
     if (event !== 'beforeExit' || !hasWork()) return emit.call(this, event, ...args);
     realSetImmediate(runNextCallback);
     return true;
@@ -253,7 +487,10 @@ function installEventLoop() {
 installTimers();
 installClocks();
 installRandomness();
+installProcessIds();
+installChannels();
 installStreams();
+installStdinFiles();
 installRefusals();
 installEventLoop();
 require('module').syncBuiltinESMExports();

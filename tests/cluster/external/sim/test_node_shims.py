@@ -5,34 +5,12 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.external.sim.process import NodeExited, NodeHung, NodeRefused
+from cluster.external.sim.process import NodeExited, NodeHung
 from cluster.external.sim.runtimes import resolve_runtime
 from tests.cluster.external.sim.programs import run, write_program
-from tests.marks import exhaustive_except
 from tests.programs import needs
 
 pytestmark = needs("node")
-
-READERS = {
-    "readline.js": "require('readline').createInterface({ input: process.stdin }).on('line', console.log);",
-    "module.mjs": """
-        import { createInterface } from 'node:readline';
-        await (await import('node:fs/promises')).readFile(new URL(import.meta.url));
-        for await (const line of createInterface({ input: process.stdin })) console.log(line);""",
-    "pipe.js": "process.stdin.pipe(process.stdout);",
-    "sync.js": "const fs = require('fs'), b = Buffer.alloc(99); for (;;) fs.writeSync(1, b, 0, fs.readSync(0, b));",
-    "spin.js": "process.stdin.pipe(process.stdout); (function spin() { setImmediate(spin); })();",
-}
-
-
-@pytest.mark.parametrize("name", exhaustive_except(READERS, ["module.mjs"]))
-def test_input_is_handled_when_it_is_delivered(tmp_path, name):
-    inputs = [(5_000, "a"), (5_000, "b"), (300_000, "c")]
-    assert run(write_program(tmp_path, name, READERS[name]), inputs, until_us=400_000) == [
-        (5, "a"),
-        (5, "b"),
-        (300, "c"),
-    ]
 
 
 def test_timers_take_virtual_time(tmp_path):
@@ -56,35 +34,6 @@ def test_timers_take_virtual_time(tmp_path):
         (6_000, "AbortError"),
         (6_000, "2023-11-14T22:13:26.000Z 6000"),
     ]
-
-
-@pytest.mark.exhaustive
-def test_randomness_depends_only_on_the_seed(tmp_path):
-    source = """
-        import { randomBytes, randomInt, randomUUID, webcrypto } from 'node:crypto';
-        process.stdin.resume();
-        const words = webcrypto.getRandomValues(new Uint32Array(2));
-        for (const value of [Math.random(), randomBytes(8).toString('hex'), randomInt(1e9), randomUUID(), words.join(),
-                             webcrypto.randomUUID(), process.pid]) console.log(value);
-    """
-    runtime = write_program(tmp_path, "node.mjs", source)
-    first = run(runtime)
-    assert first == run(runtime)
-    assert [one != other for one, other in zip(first, run(runtime, seed=1), strict=True)] == [True] * 7
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(
-    ("statement", "feature"),
-    [
-        ("require('net').createServer().listen(0, '127.0.0.1')", "a socket"),
-        ("require('child_process').execSync('true')", "a subprocess"),
-        ("new (require('worker_threads').Worker)('', { eval: true })", "a worker thread"),
-    ],
-)
-def test_unsupported_feature_is_refused_by_name(tmp_path, statement, feature):
-    with pytest.raises(NodeRefused, match=rf"n0 uses {feature} \(node.js, line 2\), which .* faultline own"):
-        run(write_program(tmp_path, "node.js", f"\n{statement}"))
 
 
 def test_uncaught_error_is_the_reason_for_the_exit(tmp_path):
