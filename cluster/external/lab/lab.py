@@ -19,7 +19,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.checkers import UserNodeCheckers
-from cluster.external.lab.crash_logs import find_error
+from cluster.external.lab.crash_logs import explain_startup_error, find_error
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.lab.router_link import RouterLink
@@ -361,6 +361,8 @@ class UserNodeLab(Lab):
         if program.is_setup_step:
             self._fail(f"the setup step {program.name} {status}{cause} {log}")
         elif self.phase == traffic.PHASE_STARTING:
+            if cause:
+                cause += explain_startup_error(self._read_last_stderr(exit), list(map(os.fsdecode, program.command)))
             self._fail(f"{program.name} {status} during {self.target.startup_name}{cause}{advice} {log}")
         elif program.is_adapter:  # many adapters exit when a fault breaks their connection
             text = f"{program.name} {status}{cause}; restarting it {log}"

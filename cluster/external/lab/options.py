@@ -6,12 +6,17 @@ import os
 import re
 import shlex
 import shutil
+from collections.abc import Sequence
+from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, NodeId, is_node_id
 
 DEFAULT_NODES = 5
+PYTHON_NAME = re.compile(r"python[0-9.]*")
 
+_TYPESCRIPT_SUFFIXES = (".ts", ".mts", ".cts")
+_JAVASCRIPT_SUFFIXES = (".js", ".mjs", ".cjs", *_TYPESCRIPT_SUFFIXES)
 _CLIENT_COUNT = re.compile(r"([0-9]{1,6})(n?)\Z")
 
 
@@ -89,10 +94,36 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
     elif not os.access(name, os.X_OK):
         raise UsageError(
             f"{name} is not executable; run chmod +x {shlex.quote(name)}, or start the command with an interpreter"
+            + advise_on_typescript([name])
         )
     elif _has_crlf_shebang(name):
         raise UsageError(f"{name} has Windows line endings, which break its #! line; convert it to LF")
     return tuple(map(os.fsencode, (name, *words[1:])))
+
+
+def add_interpreter(words: list[str]) -> list[str]:
+    """If the command starts with a script, prepend the interpreter that its #! line or its suffix names."""
+    if not os.path.isfile(words[0]) or not os.access(words[0], os.R_OK) or PYTHON_NAME.fullmatch(Path(words[0]).name):
+        return words
+    with open(words[0], "rb") as file:
+        first_line = os.fsdecode(file.readline(256))
+    interpreter = first_line[2:].split() if first_line.startswith("#!") else []
+    if interpreter and os.path.basename(interpreter[0]) == "env":
+        interpreter = interpreter[2:] if interpreter[1:2] == ["-S"] else interpreter[1:]
+    if not interpreter and words[0].endswith(".py"):
+        interpreter = ["python3"]
+    if not interpreter and words[0].endswith(_JAVASCRIPT_SUFFIXES):
+        interpreter = ["node"]
+    return interpreter + words
+
+
+def advise_on_typescript(words: Sequence[str]) -> str:
+    """Return an error suffix that explains how to run the command's TypeScript file, or "" if it has none."""
+    script = next((word for word in words if word.endswith(_TYPESCRIPT_SUFFIXES)), None)
+    if script is None:
+        return ""
+    transpile = f"npx esbuild {shlex.quote(script)} --bundle --platform=node --format=esm --outfile=bundle.mjs"
+    return f"; run TypeScript with node 22.18 or later, or transpile it: {transpile}"
 
 
 def _has_crlf_shebang(path: str) -> bool:

@@ -22,6 +22,7 @@ from cluster.external.maelstrom.network import Network
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.events import NodeReady
 
+_STDERR_CHARS_MAX = 200
 _DEFERRAL_US: Micros = SECOND  # a node that has read `init` and stays silent for longer may be waiting for a peer
 
 
@@ -51,12 +52,14 @@ class PipeState:
         unread_lines: The number of input lines that the node has not read.
         partial_output: Output that the node has not ended with a newline.
         is_closed: Whether the node has closed its stdout.
+        last_stderr: The last line on stderr that is not blank.
     """
 
     unread_lines: int = 0
     unread_age_us: Micros = 0
     partial_output: bytes = b""
     is_closed: bool = False
+    last_stderr: str = ""
 
 
 class Initializer:
@@ -190,6 +193,8 @@ class Initializer:
         if handshake.last_output:
             return f"{node} sent no {request}_ok within {duration}; its last output was {quote(handshake.last_output)}"
         advice = "flush stdout" if request == "init" else "check --workload"
+        if pipes.last_stderr:
+            advice = f'its stderr ends with "{pipes.last_stderr[:_STDERR_CHARS_MAX]}"; if that is unrelated, {advice}'
         return f"{node} read {request} but sent nothing for {duration}; {advice}"
 
     def _fail(self, node: NodeId, text: str) -> None:

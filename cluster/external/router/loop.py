@@ -130,8 +130,8 @@ class Router:
         self._listener = listener
         self._supervisor = supervisor
         self._frames = FrameSplitter()
-        self._log = StderrLog(Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes)
-        self._output = OutputReader(self._log, spec.servers[0].masked if spec.servers else ())
+        self.stderr_log = StderrLog(Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes)
+        self._output = OutputReader(self.stderr_log, spec.servers[0].masked if spec.servers else ())
         self._usage = UsageMeter()
         self._handovers: list[socket.socket] = []  # a process executes its program when its connection closes
         self._is_advance_scheduled = False
@@ -294,7 +294,7 @@ class Router:
             await asyncio.sleep((USAGE_INTERVAL_US if self.pids else TICK_US) / SECOND)
 
     def _report_output(self) -> None:
-        for event in self._log.take(self.clock.machine_us):
+        for event in self.stderr_log.take(self.clock.machine_us):
             self.outbox.emit(event)
 
     def report_traffic(self) -> None:

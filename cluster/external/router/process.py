@@ -189,7 +189,9 @@ class MessageRouter:
         if pipes is None:
             return PipeState(is_closed=True)
         return PipeState(
-            *pipes.unread_input(self._clock.machine_us), bytes(pipes.splitter.partial[:_PARTIAL_BYTES_MAX])
+            *pipes.unread_input(self._clock.machine_us),
+            bytes(pipes.splitter.partial[:_PARTIAL_BYTES_MAX]),
+            last_stderr=self._router.stderr_log.last_lines.get(node, ""),
         )
 
     def count_traffic(self) -> TrafficCounted:

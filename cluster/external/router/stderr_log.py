@@ -48,6 +48,7 @@ class StderrLog:
         self._skipped = 0
         self._second = 0
         self._lines_this_second = Counter[NodeId]()
+        self.last_lines: dict[NodeId, str] = {}  # each running process's last reported line that is not blank
 
     def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
         """Handle a node's output. Empty `data` marks the end of a process's output."""
@@ -69,7 +70,12 @@ class StderrLog:
         self._lines_this_second[node] += len(reported)
         self._skipped += len(lines) - len(reported)
         for line in reported:
-            self._lines.append(StderrLine(now_us, node, line.decode(errors="replace").rstrip()[:STDERR_CHARS_MAX]))
+            text = line.decode(errors="replace").rstrip()[:STDERR_CHARS_MAX]
+            self._lines.append(StderrLine(now_us, node, text))
+            if text:
+                self.last_lines[node] = text
+        if not data:
+            self.last_lines.pop(node, None)
 
     def _save(self, node: NodeId, data: bytes) -> None:
         name = self._names.get(node, node)

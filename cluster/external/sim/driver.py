@@ -34,7 +34,6 @@ from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
 from cluster.external.lab.final_result import FinalResult
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
-from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.sim.commands import CommandRunner
@@ -289,7 +288,7 @@ class _Run:
                 self._tick(must_report=self._ticks % _TICKS_PER_REPORT == 0)
 
     def _tick(self, *, must_report: bool) -> None:
-        self._engine.tick(lambda _: PipeState())
+        self._engine.tick(self.nodes.inspect_pipes)
         self._handle_reports()
         if must_report or self._engine.unconfirmed_finish_request is not None:
             self._events.emit(self._engine.count_traffic(), self._checkers.stats.build_event(self.clock.lab_us))
@@ -350,7 +349,7 @@ class _Run:
                     if isinstance(event, NodeReady):
                         self.nodes.mark_ready(event.node)
                 case control.Problem(kind=control.ProblemKind.FATAL):
-                    raise EnvironmentFailed(report.text)
+                    raise EnvironmentFailed(report.text + self.nodes.save_log(report.node))
                 case control.Problem():
                     self._problems.setdefault((report.kind, report.code), report.text)
                     self._checkers.report_problem(report)

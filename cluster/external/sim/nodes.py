@@ -8,14 +8,16 @@ from typing import NamedTuple
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.crash_logs import find_error
+from cluster.external.lab.crash_logs import explain_startup_error, find_error
 from cluster.external.maelstrom.engine import Engine
+from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.maelstrom.message import LINE_BYTES_MAX
 from cluster.external.maelstrom.outbox import Clock
 from cluster.external.sim.process import NodeExited, NodeProcess, Turn
 from cluster.external.sim.runtimes import Runtime
 from cluster.external.sim.setup import ProgramSetup
 from cluster.faults.fault_table import FaultTable
+from cluster.processes.state_dir import state_home
 from cluster.telemetry.events import Event, ProcessChanged
 
 _STDERR_TAIL_LINES = 200
@@ -108,6 +110,26 @@ class SimulatedNodes:
             self._ready.add(node)
             self._report_state(node, "paused" if node in self._engine.paused else "up", "ready")
 
+    def inspect_pipes(self, node: NodeId) -> PipeState:
+        """Return the output that may explain why a node has not completed its handshake."""
+        if node in self._ready or node not in self._processes:
+            return PipeState()
+        last_stderr = next(filter(str.strip, reversed(self._stderr_tails[node])), "")
+        return PipeState(partial_output=self._processes[node].partial_output, last_stderr=last_stderr)
+
+    def save_log(self, node: NodeId) -> str:
+        """Save the stderr of a node that failed to start, and return an error suffix with the path, if any."""
+        lines = self._stderr_tails.get(node)
+        if not lines or (home := state_home()) is None:
+            return ""
+        path = home / "sim" / f"{node}.log"
+        try:
+            path.parent.mkdir(mode=0o700, exist_ok=True)
+            path.write_text("\n".join([*lines, ""]), encoding="utf-8")
+        except OSError as error:
+            return f" (cannot write {path}: {error.strerror})"
+        return f" (see {path})"
+
     def advance(self) -> None:
         """Give a turn to each node that has input or a timer that is due."""
         now_us = self._clock.lab_us
@@ -138,7 +160,8 @@ class SimulatedNodes:
 
     def _handle_exit(self, node: NodeId, exited: NodeExited) -> None:
         if self.is_starting:
-            raise EnvironmentFailed(f"a node failed during init: {exited}")
+            details = explain_startup_error(self._stderr_tails[node], self._launcher.runtime.command)
+            raise EnvironmentFailed(f"a node failed during init: {exited}{details}{self.save_log(node)}")
         error = find_error(self._stderr_tails[node]) if exited.status else ""
         error_type = error.partition(":")[0]
         # Different exceptions are different bugs, so the type is part of the problem's code.

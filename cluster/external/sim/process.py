@@ -28,6 +28,7 @@ import psutil
 
 from cluster.core.errors import UNDECODABLE, FaultlineError
 from cluster.core.types import NODES_MAX, SECOND, Micros
+from cluster.external.lab.options import advise_on_typescript
 from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
@@ -156,6 +157,11 @@ class NodeProcess:
     def __exit__(self, *_exception: object) -> None:
         self.close()
 
+    @property
+    def partial_output(self) -> bytes:
+        """The output that the node has not yet ended with a newline."""
+        return bytes(self._output[self._stdout])
+
     def start(self) -> Turn:
         """Wait until the node is idle for the first time."""
         turn = self._read_turn()
@@ -244,7 +250,10 @@ class NodeProcess:
 
     def _end_turn(self, report: _Body) -> Turn:
         if report.type == "refused":
-            raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated; {USE_OWN}")
+            advice = f"; {USE_OWN}"
+            if not self._has_started and any(os.path.basename(word) == "tsx" for word in self._runtime.command):
+                advice = advise_on_typescript(self._runtime.command) or advice  # tsx itself needs a subprocess
+            raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated{advice}")
         self._transfer(0)  # stderr was written before the report, and one read empties a pipe
         return self._take_turn(None if report.wake < 0 else max(report.wake, self._now_us + 1))
 

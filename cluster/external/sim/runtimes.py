@@ -18,7 +18,7 @@ import msgspec
 import platformdirs
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.external.lab.options import resolve_command, user_python_path
+from cluster.external.lab.options import PYTHON_NAME, add_interpreter, resolve_command, user_python_path
 from cluster.external.sim.children import GuardedProcess
 from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.rundir import base_dir
@@ -28,10 +28,8 @@ SHIMS_DIR: Final = Path(__file__).with_name("shims")
 SHIM_VERSION: Final = 3  # increase it when a change to a shim can change a trace
 USE_OWN: Final = "run it in real time with faultline own"
 
-_PYTHON_NAME: Final = re.compile(r"python[0-9.]*")
 _PYTHON_PROBE: Final = "import sys; print('%d.%d.%d %s' % (sys.version_info[:3] + (sys.executable,)))"
 _NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
-_JAVASCRIPT_SUFFIXES: Final = (".js", ".mjs", ".cjs")
 # Interpreter -> language. A program in one of these must speak tick/idle itself.
 _OTHER_LANGUAGES: Final = {"ruby": "Ruby", "java": "Java", "bb": "Babashka", "deno": "Deno", "bun": "Bun"}
 # Under WASI, these Go packages compile but do not work.
@@ -75,9 +73,9 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
         return _resolve_go(words[2:])
     if os.path.exists(words[0]) and (words[0].endswith(".go") or any(Path(words[0]).glob("*.go"))):
         return _resolve_go(words)
-    interpreter, *arguments = _add_interpreter(words)
+    interpreter, *arguments = add_interpreter(words)
     name = os.path.basename(interpreter)
-    if _PYTHON_NAME.fullmatch(name):
+    if PYTHON_NAME.fullmatch(name):
         return _resolve_python(interpreter, arguments)
     if _NODE_NAME.fullmatch(name):
         path, version = _find_node(interpreter, "JavaScript nodes")
@@ -89,8 +87,8 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
 
 def has_shim(argv: Sequence[str]) -> bool:
     """Return whether a command line runs Python, Node.js or Go source code. This starts no process."""
-    name = os.path.basename(_add_interpreter(list(argv))[0])
-    return bool(_PYTHON_NAME.fullmatch(name) or _NODE_NAME.fullmatch(name)) or list(argv[:2]) == ["go", "run"]
+    name = os.path.basename(add_interpreter(list(argv))[0])
+    return bool(PYTHON_NAME.fullmatch(name) or _NODE_NAME.fullmatch(name)) or list(argv[:2]) == ["go", "run"]
 
 
 def build_environment(runtime: Runtime, node: str) -> dict[str, str]:
@@ -116,25 +114,9 @@ def describe_unsupported(runtime: Runtime) -> str:
     content = Path(runtime.program).read_bytes() if os.access(runtime.program, os.R_OK) else b""
     if b"\xff Go buildinf:" in content:
         return f"{name} is a compiled Go program; pass its source directory instead, or {USE_OWN}"
-    language = _OTHER_LANGUAGES.get(os.path.basename(_add_interpreter(list(runtime.command))[0]))
+    language = _OTHER_LANGUAGES.get(os.path.basename(add_interpreter(list(runtime.command))[0]))
     subject = f"{name} ({language})" if language else name
     return f"{subject} does not speak tick/idle, and only Python, Node.js and Go are simulated without it; {USE_OWN}"
-
-
-def _add_interpreter(words: list[str]) -> list[str]:
-    """If the command starts with a script, prepend the interpreter that its #! line or its suffix names."""
-    if not os.path.isfile(words[0]) or not os.access(words[0], os.R_OK) or _PYTHON_NAME.fullmatch(Path(words[0]).name):
-        return words
-    with open(words[0], "rb") as file:
-        first_line = os.fsdecode(file.readline(256))
-    interpreter = first_line[2:].split() if first_line.startswith("#!") else []
-    if interpreter and os.path.basename(interpreter[0]) == "env":
-        interpreter = interpreter[2:] if interpreter[1:2] == ["-S"] else interpreter[1:]
-    if not interpreter and words[0].endswith(".py"):
-        interpreter = ["python3"]
-    if not interpreter and words[0].endswith(_JAVASCRIPT_SUFFIXES):
-        interpreter = ["node"]
-    return interpreter + words
 
 
 def _find_script(words: Sequence[str]) -> str:

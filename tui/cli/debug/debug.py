@@ -31,6 +31,7 @@ from tui.cli.debug.live import run_live_commands
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
 from tui.cli.debug.text import render_svg, run_and_report
 from tui.cli.exits import GOOD, VIOLATION, print_error
+from tui.cli.own.options import ProgramCommand
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
 from tui.option_types import Duration, keep_going_option, list_given_options, set_option
@@ -99,7 +100,7 @@ Commands for --do:
 PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 
 
-@click.command("debug", epilog=EPILOG)
+@click.command("debug", cls=ProgramCommand, epilog=EPILOG)
 @click.argument("target", metavar="SEED|REPRO|RECORDING", default="")
 @click.argument("program", metavar="[PROGRAM [-- ARGS]]", nargs=-1)
 @click.option("--live", is_flag=True, help="Debug a real cluster, which is frozen between commands.")

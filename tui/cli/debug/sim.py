@@ -44,6 +44,7 @@ from tui.cli.debug.sweep_progress import Progress, derive_exit_status
 from tui.cli.exits import ENVIRONMENT, GOOD, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own import own
+from tui.cli.own.options import ProgramCommand
 from tui.option_types import NumberRange, keep_going_option, list_given_options, set_option
 
 EPILOG = """\b
@@ -78,7 +79,7 @@ _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _SEEDS_MAX = 100_000_000
 
 
-class _SimCommand(click.Command):
+class _SimCommand(ProgramCommand):
     """Adds the workload options of `faultline own`, and explains how to pass options to a program."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:

@@ -18,7 +18,7 @@ from cluster.commands.quantities import parse_duration, parse_number
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.external.lab.options import parse_nodes
+from cluster.external.lab.options import PYTHON_NAME, parse_nodes
 from cluster.external.maelstrom.nemesis import NEMESIS_KINDS
 from cluster.text.input_files import read_text
 from tui.cli.exits import GOOD, print_error
@@ -28,7 +28,27 @@ LOG_DIRS_KEPT = 50  # each run has its own log directory, and only this many of 
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
 _NODES_FILE_BYTES_MAX = 64 * 1024
+_OPTION_ESCAPE = "\0"  # makes click treat an option as an argument; no real argument can contain it
 _LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
+
+
+class ProgramCommand(click.Command):
+    """A command whose `program` argument may have options right after Python's name, as in `python3 -m node`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        flags = {"--", *(flag for param in self.get_params(ctx) for flag in (*param.opts, *param.secondary_opts))}
+        words = []
+        follows_python = False
+        for word in args:
+            flag = word.partition("=")[0] if word.startswith("--") else word[:2]
+            if follows_python and word.startswith("-") and flag not in flags:
+                words.append(_OPTION_ESCAPE + word)
+            else:
+                words.append(word)
+                follows_python = bool(PYTHON_NAME.fullmatch(Path(word).name))
+        rest = super().parse_args(ctx, words)
+        ctx.params["program"] = tuple(word.removeprefix(_OPTION_ESCAPE) for word in ctx.params.get("program") or ())
+        return rest
 
 
 class Latency(click.ParamType[Micros]):

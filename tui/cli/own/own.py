@@ -79,7 +79,7 @@ Exit codes:
 """
 
 
-class _OwnCommand(click.Command):
+class _OwnCommand(own_options.ProgramCommand):
     """A command that answers an unknown option by explaining how to pass options to the user's program."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:

@@ -43,9 +43,12 @@ function intercept(owner, name, replacement) {
   owner[name] = new Proxy(owner[name], { apply: (original, self, args) => replacement(original.bind(self), ...args) });
 }
 
+function listFrames() {
+  return new Error().stack.split('\n').slice(1).filter((frame) => !frame.includes(__dirname));
+}
+
 function refuse(feature) {
-  const frames = new Error().stack.split('\n').filter((frame) => !frame.includes(__dirname));
-  const caller = frames.map((frame) => /(\/[^:]*):(\d+):\d+/.exec(frame.replace(/node:.*/, ''))).find(Boolean);
+  const caller = listFrames().map((frame) => /(\/[^:]*):(\d+):\d+/.exec(frame.replace(/node:.*/, ''))).find(Boolean);
   simulator.refuse(caller ? `${feature} (${path.basename(caller[1])}, line ${caller[2]})` : feature);
 }
 
@@ -193,13 +196,19 @@ function installTimers() {
     setTimeout(() => controller.abort(reason), delayMs).unref();
     return controller.signal;
   };
-  // No other thread exists that could end the wait early.
+}
+
+// The program has no other thread that could end a wait early. Node.js 20 itself waits for its module loader's thread.
+function installAtomics() {
+  const isCalledByLoader = () => listFrames()[0]?.includes('node:internal/modules/');
   intercept(Atomics, 'wait', (wait, array, index, value, timeoutMs) => {
+    if (isCalledByLoader()) return wait(array, index, value, timeoutMs);
     const result = wait(array, index, value, 0);
     const deadlineUs = Number.isNaN(Number(timeoutMs)) ? Infinity : state.nowUs + Math.ceil(timeoutMs * 1000);
     while (result === 'timed-out' && state.nowUs < deadlineUs) simulator.wait(deadlineUs);
     return result;
   });
+  intercept(Atomics, 'waitAsync', (wait, ...args) => (isCalledByLoader() ? wait(...args) : refuse('Atomics.waitAsync')));
 }
 
 // A referenced port would keep the real event loop from draining, so the shim holds the reference instead. The real
@@ -433,7 +442,6 @@ function installRefusals() {
   refuseAll('a worker thread', workerThreads, 'Worker');
   refuseAll('a file watcher', fs, 'watch', 'watchFile');
   refuseAll('a file watcher', fs.promises, 'watch');
-  refuseAll('Atomics.waitAsync', Atomics, 'waitAsync');
   refuseAll(null, process, 'execve');
   refuseAll(null, globalThis, 'BroadcastChannel');
   refuseAll(null, workerThreads, 'BroadcastChannel');
@@ -485,6 +493,7 @@ function installEventLoop() {
 }
 
 installTimers();
+installAtomics();
 installClocks();
 installRandomness();
 installProcessIds();

@@ -91,6 +91,14 @@ PROGRAMS = {
         await sleep(1); port1.close(); await once(port2, 'close'); log('closed');""",
         "2 3 4 closed",
     ),
+    "module hooks": (
+        """import { register } from 'node:module';
+        const { port1, port2 } = new MessageChannel(); port1.unref();
+        register('data:text/javascript,export const resolve = (name, _, next) => next(`node:${name.slice(1)}`)',
+                 { data: port2, transferList: [port2] });
+        log((await import('@path')).sep);""",
+        "/",
+    ),
     "crypto": (
         """import { randomBytes, randomInt } from 'node:crypto';
         log((await crypto.subtle.digest('SHA-256', await promisify(randomBytes)(4))).byteLength);

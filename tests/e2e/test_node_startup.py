@@ -1,0 +1,75 @@
+"""How `own` and `sim` start a program, and what they report when it does not start."""
+
+from __future__ import annotations
+
+import platform
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from cluster.external.sim.process import NodeRefused
+from cluster.external.sim.runtimes import resolve_runtime
+from tests.cluster.external.sim.programs import run
+from tests.e2e import cli_process
+from tests.programs import needs, require
+
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
+COMMANDS = {"own": ("own", "--headless", "--init-timeout", "30s"), "sim": ("sim", "--seeds", "0..0")}
+TYPESCRIPT = "const delay: number = 5; setTimeout(console.log, delay, 'typed'); process.stdin.resume();"
+
+
+def fail_to_start(runtime, command, *arguments):
+    """Return the error message, and the log that it names."""
+    done = cli_process.faultline(
+        runtime,
+        *COMMANDS[command],
+        *arguments,
+        "-w",
+        "echo",
+        "-n1",
+        XDG_STATE_HOME=str(runtime / "state"),
+        FAULTLINE_PYTHONPATH=str(runtime),
+    )
+    error = done.stderr
+    assert done.returncode == 4, error
+    return error, Path(re.search(r"\(see (.*)\)", error)[1]).read_text()
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_syntax_error_in_a_module_names_the_file_line_and_python_version(runtime, command):
+    (runtime / "newer.py").write_text("import json\nfuture syntax\n")
+    error, log = fail_to_start(runtime, command, sys.executable, "-u", "-m", "newer")
+    assert f"newer.py, line 2; Python {platform.python_version()})" in error
+    assert "future syntax" in log
+
+
+# `own` waits for the whole timeout in real time.
+@pytest.mark.parametrize("command", ["sim", pytest.param("own", marks=pytest.mark.slow)])
+def test_stderr_of_a_silent_node_is_quoted(runtime, command):
+    source = r"import sys; input(); print('unknown field: id\n', file=sys.stderr); sys.stdin.read()"
+    error, log = fail_to_start(runtime, command, sys.executable, "-c", source)
+    assert 'its stderr ends with "unknown field: id"' in error
+    assert log == "unknown field: id\n\n"
+
+
+def test_typescript_runs_in_a_new_release(tmp_path, monkeypatch):
+    (tmp_path / "node").symlink_to(require("node24"))
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    (script := tmp_path / "node.ts").write_text(TYPESCRIPT)
+    assert run(resolve_runtime([str(script)])) == [(5, "typed")]
+
+
+def test_typescript_in_an_old_release_needs_transpiling(runtime):
+    (script := runtime / "node.ts").write_text(TYPESCRIPT)
+    error, _ = fail_to_start(runtime, "sim", require("node20"), str(script))
+    assert "Node.js v20." in error
+    assert f"transpile it: npx esbuild {script} " in error
+
+
+@needs("node")
+def test_refusal_of_tsx_explains_how_to_transpile(tmp_path):
+    (tsx := tmp_path / "tsx").write_text("#!/usr/bin/env node\nrequire('child_process').spawn('true');")
+    with pytest.raises(NodeRefused, match=r"transpile it: npx esbuild node\.ts "):
+        run(resolve_runtime([str(tsx), "node.ts"]))
