@@ -176,6 +176,20 @@ PROGRAMS = {
         print(attempt(select.select, [], [], [], -1), select.select([], [], [], 0.01))
         print(sys.stdin, sys.stdin.errors, sys.stdin.isatty(), sys.stdin.seekable())
     """,
+    "alarms": """
+        ticks, held = queue.SimpleQueue(), threading.Lock(); held.acquire()
+        signal.signal(signal.SIGALRM, lambda number, frame: ticks.put(number))
+        print(signal.alarm(3_600), signal.alarm(0) > 0, signal.setitimer(signal.ITIMER_REAL, 0.005, 0.005))
+        print([ticks.get() for _ in range(3)], signal.pause())
+        for wait in (time.sleep, lambda s: held.acquire(timeout=s), lambda s: select.select([], [], [], s)):
+            began = time.monotonic(); print(wait(0.03), time.monotonic() - began > 0.025)
+        signal.alarm(0); signal.signal(signal.SIGALRM, lambda *_: 1 / 0)
+        def spin():
+            while time.time(): pass
+        for wait in (held.acquire, spin, lambda: time.sleep(3_600), lambda: os.read(os.pipe()[0], 1)):
+            print(attempt(lambda: (signal.setitimer(signal.ITIMER_REAL, 0.005), wait())))
+        held.release(); print(held.locked(), signal.getitimer(signal.ITIMER_REAL))
+    """,
     "sqlite": """
         attempt(os.remove, "db"); attempt(os.remove, "db-journal")
         db = sqlite3.connect("db", timeout=0.01, check_same_thread=False)
@@ -231,7 +245,7 @@ REFUSED = {
     "import concurrent.futures as futures; futures.ProcessPoolExecutor().submit(int)": "a subprocess",
     "import multiprocessing.shared_memory as memory; memory.SharedMemory('faultline-test')": "shared memory",
     "os.execlp('true', 'true')": "os.exec",
-    "signal.alarm(1)": "signal.alarm",
+    "signal.setitimer(signal.ITIMER_PROF, 1)": "a timer of CPU time",
     "signal.sigwait([signal.SIGTERM])": "signal.sigwait",
     "signal.raise_signal(signal.SIGSTOP)": "SIGSTOP",
     "signal.signal(1, print); spawn(lambda: signal.raise_signal(1))": "a signal from another thread to a handler",

@@ -70,7 +70,9 @@ def _sleep(seconds: float) -> None:
     if seconds < 0:
         raise ValueError("sleep length must be non-negative")
     if seconds > 0:
-        SCHEDULER.wait(seconds)
+        began_us = SCHEDULER.now_us
+        while SCHEDULER.wait(seconds - (SCHEDULER.now_us - began_us) / 1e6):
+            pass  # an alarm's handler has returned
     else:
         SCHEDULER.yield_turn()
         SCHEDULER.count_empty_poll((), (), _FREE_YIELDS)

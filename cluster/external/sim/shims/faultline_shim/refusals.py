@@ -38,7 +38,7 @@ _MODULES = {
 _FUNCTIONS = {
     "os": ("pidfd_open", "timerfd_create"),
     "select": ("epoll", "kqueue"),
-    "signal": ("alarm", "setitimer", "pause", "sigwait", "sigwaitinfo", "sigtimedwait", "pidfd_send_signal"),
+    "signal": ("sigwait", "sigwaitinfo", "sigtimedwait", "pidfd_send_signal"),
     "time": ("clock_settime", "clock_settime_ns", "pthread_getcpuclockid"),
 }
 

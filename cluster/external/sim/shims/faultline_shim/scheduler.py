@@ -20,6 +20,7 @@ from builtins import open as real_open
 from collections import deque
 from collections.abc import Sequence
 from select import select
+from signal import SIGALRM, raise_signal
 from typing import Any, BinaryIO, NoReturn
 
 _STALL_CHANCE = 0.05
@@ -44,6 +45,7 @@ class Task:
         self.gate.acquire()
         self.wakeups = 0  # a timer or a place in a queue is stale once this has changed
         self.timed_out = False
+        self.interruptions = 0  # how many of its waits an alarm has ended
         self.cpu_ns = 0
         self.reset_activity()
 
@@ -63,7 +65,9 @@ class Scheduler:
         self.epoch_ns = 0  # the wall-clock time at which `now_us` is 0
         self.skew_ns = 0  # so that two nodes do not read the same nanosecond
         self.cpu_ns = 0
-        self.current = Task(1)
+        self.current = self._main = Task(1)
+        self.alarm_us: int | None = None  # when SIGALRM is due
+        self.alarm_interval_us = 0
         self.stalls_threads = False
         self.outputs: Sequence[os.stat_result] = ()  # the pipes that the simulator reads
         self._seed = 0
@@ -110,7 +114,7 @@ class Scheduler:
         self.current.cpu_ns += duration_ns
 
     def wait(self, timeout_s: float | None = None) -> bool:
-        """Block the current thread until `wake` is called for it. Return False if the timeout expired first."""
+        """Block the current thread until `wake` or an alarm ends the wait. Return False if the timeout expired."""
         self.current.reset_activity()
         return self._suspend(timeout_s)
 
@@ -175,13 +179,20 @@ class Scheduler:
         if timeout_s is not None and timeout_s != math.inf:
             deadline_us = self.now_us + max(1, math.ceil(timeout_s * 1e6))
             heapq.heappush(self._timers, (deadline_us, next(self._timer_numbers), task, task.wakeups))
+        interruptions = task.interruptions
         self._choose_next().gate.release()
         self.park(task)
+        if task.interruptions != interruptions:
+            raise_signal(SIGALRM)  # runs the handler, which may itself wait
+            return True
         return not task.timed_out
 
     def _choose_next(self) -> Task:
         self._is_switching = True
         while not self._ready:
+            if self.alarm_us is not None and self.alarm_us <= self.now_us:
+                self._wake_for_alarm()
+                break
             self._wake_for_io()
             self._wake_for_timers()
             if not self._ready:
@@ -190,6 +201,11 @@ class Scheduler:
             self._ready.rotate(self._rng.randrange(len(self._ready)))
         self.current = self._ready.popleft()
         return self.current
+
+    def _wake_for_alarm(self) -> None:
+        self.alarm_us = self.now_us + self.alarm_interval_us if self.alarm_interval_us else None
+        self._main.interruptions += 1
+        self.wake(self._main)
 
     def _wake_for_io(self) -> None:
         if self._unread_input:
@@ -217,7 +233,10 @@ class Scheduler:
         if not self._has_ticked:
             self._has_ticked = True
             gc.freeze()  # resets the collector's counters, which depend on whether the imports were cached
-        self._report(b'{"type":"idle","wake":%d}' % (self._timers[0][0] if self._timers else -1))
+        wake_us = self._timers[0][0] if self._timers else -1
+        if self.alarm_us is not None and not 0 <= wake_us <= self.alarm_us:
+            wake_us = self.alarm_us
+        self._report(b'{"type":"idle","wake":%d}' % wake_us)
         line = self._ticks.readline()
         if not line:
             os._exit(0)

@@ -1,4 +1,4 @@
-"""Gives the node a simulated PID, and delivers the signals that it sends to itself.
+"""Gives the node a simulated PID, and delivers its alarms and the signals that it sends to itself.
 
 Invariant: no signal leaves the process. A simulated PID is never a real one, so this holds even if native code uses it.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import _thread
 import errno
 import faulthandler
+import math
 import os
 import signal
 import threading
@@ -16,6 +17,7 @@ from signal import raise_signal
 
 from . import patch, wrap
 from .refusals import refuse
+from .scheduler import SCHEDULER
 
 _PARENT_PID = 1 << 22  # real PIDs are lower, on both Linux and macOS
 _STACK_SIGNAL = signal.SIGUSR1  # the simulator sends it to a hung node
@@ -58,6 +60,31 @@ def _interrupt_main(number: int = signal.SIGINT) -> None:
         _raise_signal(number)
 
 
+def _get_timer(which: int) -> tuple[float, float]:
+    if which != signal.ITIMER_REAL:
+        refuse("a timer of CPU time")
+    if SCHEDULER.alarm_us is None:
+        return 0.0, 0.0
+    return max(1, SCHEDULER.alarm_us - SCHEDULER.now_us) / 1e6, SCHEDULER.alarm_interval_us / 1e6
+
+
+def _set_timer(which: int, seconds: float, interval: float = 0.0) -> tuple[float, float]:
+    previous = _get_timer(which)
+    if seconds < 0 or interval < 0:
+        raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
+    SCHEDULER.alarm_us = SCHEDULER.now_us + math.ceil(seconds * 1e6) if seconds else None
+    SCHEDULER.alarm_interval_us = math.ceil(interval * 1e6)
+    return previous
+
+
+def _alarm(seconds: int) -> int:
+    return math.ceil(_set_timer(signal.ITIMER_REAL, seconds)[0])
+
+
+def _pause() -> None:
+    SCHEDULER.wait()
+
+
 def _accept_own_pid(function: Callable[..., object]) -> Callable[..., object]:
     return lambda pid, *args: function(0 if pid == os.getpid() else pid, *args)
 
@@ -66,5 +93,6 @@ def install(process_number: int) -> None:
     patch(os, getpid=lambda: _PARENT_PID + process_number, getppid=lambda: _PARENT_PID, kill=_kill)
     wrap(os, ("getpgid", "getsid", "sched_getaffinity", "sched_setaffinity"), _accept_own_pid)
     patch(signal, raise_signal=_raise_signal, pthread_kill=_kill_thread)
+    patch(signal, getitimer=_get_timer, setitimer=_set_timer, alarm=_alarm, pause=_pause)
     patch(_thread, interrupt_main=_interrupt_main)
     faulthandler.register(_STACK_SIGNAL, all_threads=True, chain=False)

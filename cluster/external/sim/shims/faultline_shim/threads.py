@@ -39,13 +39,18 @@ class Lock:
         if timeout != -1:
             _check_timeout(blocking, timeout)
         SCHEDULER.count_busy_call()
-        if not self._is_held:
-            self._is_held = True
-            return True
-        if not blocking or timeout == 0:
-            return False
-        self._waiters.append((SCHEDULER.current, SCHEDULER.current.wakeups))
-        return SCHEDULER.wait(None if timeout < 0 else timeout)
+        began_us = SCHEDULER.now_us
+        while self._is_held:
+            if not blocking or timeout == 0:
+                return False
+            task = SCHEDULER.current
+            interruptions = task.interruptions
+            self._waiters.append((task, task.wakeups))
+            is_acquired = SCHEDULER.wait(None if timeout < 0 else timeout - (SCHEDULER.now_us - began_us) / 1e6)
+            if task.interruptions == interruptions:
+                return is_acquired
+        self._is_held = True
+        return True
 
     def release(self, *_exception: object) -> None:
         if not self._is_held:
