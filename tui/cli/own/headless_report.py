@@ -57,7 +57,7 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
     cause = report["vacuous"] or report["reason"]
     is_violated = any(check["state"] == "violated" for check in report["checks"].values())
     can_explain = is_violated and recording and not has_servers  # a recording of servers has no messages
-    reason = f": {cause}" if report["exit_code"] == ExitCode.UNKNOWN else ""
+    reason = f": {cause}" if cause and report["verdict"] in ("unknown", "vacuous") else ""
     if report["exit_code"] == ExitCode.PASS and report["warnings"]:
         reason = " (with warnings; --strict makes them failures)"
     elif report["exit_code"] == ExitCode.PASS and not report["checks"]:
