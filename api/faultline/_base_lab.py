@@ -156,6 +156,7 @@ class BaseLab:
             a program, and 30 for each server.
         params: Values for the `[param]` table of the server file, as for `--param`.
         allow_external: Whether `servers` may have addresses other than loopback, as for `--allow-external`.
+        allow_other_users: Whether every user of this machine may connect to the proxies of `servers`.
 
     Raises:
         UsageError: An option is invalid, or does not apply to this kind of cluster.
@@ -190,6 +191,7 @@ class BaseLab:
         ready_timeout: float | None = None,
         params: Mapping[str, object] | None = None,
         allow_external: bool = False,
+        allow_other_users: bool = False,
     ) -> None:
         arguments = {name: value for name, value in locals().items() if name != "self"}
         self._options = copy_as_json(arguments | {"strict": bool(strict)})

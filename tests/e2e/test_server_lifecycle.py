@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import pwd
+import subprocess
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+import faultline
 from cluster.core.types import SECOND
 from cluster.processes import ports
 from cluster.telemetry.events import ProcessChanged
@@ -17,6 +20,7 @@ from cluster.telemetry.traffic import PHASE_FAILED, PHASE_RUNNING
 from tests.cluster.external.servers.mock_server import responding
 from tests.cluster.node.lab import poll_until
 from tests.e2e.test_servers import PROGRAM, describe_server, finish, list_failed_checks, request, start, start_text
+from tests.programs import require
 
 pytestmark = pytest.mark.processes
 exhaustive = pytest.mark.exhaustive
@@ -108,6 +112,19 @@ async def test_password_reaches_the_server_but_no_event_or_log(labs):
     assert (labs.base / "seen").read_text() == "hunter2\n"
     assert "wrong password ***" in lab.view.traffic.failure
     assert "hunter2" not in repr((lab.view, lab.heard)) + (labs.base / "logs/db.log").read_text()
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can run a client as another user")
+@pytest.mark.parametrize("is_allowed", [False, True])
+async def test_another_user_reaches_a_running_server_only_if_allowed(is_allowed):
+    async with (
+        responding(b"+PONG\r\n", closes=False) as (port, requests),
+        faultline.Lab(servers=f"DB=redis://localhost:{port}/0", allow_other_users=is_allowed, ready_timeout=60) as lab,
+    ):
+        command = [require("redis-cli"), "-p", str(lab.endpoints["db"].port), "ping"]
+        await asyncio.to_thread(subprocess.run, command, user="nobody", capture_output=True, check=False)
+    assert bool(requests) == is_allowed
 
 
 async def test_running_server_gets_only_network_faults_and_its_clients_bytes(labs):

@@ -49,6 +49,7 @@ class LabOptions:
     ready_timeout: float | None
     params: Mapping[str, str | int | float | bool] | None
     allow_external: bool | None
+    allow_other_users: bool | None
 
     def build_spec(self) -> LabSpec:
         """Validate the options, and convert them to a `LabSpec`.
@@ -130,12 +131,15 @@ class LabOptions:
         from cluster.external.lab.options import user_python_path
         from cluster.session.server_spec import build_server_spec
 
-        self._reject_other_options("a server file", "servers", "workload", "strict", "params", "allow_external")
+        self._reject_other_options(
+            "a server file", "servers", "workload", "strict", "params", "allow_external", "allow_other_users"
+        )
         return build_server_spec(
             source,
             workload=self.workload,
             params=self.params,
             allow_external=bool(self.allow_external),
+            allow_other_users=bool(self.allow_other_users),
             rate=_OWN_RATE if self.rate is None else self.rate,
             seed=self.seed,
             record=_absolute(self.record),
