@@ -91,6 +91,8 @@ class Dialect(msgspec.Struct, frozen=True):
             return (name,)
         if nodes := dict(self.servers + self.endpoints).get(name):
             return nodes
+        if name == "follower" and not self.is_incident:  # after the servers, because one can have that name
+            return ("followers.1",)
         span = None if self.is_incident else _NODE_RANGE.match(name)
         if span is None or (span[1] == "0" and not self.target_pattern.match("n0")):
             return ()

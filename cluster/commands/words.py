@@ -37,7 +37,6 @@ _ROLE_SYNONYMS = {
     "secondaries": "followers",
     "replica": "followers.1",
     "secondary": "followers.1",
-    "follower": "followers.1",
     "others": "rest",
     "everyone": "all",
     "random": "any",

@@ -21,14 +21,15 @@ from cluster.commands.verb import (
     DANGER_NONE,
     Verb,
 )
-from cluster.commands.words import incomplete_command, invalid_word
+from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, is_node_id
 
 _RUMOUR_CHARS_MAX = 200
-_ONE_NODE = r"n[1-9][0-9]*|leader(?:\+[0-9]+)?|followers\.[0-9]+"
+_ONE_NODE = r"n[1-9][0-9]*|leader(?:\+[0-9]+)?|followers\.[0-9]+|follower"
 # The origin comes first, so that a text such as "hello from n1" is never taken apart.
-_ORIGIN = re.compile(rf"from\s+(?:{_ONE_NODE}|any)(?:\s+(?!,)|\Z)", re.IGNORECASE)
+# A comma can follow the origin, but a list such as "from n1, n2" is text.
+_ORIGIN = re.compile(rf"from\s+(?P<origin>{_ONE_NODE}|any)(?:\s+|\Z|,(?!\s*(?:{_ONE_NODE})\b)\s*)", re.IGNORECASE)
 _MISPLACED_ORIGIN = re.compile(rf"(?:(?:(?P<text>.*)\s+)?(?:from|at|on)\s+)?(?P<origin>{_ONE_NODE})", re.IGNORECASE)
 
 
@@ -151,10 +152,10 @@ def _parse_replace(line: Line) -> Replace:
 
 def _parse_rumour(line: Line) -> Rumour:
     origin = ""
-    if _ORIGIN.match(line.remainder()):
-        line.words.pop(0)
-        (origin,) = parse_target_list(line, line.words.pop(0))
     text = line.remainder()
+    if found := _ORIGIN.match(text):
+        (origin,) = parse_target_list(line, Word(found["origin"], line.words[1].column))
+        text = text[found.end() :]
     if len(text) > _RUMOUR_CHARS_MAX:
         raise UsageError(f"rumor too long: {len(text)} characters (maximum {_RUMOUR_CHARS_MAX})")
     return Rumour(text, "" if origin == "any" else origin)
