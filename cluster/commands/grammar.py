@@ -109,7 +109,7 @@ def _describe_unsupported(verb: Verb, lab: LabKind) -> str:
             f"'{verb.name}' acts on single messages, but servers exchange TCP byte streams; "
             "use partition, reject, latency or throttle"
         )
-    advice = "; use 'partition'" if verb.verb in ("reject", "blackhole") else ""
+    advice = "; use 'partition'" if verb.verb in ("reject", "refuse", "blackhole") else ""
     return f"'{verb.name}' is supported only {' or '.join(each.value for each in verb.labs)}{advice}"
 
 

@@ -19,7 +19,9 @@ from cluster.commands.verbs.network import (
     Latency,
     Partition,
     RandomLinkFault,
+    Refuse,
     Reject,
+    SelectiveFault,
     ShapedPartition,
     Throttle,
     Truncate,
@@ -44,6 +46,7 @@ Fault = (
     | RandomLinkFault
     | Throttle
     | Truncate
+    | Refuse
     | Skew
     | Drift
     | Disk
@@ -117,6 +120,7 @@ __all__ = [
     "Pause",
     "Put",
     "RandomLinkFault",
+    "Refuse",
     "Reject",
     "Remove",
     "Repeat",
@@ -127,6 +131,7 @@ __all__ = [
     "Rumour",
     "RunTo",
     "ScriptingCommand",
+    "SelectiveFault",
     "SetPace",
     "SetSetting",
     "ShapedPartition",

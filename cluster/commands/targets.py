@@ -25,6 +25,13 @@ class Links(msgspec.Struct, frozen=True):
     target: Targets = ()
 
 
+class Selection(msgspec.Struct, frozen=True):
+    """Limits a fault to some of the TCP connections on its links: the first one, or each with probability `chance`."""
+
+    once: bool = False
+    chance: float = 1.0
+
+
 def is_client_name(name: str) -> bool:
     return re.fullmatch(CLIENT_NAME_PATTERN, name) is not None
 

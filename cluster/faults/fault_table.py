@@ -265,6 +265,10 @@ def _build_plan(command: model.ExpiringCommand, roster: Roster, fault_id: int) -
     links = tuple(
         _build_link_fault(command, source, target, fault_id) for source, target in command.affected_links(roster)
     )
+    if isinstance(command, model.SelectiveFault) and (selection := command.selection) is not None:
+        links = tuple(
+            msgspec.structs.replace(link, once=selection.once, connection_chance=selection.chance) for link in links
+        )
     return FaultPlan(links=links, nodes=nodes)
 
 
@@ -289,6 +293,8 @@ def _build_link_fault(command: model.ExpiringCommand, source: NodeId, target: No
             return msgspec.structs.replace(link, **{CHANCE_FIELDS[verb]: chance})
         case model.Reject():
             return LinkFault(source, target, cut=True, reject=True, fault_id=fault_id)
+        case model.Refuse():
+            return LinkFault(source, target, cut=True, reject=True, refuse=True, fault_id=fault_id)
         case model.Blackhole():
             return LinkFault(source, target, cut=True, blackhole=True, fault_id=fault_id)
         case model.Truncate(bytes_max=size):

@@ -32,7 +32,15 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     reject: bool = False  # if `cut` is also set, the TCP proxy resets connections instead of stalling them
     corrupt: float = 0.0  # probability that one value in a message's body is altered
     blackhole: bool = False  # if `cut` is also set, the TCP proxy does not even acknowledge packets
-    bytes_max: int | None = None  # the TCP proxy closes a connection that sends more than this
+    bytes_max: int | None = None  # the TCP proxy closes a connection that has sent this much
+    refuse: bool = False  # if `reject` is also set, the TCP proxy closes the target's port
+    once: bool = False  # the TCP proxy applies the fault to one connection only
+    connection_chance: float = 1.0  # probability that the TCP proxy applies the fault to a connection
+
+    @property
+    def is_selective(self) -> bool:
+        """Whether the fault spares some of the link's connections."""
+        return self.once or self.connection_chance < 1.0
 
 
 # For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability.
@@ -113,7 +121,7 @@ def compose(plans: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> 
     links: dict[tuple[NodeId, NodeId], LinkFault] = {}
     nodes: dict[NodeId, NodeFault] = {}
     for plan in plans:
-        for link in plan.links:
+        for link in map(_summarize_link, plan.links):
             key = (link.source, link.target)
             links[key] = compose_links(links[key], link) if key in links else link
         for fault in plan.nodes:
@@ -124,6 +132,11 @@ def compose(plans: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> 
         nodes=tuple(nodes[node] for node in sorted_by_number(nodes)),
         pace=pace,
     )
+
+
+def _summarize_link(link: LinkFault) -> LinkFault:
+    """Return the fault's effect on the link as a whole. Blocking some connections does not partition it."""
+    return msgspec.structs.replace(link, cut=False) if link.is_selective else link
 
 
 def _link_sort_key(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
@@ -150,6 +163,7 @@ def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
         corrupt=_combined_chance(first.corrupt, second.corrupt),
         blackhole=first.blackhole or second.blackhole,
         bytes_max=min((fault.bytes_max for fault in (first, second) if fault.bytes_max is not None), default=None),
+        refuse=first.refuse or second.refuse,
     )
 
 

@@ -56,6 +56,18 @@ async def test_single_server_is_delayed_and_refuses_connections_while_down(write
     assert (report.verdict, report.warnings) == ("pass", ())
 
 
+@pytest.mark.exhaustive
+async def test_retry_succeeds_after_a_refused_and_a_truncated_connection(write_file):
+    async with faultline.Lab(servers=write_file(describe_server())) as lab:
+        port = lab.endpoints["db"].proxy_port
+        async with lab.fault("refuse db"):
+            assert is_refused(port)
+        async with lab.fault("truncate db>client 0B once"):
+            assert [await request(f"127.0.0.1:{port}", b"ROLE\n") for _ in range(2)] == [b"", b'"leader"\n']
+        report = await lab.finish()
+    assert (report.verdict, report.warnings) == ("pass", ())
+
+
 @pytest.mark.parametrize(
     "fault", ["latency client>db 50ms", pytest.param("partition client | db", marks=pytest.mark.exhaustive)]
 )

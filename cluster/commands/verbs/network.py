@@ -4,6 +4,7 @@ In every command, `for_us` is the fault's duration. If it is 0, the fault lasts 
 `cluster.commands.model.FAULT_DEFAULT_US`.
 
 Invariant: a fault affects the clients of servers only if it names `client`, or a port without a second side.
+`refuse` is the exception, because a port cannot be closed to some callers only.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from cluster.commands.quantities import (
     parse_percent,
 )
 from cluster.commands.roster import Pair, Roster, resolve
-from cluster.commands.targets import CLIENT, Links, Targets, format_targets, is_port, without_port
+from cluster.commands.targets import CLIENT, Links, Selection, Targets, format_targets, is_port, without_port
 from cluster.commands.verb import (
     ANY_TARGET,
     EVERY_LAB,
@@ -41,11 +42,12 @@ from cluster.commands.verb import (
     FaultDisplay,
     Verb,
 )
-from cluster.commands.words import invalid_word
+from cluster.commands.words import ParseError, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 
 PARTITION_SHAPES = ("ring", "bridge")
+_SELECTION_WORDS = ("once", "on")
 _SIDES_MAX = 16
 # More than loopback can carry, so a larger value is a typo.
 _BYTES_PER_S_MAX = 10_000_000_000
@@ -63,10 +65,11 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
     sides: tuple[Targets, ...]
     one_way: bool = False
     for_us: Micros = 0
+    selection: Selection | None = None
 
     def canonical(self) -> str:
         separator = " > " if self.one_way else " | "
-        return f"cut {separator.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
+        return f"cut {separator.join(map(format_targets, self.sides))}{_format_suffix(self)}"
 
     def target_expressions(self) -> tuple[Targets, ...]:
         return self.sides
@@ -99,17 +102,17 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
 
     @property
     def blocks_links(self) -> bool:
-        return True
+        return self.selection is None
 
 
 class Reject(Partition, frozen=True, kw_only=True):
-    """A partition that resets TCP connections and refuses new ones, instead of stalling them.
+    """A partition that resets open and new TCP connections, instead of stalling them.
 
     It is available only in a lab that runs external servers, such as etcd.
     """
 
     def canonical(self) -> str:
-        return f"reject {' | '.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
+        return f"reject {' | '.join(map(format_targets, self.sides))}{_format_suffix(self)}"
 
 
 class Blackhole(Partition, frozen=True, kw_only=True):
@@ -165,6 +168,22 @@ class Isolate(NodeCommand, frozen=True, kw_only=True):
         return True
 
 
+class Refuse(NodeCommand, frozen=True, kw_only=True):
+    """Closes the targets' proxy ports and resets the connections to them. The servers keep running."""
+
+    for_us: Micros = 0
+
+    def canonical(self) -> str:
+        return f"refuse {self.targets_text}{duration_suffix(self.for_us)}"
+
+    def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
+        return _links_between((*roster.nodes, CLIENT), self.targets)
+
+    @property
+    def blocks_links(self) -> bool:
+        return True
+
+
 class LinkCommand(BaseCommand, frozen=True, kw_only=True):
     """A command that names links."""
 
@@ -204,10 +223,11 @@ class Latency(LinkCommand, frozen=True, kw_only=True):
     delay_us: Micros
     jitter_us: Micros = 0
     for_us: Micros = 0
+    selection: Selection | None = None
 
     def canonical(self) -> str:
         jitter = f" ±{format_exact_duration(self.jitter_us)}" if self.jitter_us else ""
-        return f"slow {self.links_text} {format_exact_duration(self.delay_us)}{jitter}{duration_suffix(self.for_us)}"
+        return f"slow {self.links_text} {format_exact_duration(self.delay_us)}{jitter}{_format_suffix(self)}"
 
 
 class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
@@ -230,19 +250,31 @@ class Throttle(LinkCommand, frozen=True, kw_only=True):
 
     bytes_per_s: int
     for_us: Micros = 0
+    selection: Selection | None = None
 
     def canonical(self) -> str:
-        return f"throttle {self.links_text} {format_data_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
+        return f"throttle {self.links_text} {format_data_rate(self.bytes_per_s)}{_format_suffix(self)}"
 
 
 class Truncate(LinkCommand, frozen=True, kw_only=True):
-    """Closes each TCP connection that sends more than `bytes_max` on the links, after delivering that much."""
+    """Closes each TCP connection once it has delivered `bytes_max` on the links. A limit of 0 waits for data."""
 
     bytes_max: int
     for_us: Micros = 0
+    selection: Selection | None = None
 
     def canonical(self) -> str:
-        return f"truncate {self.links_text} {self.bytes_max}B{duration_suffix(self.for_us)}"
+        return f"truncate {self.links_text} {self.bytes_max}B{_format_suffix(self)}"
+
+
+SelectiveFault = Partition | Latency | Throttle | Truncate  # the faults that can have a `Selection`
+
+
+def _format_suffix(fault: SelectiveFault) -> str:
+    duration = duration_suffix(fault.for_us)
+    if fault.selection is None:
+        return duration
+    return f" once{duration}" if fault.selection.once else f" on {format_percent(fault.selection.chance)}{duration}"
 
 
 def _without_rest(targets: Targets) -> Targets:
@@ -306,32 +338,51 @@ def _parse_partition(line: Line) -> Partition | ShapedPartition:
             (*line.dialect.suggested_targets, *PARTITION_SHAPES),
         )
     sides, separator = _take_sides(line, ("|", ">"), "'|' (two sides) or '>' (one way)")
-    return Partition(sides=sides, one_way=separator == ">", for_us=line.for_us)
+    selection = _take_selection(line)
+    return line.end_with(Partition(sides=sides, one_way=separator == ">", for_us=line.for_us, selection=selection))
 
 
 def _parse_reject(line: Line) -> Reject:
     sides, _ = _take_sides(line, ("|",), "'|' (a reset affects both directions)")
-    return Reject(sides=sides, for_us=line.for_us)
+    return line.end_with(Reject(sides=sides, for_us=line.for_us, selection=_take_selection(line)))
+
+
+def _parse_refuse(line: Line) -> Refuse:
+    targets = take_targets(line)
+    if CLIENT in targets:
+        raise UsageError("'refuse' closes a port to every caller: name only the server or its port, not 'client'")
+    return line.end_with(Refuse(targets=targets, for_us=line.for_us))
 
 
 def _parse_blackhole(line: Line) -> Blackhole:
     sides, _ = _take_sides(line, ("|",), "'|' (for one direction, use 'partition A > B')")
-    return Blackhole(sides=sides, for_us=line.for_us)
+    return line.end_with(Blackhole(sides=sides, for_us=line.for_us))
+
+
+def _take_selection(line: Line) -> Selection | None:
+    """Consume `once` or `on 30%`, if either is next."""
+    if not line.words or line.words[0].key not in _SELECTION_WORDS:
+        return None
+    word = line.words.pop(0)
+    if not line.dialect.is_servers:
+        raise ParseError(
+            word.column, f"{word.text!r} selects TCP connections, which works only {LabKind.SERVERS.value}"
+        )
+    return Selection(once=True) if word.key == "once" else Selection(chance=_take_chance(line))
 
 
 def _take_sides(line: Line, separators: tuple[str, ...], expected: str) -> tuple[tuple[Targets, ...], str]:
-    """Consume the rest of the line. Return the sides of a partition, and which of `separators` divides them."""
+    """Consume the sides of a partition. Return them, and which of `separators` divides them."""
     sides = [take_targets(line)]
     separator = line.take(expected)
     if separator.text not in separators:
         raise invalid_word(separator, expected)
     sides.append(take_targets(line))
-    while line.words and separator.text == "|":
+    while line.words and separator.text == "|" and line.words[0].key not in _SELECTION_WORDS:
         next_separator = line.take("'|'")
         if next_separator.text != "|":
             raise invalid_word(next_separator, "'|' or the end of the line")
         sides.append(take_targets(line))
-    line.expect_end()
     if len(sides) > _SIDES_MAX:
         raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
     return tuple(sides), separator.text
@@ -345,18 +396,27 @@ def _parse_latency(line: Line) -> Latency:
     links = take_links(line)
     delay_us = parse_duration_word(line.take("a delay such as 80ms"), "a delay such as 80ms")
     jitter_us = 0
-    if line.words:
+    if line.words and line.words[0].key not in _SELECTION_WORDS:
         word = line.take("a jitter")
         bare = word.text.removeprefix("±").removeprefix("+-").removeprefix("+/-").lstrip()
         jitter = parse_duration(bare) if bare != word.text and bare[:1].isdigit() else None
         if jitter is None or jitter > delay_us:
             raise invalid_word(word, "a jitter such as ±20ms (no larger than the delay)")
         jitter_us = jitter
-    return line.end_with(Latency(links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us))
+    return line.end_with(
+        Latency(
+            links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us, selection=_take_selection(line)
+        )
+    )
 
 
 def _parse_random_link_fault(line: Line) -> RandomLinkFault:
     links = take_links(line)
+    chance = _take_chance(line)
+    return line.end_with(RandomLinkFault(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
+
+
+def _take_chance(line: Line) -> float:
     word = line.take("a percentage such as 20%")
     chance = parse_percent(word.text)
     if chance is None or chance <= 0:
@@ -364,7 +424,7 @@ def _parse_random_link_fault(line: Line) -> RandomLinkFault:
         if fraction is not None and 0 < fraction < 1:
             raise invalid_word(word, f"a percentage such as 20% (write {format_percent(fraction)} or {word.text}%)")
         raise invalid_quantity(word, "a percentage between 0% and 100%, such as 20%", "%")
-    return line.end_with(RandomLinkFault(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
+    return chance
 
 
 def _parse_throttle(line: Line) -> Throttle:
@@ -375,7 +435,7 @@ def _parse_throttle(line: Line) -> Throttle:
         raise invalid_quantity(
             word, "a rate such as 64kB/s (at most 10000MB/s)" if rate else "a rate such as 64kB/s", "kB/s", "kbit/s"
         )
-    return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
+    return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us, selection=_take_selection(line)))
 
 
 def _parse_truncate(line: Line) -> Truncate:
@@ -384,7 +444,9 @@ def _parse_truncate(line: Line) -> Truncate:
     size_bytes = parse_data_rate(f"{word.text}/s")
     if size_bytes is None or size_bytes > _BYTES_PER_S_MAX:
         raise invalid_quantity(word, "a size such as 100B (at most 10000MB)", "B", "kB")
-    return line.end_with(Truncate(links=links, bytes_max=size_bytes, for_us=line.for_us))
+    return line.end_with(
+        Truncate(links=links, bytes_max=size_bytes, for_us=line.for_us, selection=_take_selection(line))
+    )
 
 
 VERBS = (
@@ -399,7 +461,7 @@ VERBS = (
         help="Split the network into sides, or drop only the messages from A to B.",
         undo="restore connectivity",
         example="partition leader | rest",
-        words=(ANY_TARGET, *PARTITION_SHAPES, "|", ">"),
+        words=(ANY_TARGET, *PARTITION_SHAPES, "|", ">", *_SELECTION_WORDS),
         labs=EVERY_LAB,
         fault=FaultDisplay(
             "╳",
@@ -432,7 +494,7 @@ VERBS = (
         read=_parse_latency,
         group="network",
         lasts=True,
-        words=(ANY_TARGET,),
+        words=(ANY_TARGET, *_SELECTION_WORDS),
         usage="latency A>B 80ms [±20ms] · latency T 80ms",
         help="Delay messages from A to B, or all messages to and from T.",
         undo="remove the added latency",
@@ -529,7 +591,7 @@ VERBS = (
         usage="throttle A>B 64kB/s · throttle T 64kB/s",
         group="network",
         lasts=True,
-        words=(ANY_TARGET,),
+        words=(ANY_TARGET, *_SELECTION_WORDS),
         help="Limit the bandwidth between nodes.",
         undo="remove the bandwidth limit",
         example="throttle leader 64kB/s",
@@ -550,15 +612,28 @@ VERBS = (
         read=_parse_reject,
         group="network",
         lasts=True,
-        usage="reject A B | C D",
-        help="Reset the connections between the sides, and refuse new ones.",
+        usage="reject A B | C D [once|on 30%]",
+        help="Reset open and new connections between the sides: all, one, or a percentage.",
         undo="accept connections again",
         example="reject leader | rest",
-        words=(ANY_TARGET, "|"),
+        words=(ANY_TARGET, "|", *_SELECTION_WORDS),
         labs=(LabKind.SERVERS,),
         fault=FaultDisplay(
             "╳", "/", "connection reset", choices=(Choice("clients", "r", "reject", "reject client | {T}"),)
         ),
+    ),
+    Verb(
+        verb="refuse",
+        read=_parse_refuse,
+        group="network",
+        lasts=True,
+        usage="refuse T",
+        help="Close the proxy ports of T: refuse new connections, and reset open ones.",
+        undo="accept connections again",
+        example="refuse leader for 5s",
+        words=(ANY_TARGET,),
+        labs=(LabKind.SERVERS,),
+        fault=FaultDisplay("╳", "/", "closed port", choices=(Choice("clients", "f", "refuse", "refuse {T}"),)),
     ),
     Verb(
         verb="blackhole",
@@ -580,11 +655,11 @@ VERBS = (
         read=_parse_truncate,
         group="network",
         lasts=True,
-        usage="truncate A>B 100B · truncate T 100B",
-        help="Close each connection that sends more than this many bytes.",
+        usage="truncate A>B 100B [once|on 30%] · truncate T 100B",
+        help="Close connections after this many bytes: all, one, or a percentage.",
         undo="stop closing connections",
         example="truncate leader>client 100B",
-        words=(ANY_TARGET,),
+        words=(ANY_TARGET, *_SELECTION_WORDS),
         labs=(LabKind.SERVERS,),
         fault=FaultDisplay(
             "¬", "]", "truncation", choices=(Choice("clients", "x", "truncate", "truncate {T} > client 0B"),)

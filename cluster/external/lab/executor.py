@@ -67,6 +67,13 @@ class UserNodeExecutor(CommandExecutor):
             self._check_not_attached(command.verb, command.targets)
         return super()._dispatch(command, issuer, text)
 
+    def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
+        if isinstance(fault, model.Refuse):
+            for server in self._lab.target.servers:
+                if server.node in fault.targets and not server.proxied:
+                    raise UsageError(f"{server.name} has no proxy port to close: add a port to its `proxied` setting")
+        return super()._inject_fault(fault, roster, issuer, text)
+
     def _pause_or_crash(
         self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
     ) -> CommandResult:
@@ -78,8 +85,7 @@ class UserNodeExecutor(CommandExecutor):
             if node in nodes:
                 name = self._lab.target.programs[node].name
                 raise UsageError(
-                    f"cannot {verb} {name}, which faultline did not start; "
-                    f"use a network fault, such as 'reject client | {name}'"
+                    f"cannot {verb} {name}, which faultline did not start; use a network fault, such as 'refuse {name}'"
                 )
 
     def _check_phase(self, command: BaseCommand) -> None:
@@ -97,8 +103,9 @@ class UserNodeExecutor(CommandExecutor):
 
     def _check_single_server(self, command: BaseCommand) -> None:
         """Raise `UsageError` for a fault between servers if there is only one, and show how to affect its clients."""
-        is_network_fault = isinstance(command, model.Fault) and not isinstance(command, model.Pause | model.Crash)
-        if len(self._lab.target.servers) != 1 or not is_network_fault:
+        if len(self._lab.target.servers) != 1 or not isinstance(command, model.Fault):
+            return
+        if isinstance(command, model.Pause | model.Crash | model.Refuse):
             return
         if not any(is_client_or_port(target) for side in command.target_expressions() for target in side):
             name = self._lab.target.servers[0].name

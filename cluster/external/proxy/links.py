@@ -5,18 +5,23 @@ responses. A fault that names the server n2 applies to the links of all its port
 
 An ordinary partition *holds* the bytes of open connections and *stalls* new connections until it heals. A partition
 created by the `reject` command resets connections instead, and a `blackhole` also drops their packets.
+
+A *selective* fault applies to one connection or to a percentage. It selects a connection only when it would first
+affect that connection's data, so that an idle connection in a pool cannot use it up.
 """
 
 from __future__ import annotations
 
+import random
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Container, Iterable, Iterator
 from functools import reduce
+from itertools import chain, count, repeat
 
 import msgspec
 
 from cluster.commands.roster import Pair
-from cluster.commands.targets import without_port
+from cluster.commands.targets import CLIENT, is_port, without_port
 from cluster.core.types import NodeId
 from cluster.faults.bandwidth import Throttle
 from cluster.faults.plan import LinkFault, compose_links
@@ -59,17 +64,24 @@ class LinkCounters(msgspec.Struct):
 
 
 class Link:
-    """The fault and counters of one directed link, which all connections on the link share."""
+    """The fault and counters of one directed link, which all connections on the link share.
+
+    Attributes:
+        fault: The combination of the faults that apply.
+        truncations: All `truncate` faults, selective or not.
+        selective_faults: The other selective faults.
+    """
 
     def __init__(self, source: str, target: str, table: LinkTable) -> None:
         self._table = table
         self._partition_ids: set[int] = set()
         self._degradation_ids: set[int] = set()
-        self._truncation_ids: set[int] = set()
         self._blocked_since_healthy = 0
         self.counters = LinkCounters(without_port(source), without_port(target))
         self.fault = LinkFault(source, target)
         self.throttle: Throttle | None = None
+        self.truncations: list[LinkFault] = []
+        self.selective_faults: list[LinkFault] = []
 
     def set_faults(self, faults: list[LinkFault]) -> None:
         self.fault = _combine(self.fault.source, self.fault.target, faults)
@@ -83,10 +95,6 @@ class Link:
             )
         self._partition_ids = partition_ids
         self._degradation_ids = {fault.fault_id for fault in faults if fault.delay_us or fault.bytes_per_s}
-        self._truncation_ids = {fault.fault_id for fault in faults if fault.bytes_max is not None}
-
-    def count_truncation(self) -> None:
-        self._table.effective_faults |= self._truncation_ids
 
     def count_read(self, size_bytes: int) -> None:
         self.counters.reads += 1
@@ -118,7 +126,9 @@ class LinkTable:
         effective_faults: The IDs of the other faults that have affected any data.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, seed: int) -> None:
+        self._seed = seed
+        self._selections: dict[int, Iterator[bool]] = {}  # by fault ID
         self.blocked_by_fault: Counter[int] = Counter()
         self.effective_faults: set[int] = set()
         self._links: dict[Pair, Link] = {}
@@ -130,36 +140,64 @@ class LinkTable:
         pair = (source, target)
         if pair not in self._links:
             self._links[pair] = Link(source, target, self)
-            self._update(pair)
+            self._update(self._links[pair])
         return self._links[pair]
 
-    def has_partition_to(self, port: str) -> bool:
-        """Return whether a new connection from any caller to `port` would be stalled or rejected."""
-        names = (port, without_port(port))
+    def select_connection(self, fault: LinkFault) -> bool:
+        """Decide whether a fault applies to one more connection."""
+        return next(self._selections[fault.fault_id]) if fault.is_selective else True
+
+    def include_selected(self, link: Link, fault_ids: Container[int]) -> Link:
+        """Return `link` for a connection that these faults have selected. It is valid until the faults change."""
+        if not any(fault.fault_id in fault_ids for fault in link.selective_faults):
+            return link
+        private = Link(link.fault.source, link.fault.target, self)
+        private.counters = link.counters
+        self._update(private, fault_ids)
+        return private
+
+    def blocks_any_server(self, port: str) -> bool:
+        """Return whether a partition blocks the new connections of any server to `port`."""
         return any(
-            (fault.cut and fault.target in names) or (fault.reject and fault.source in names)
-            for faults in self._faults.values()
+            fault.cut and not fault.is_selective
+            for (source, target), faults in self._faults.items()
+            if source != CLIENT and target in (port, without_port(port))
             for fault in faults
         )
 
     def find_fault(self, source: str, target: str) -> LinkFault:
-        """Return the combined fault between two endpoints, without creating their link."""
-        return _combine(source, target, self._list_faults(source, target))
+        """Return the combined fault of every connection between two endpoints, without creating their link."""
+        return _combine(source, target, (each for each in self._list_faults(source, target) if not each.is_selective))
 
     def _list_faults(self, source: str, target: str) -> list[LinkFault]:
         """Return the faults between two endpoints, including those that name the server of a port."""
         pairs = dict.fromkeys([(source, target), (without_port(source), without_port(target))])
-        return [fault for pair in pairs for fault in self._faults.get(pair, ())]
+        faults = (fault for pair in pairs for fault in self._faults.get(pair, ()))
+        # A server whose ports are closed still receives responses on the connections that it opens.
+        return [fault for fault in faults if is_port(target) or not fault.refuse]
 
     def set_faults(self, faults: Iterable[LinkFault]) -> None:
         self._faults = {}
+        previous = self._selections
+        self._selections = {}
         for fault in faults:
             self._faults.setdefault((fault.source, fault.target), []).append(fault)
+            if fault.refuse:  # a closed port cannot count the attempts to connect, so assume that there are some
+                self.effective_faults.add(fault.fault_id)
+            if fault.is_selective:
+                self._selections[fault.fault_id] = previous.get(fault.fault_id) or self._create_selections(fault)
         for fault in list(self._throttles):
             if fault not in self._list_faults(fault.source, fault.target):
                 del self._throttles[fault]
-        for pair in self._links:
-            self._update(pair)
+        for link in self._links.values():
+            self._update(link)
+
+    def _create_selections(self, fault: LinkFault) -> Iterator[bool]:
+        if fault.once:
+            return chain([True], repeat(False))
+        # Each fault has its own stream, so that jitter and other faults do not change which connections it selects.
+        rng = random.Random(f"{self._seed} {fault.fault_id}")
+        return (rng.random() < fault.connection_chance for _ in count())
 
     def counters(self) -> tuple[LinkCounters, ...]:
         """Return the counters of each pair of servers or clients, summed over the ports."""
@@ -169,9 +207,11 @@ class LinkTable:
             totals.setdefault(pair, LinkCounters(*pair)).add(link.counters)
         return tuple(totals.values())
 
-    def _update(self, pair: Pair) -> None:
-        link = self._links[pair]
-        faults = self._list_faults(*pair)
+    def _update(self, link: Link, selected_ids: Container[int] = ()) -> None:
+        candidates = self._list_faults(link.fault.source, link.fault.target)
+        link.truncations = [fault for fault in candidates if fault.bytes_max is not None]
+        link.selective_faults = [fault for fault in candidates if fault.is_selective and fault.bytes_max is None]
+        faults = [fault for fault in candidates if not fault.is_selective or fault.fault_id in selected_ids]
         link.set_faults(faults)
         # The throttle belongs to the fault, so that the ports of a throttled server share its bandwidth.
         slowest = next((fault for fault in faults if 0 < fault.bytes_per_s == link.fault.bytes_per_s), None)

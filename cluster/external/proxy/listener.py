@@ -58,6 +58,7 @@ class Listener:
         self._socket: socket.socket | None = None
         self._dropper: PacketDropper | None = None
         self._is_dropping = False
+        self._is_refusing = False
         self._is_target_up = route.is_attached
         try:
             # Only an attached server is up yet. For the others, binding shows that the port is free.
@@ -93,8 +94,9 @@ class Listener:
         self._is_target_up = is_up
         self._update()
 
-    def set_dropping(self, is_dropping: bool) -> None:
-        """Drop or stop dropping connection requests, so that `connect` times out even if the server is down."""
+    def set_faults(self, *, is_dropping: bool, is_refusing: bool) -> None:
+        """Make `connect` time out even if the server is down, or fail even if it is up. Refusing takes precedence."""
+        self._is_refusing = is_refusing
         self._is_dropping = is_dropping and supports_packet_drops()
         self._update()
 
@@ -102,7 +104,7 @@ class Listener:
         return 0 if self._dropper is None else self._dropper.take_count()
 
     def _update(self) -> None:
-        should_listen = self._is_target_up or self._is_dropping
+        should_listen = (self._is_target_up or self._is_dropping) and not self._is_refusing
         if self._socket is not None and not should_listen:
             self._front_end.stop_listening(self._socket)
             self._socket = self._dropper = None

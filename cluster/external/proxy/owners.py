@@ -19,6 +19,7 @@ from cluster.runtime.platform.socket_owners import (
     access_descriptors,
     find_tcp_socket,
     has_socket_inode,
+    is_orphaned,
     supports_socket_lookup,
 )
 from cluster.runtime.process_tree import find_trees
@@ -29,8 +30,9 @@ class NonNodeOwner(Enum):
 
     CLIENT = auto()  # another process of this user
     OTHER_USER = auto()
-    # The connecting process has already closed its socket. On a system that cannot look up sockets by address, such as
-    # macOS, another user's process is also `UNKNOWN`.
+    # The process has closed its socket, so it can read no response. The kernel does not keep the process or the user.
+    CLOSED = auto()
+    # A system that cannot look up sockets by address, such as macOS, reports this for `OTHER_USER` and `CLOSED` too.
     UNKNOWN = auto()
 
 
@@ -65,15 +67,14 @@ def _find_owner_by_inode(
     source: TcpAddress, destination: TcpAddress, node_by_pgid: Mapping[int, NodeId]
 ) -> NodeId | NonNodeOwner:
     found = find_tcp_socket(source, destination)
-    if found is None:
-        return NonNodeOwner.UNKNOWN
-    for pid, node in _list_node_processes(node_by_pgid):
-        if has_socket_inode(pid, found.inode):
-            return node
-    # A node that closed the socket during the search must not pass as a client, which no partition blocks.
-    if find_tcp_socket(source, destination) != found:
-        return NonNodeOwner.UNKNOWN
-    return NonNodeOwner.CLIENT if found.uid == os.geteuid() else NonNodeOwner.OTHER_USER
+    if found is not None:
+        for pid, node in _list_node_processes(node_by_pgid):
+            if has_socket_inode(pid, found.inode):
+                return node
+        # A node that closed the socket during the search must not pass as a client, and escape its partitions.
+        if find_tcp_socket(source, destination) == found:
+            return NonNodeOwner.CLIENT if found.uid == os.geteuid() else NonNodeOwner.OTHER_USER
+    return NonNodeOwner.CLOSED if is_orphaned(source, destination) else NonNodeOwner.UNKNOWN
 
 
 def _find_owner_by_port(

@@ -5,19 +5,21 @@ Each link has its own faults and counters. An *end* (`RelayEnd`) is the proxy's 
 Invariants:
 - A fault applies to the direction in which bytes flow, whichever side opened the connection.
 - A half-close or a reset reaches the other side after the data that preceded it.
-- The server does not see a connection that was both opened and closed during a partition.
+- Of the connections that were both opened and closed during a partition, the server sees only those on which a client
+  sent data. After a blackhole it sees none.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
 from collections.abc import Callable
 
+from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros, Rng
 from cluster.external.proxy.delay_queue import DelayQueue
-from cluster.external.proxy.links import Link
+from cluster.external.proxy.links import Link, LinkTable
 from cluster.external.proxy.relay import Relay, RelayEnd
+from cluster.faults.plan import LinkFault
 from cluster.runtime.platform.packet_drops import PacketDropper
 from cluster.runtime.platform.socket_owners import TcpAddress
 
@@ -30,31 +32,46 @@ class ServerConnection(Relay):
         source: The caller's address.
         dial: Starts a task that connects `target_end` to the server, or else calls `fail_dial`.
         on_closed: Called once, after the connection has closed.
+        is_identified: False if the caller is only assumed to be a client, and could be a server.
     """
 
     def __init__(
         self,
+        table: LinkTable,
         links: tuple[Link, Link],
         source: TcpAddress,
         rng: Rng,
         now_us: Callable[[], Micros],
         dial: Callable[[ServerConnection], asyncio.Task[None]],
         on_closed: Callable[[ServerConnection], object],
+        *,
+        is_identified: bool,
     ) -> None:
         super().__init__(DelayQueue(rng, lossy=False), DelayQueue(rng, lossy=False), now_us)
         self.forward, self.backward = links
         self.source = source
+        self.opened_us = now_us()
+        self._table = table
+        self._shared_links = links
+        self._is_identified = is_identified
         self._dial = dial
         self._notify_closed = on_closed
         self._dialing: asyncio.Task[None] | None = None
         self._is_closed = False
+        self._has_reached_target = False
         self._droppers: dict[RelayEnd, PacketDropper] = {}
-        self._limited_bytes: Counter[RelayEnd] = Counter()  # read from each end since a `truncate` fault began
+        self._remaining_bytes: dict[RelayEnd, dict[LinkFault, int]] = {self.caller_end: {}, self.target_end: {}}
+        self._is_selected: dict[int, bool] = {}  # by fault ID
         self._count_opened()
 
     @property
     def has_dialed(self) -> bool:
         return self._dialing is not None
+
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether the caller has finished sending, and a partition still keeps the connection from the server."""
+        return self.caller_end.has_received_eof and not self.has_dialed
 
     def _link_from(self, end: RelayEnd) -> Link:
         return self.forward if end is self.caller_end else self.backward
@@ -63,7 +80,8 @@ class ServerConnection(Relay):
         """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
         self.forward.counters.connections -= 1
         self.forward.counters.open_connections -= 1
-        self.forward, self.backward = links
+        self.forward, self.backward = self._shared_links = links
+        self._is_identified = True
         self._count_opened()
         self.apply_faults()
 
@@ -75,6 +93,7 @@ class ServerConnection(Relay):
 
     def apply_faults(self) -> None:
         """Apply the links' current faults, and connect to the server unless a partition blocks that direction."""
+        self._update_links()
         if self.forward.fault.reject or self.backward.fault.reject:
             (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
             self.reset()
@@ -83,15 +102,33 @@ class ServerConnection(Relay):
             link = self._link_from(end)
             queue = end.to_opposite
             self._set_dropping(end, link.fault.blackhole)
-            if link.fault.bytes_max is None:
-                self._limited_bytes.pop(end, None)
+            self._remaining_bytes[end] = {
+                fault: self._remaining_bytes[end].get(fault, fault.bytes_max or 0) for fault in link.truncations
+            }
             if link.fault.cut and not queue.cut and queue.waiting_bytes:
                 link.count_blocked(held_bytes=queue.waiting_bytes)
             queue.set_fault(link.fault, link.throttle)
             queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
-        if self._dialing is None and not self.forward.fault.cut:
+        if self._dialing is None and not self._may_be_partitioned():
             self._dialing = self._dial(self)
         self.pump()
+
+    def _update_links(self) -> None:
+        """Add the faults that have selected this connection to its links, and forget those that have ended."""
+        active = {fault.fault_id for link in self._shared_links for fault in link.selective_faults + link.truncations}
+        self._is_selected = {fault_id: self._is_selected[fault_id] for fault_id in active & self._is_selected.keys()}
+        selected = {fault_id for fault_id, is_selected in self._is_selected.items() if is_selected}
+        self.forward, self.backward = (self._table.include_selected(link, selected) for link in self._shared_links)
+
+    def _may_be_partitioned(self) -> bool:
+        fault = self.forward.fault
+        return fault.cut or (not self._is_identified and self._table.blocks_any_server(fault.target))
+
+    def _select(self, fault: LinkFault) -> bool:
+        """Return whether `fault` applies to this connection. The first call decides."""
+        if fault.fault_id not in self._is_selected:
+            self._is_selected[fault.fault_id] = self._table.select_connection(fault)
+        return self._is_selected[fault.fault_id]
 
     def _set_dropping(self, end: RelayEnd, is_dropping: bool) -> None:
         if (is_dropping or end in self._droppers) and (connection := end.connection) is not None:
@@ -107,20 +144,43 @@ class ServerConnection(Relay):
         self.on_lost(self.target_end)
 
     def on_connected(self, end: RelayEnd) -> None:
+        if end is self.target_end:
+            self._has_reached_target = True
         self.apply_faults()
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
+        for fault in self._link_from(end).selective_faults:
+            if fault.fault_id not in self._is_selected and self._select(fault):
+                self.apply_faults()
+                if self._is_closed:
+                    return
         link = self._link_from(end)
         link.count_read(len(data))
-        if link.fault.bytes_max is not None:
-            allowed_bytes = max(0, link.fault.bytes_max - self._limited_bytes[end])
-            self._limited_bytes[end] += len(data)
-            if len(data) > allowed_bytes:
-                link.count_truncation()
-                super().on_data(end, data[:allowed_bytes])
-                end.close()  # the opposite socket is closed after the data
-                return
-        super().on_data(end, data)
+        if link.truncations and (allowed_bytes := self._count_toward_limits(end, len(data))) is not None:
+            super().on_data(end, data[:allowed_bytes])
+            end.close()  # the opposite socket is closed after the data
+        else:
+            super().on_data(end, data)
+
+    def _count_toward_limits(self, end: RelayEnd, size_bytes: int) -> int | None:
+        """Count a read. If it reaches the limit of a `truncate` fault, return how much of it to deliver."""
+        remaining = self._remaining_bytes[end]
+        for fault in sorted(remaining, key=remaining.__getitem__):
+            if size_bytes >= remaining[fault] and self._select(fault):
+                # The other limits count as effective too, because this one keeps the data from reaching them.
+                self._table.effective_faults.update(
+                    each.fault_id for each in remaining if each is fault or not each.is_selective
+                )
+                return remaining[fault]
+            remaining[fault] -= size_bytes
+        return None
+
+    def on_lost(self, end: RelayEnd) -> None:
+        is_dial_pending = not (self._has_reached_target or self.target_end.has_failed)
+        if is_dial_pending and not end.has_failed and end.to_opposite.waiting_bytes:
+            end.to_opposite.end()  # the server must still receive the start of a truncated request
+        else:
+            super().on_lost(end)
 
     def should_read(self, end: RelayEnd) -> bool:
         # Reading continues during a partition, to count the held bytes and to notice callers that give up.
@@ -128,9 +188,9 @@ class ServerConnection(Relay):
 
     def on_eof(self, end: RelayEnd) -> bool:
         """Forward a half-close. Always return True, which keeps the socket open for writing."""
-        if self._dialing is None:
+        has_client_data = self.forward.fault.source == CLIENT and end.to_opposite.waiting_bytes > 0
+        if self._dialing is None and (self.forward.fault.blackhole or not has_client_data):
             # A partition prevented the connection to the server. On a real network the handshake would have timed out.
-            # Keeping such connections would let the retries during a long partition exhaust the connection limit.
             self.reset()
         else:
             end.to_opposite.put(b"", self.now_us())  # delays the EOF like data

@@ -6,6 +6,9 @@ the connection, finds n1, and relays the data subject to the faults between n1 a
 The kernel knows the caller as the owner of the connecting socket. A caller that is not a server but runs as the same
 user is a *client*. Connections from other users are refused by default.
 
+A caller that closes its socket before the lookup has no owner. It counts as a client, but its data also waits for the
+partitions of every server that it could be.
+
 Faults and traffic counters are kept per link.
 """
 
@@ -16,12 +19,11 @@ import socket
 from collections import Counter
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Final
+from operator import attrgetter
 
 from cluster.clock import monotonic
 from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros, NodeId, Rng
-from cluster.external.proxy.delay_queue import WAITING_BYTES_MAX
 from cluster.external.proxy.front_end import HOST, FrontEnd, Refusal
 from cluster.external.proxy.links import Link, LinkCounters, LinkTable
 from cluster.external.proxy.listener import Listener, Route
@@ -36,15 +38,13 @@ CONNECTIONS_MAX = 2_048
 # together count as one caller.
 LINK_CONNECTIONS_MAX = 256
 
-_UNIDENTIFIED_EOF_TIMEOUT_S: Final = 1.0
-
 
 class ServerProxy:
     """The listeners and connections of all servers of a lab. Use it only on the thread of the event loop.
 
     Args:
         tasks: The task group that runs the proxy's tasks. Call `close` before leaving it.
-        rng: The random source for latency jitter.
+        rng: The random source for latency jitter, and for faults on a percentage of the connections.
         allow_other_users: Treat the processes of every local user as clients.
 
     Attributes:
@@ -64,7 +64,7 @@ class ServerProxy:
         self._rng = rng
         self._now_us = now_us
         self._allow_other_users = allow_other_users
-        self._links = LinkTable()
+        self._links = LinkTable(seed=rng.randrange(1 << 30))
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
         self._listeners: dict[str, Listener] = {}  # by endpoint
         self._following: dict[Listener, asyncio.Task[None]] = {}  # the listeners whose servers are running
@@ -113,19 +113,25 @@ class ServerProxy:
         self.poll()
         self._links.set_faults(faults)
         self._update_listeners()
-        for connection in tuple(self._front_end.connections):
+        for connection in self._list_oldest_first():
             connection.apply_faults()
 
+    def _list_oldest_first(self) -> list[ServerConnection]:
+        return sorted(self._front_end.connections, key=attrgetter("opened_us"))
+
     def _update_listeners(self) -> None:
-        """Drop the connection requests for each port that has a blackhole to every caller.
+        """Apply `refuse`, and drop the connection requests for each port that has a blackhole to every caller.
 
         The caller of a connection is unknown until it has been accepted, so the other ports must accept all of them.
         """
         for listener in self._listeners.values():
             route = listener.route
             callers = {CLIENT, *self._groups.values()} - {route.server}
-            faults = (self._links.find_fault(caller, route.endpoint) for caller in callers)
-            listener.set_dropping(all(fault.blackhole and not fault.reject for fault in faults))
+            faults = [self._links.find_fault(caller, route.endpoint) for caller in callers]
+            listener.set_faults(
+                is_dropping=all(fault.blackhole and not fault.reject for fault in faults),
+                is_refusing=any(fault.refuse for fault in faults),
+            )
 
     def poll(self) -> None:
         """Update what produces no event: the counts of dropped packets, and `refusals`. Call this periodically."""
@@ -181,39 +187,35 @@ class ServerProxy:
             set_dropping(accepted, False)  # a connection inherits the option if a blackhole began during its handshake
         self.open_ready_ports()  # a server that joins a cluster expects its peers to connect back at once
         owner = await self._find_owner(source, route)
-        if owner is NonNodeOwner.UNKNOWN:
-            return await self._deliver_unidentified(accepted, route)
+        is_identified = owner not in (NonNodeOwner.CLOSED, NonNodeOwner.UNKNOWN)
+        if not is_identified and _has_ended_without_data(accepted):  # a check that the port is open
+            return None
+        if owner is NonNodeOwner.UNKNOWN and not self._allow_other_users:
+            return Refusal.UNKNOWN_OWNER
         if owner is NonNodeOwner.OTHER_USER and not self._allow_other_users:
             return Refusal.OTHER_USER
         links = self._links_between(CLIENT if isinstance(owner, NonNodeOwner) else owner, route)
-        if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
+        if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX and not self._evict_abandoned(links[0]):
             return Refusal.CONNECTION_LIMIT
-        return ServerConnection(links, source, self._rng, self._now_us, self._dial, self._front_end.connections.remove)
+        return ServerConnection(
+            self._links,
+            links,
+            source,
+            self._rng,
+            self._now_us,
+            self._dial,
+            self._front_end.connections.remove,
+            is_identified=is_identified,
+        )
 
-    async def _deliver_unidentified(self, accepted: socket.socket, route: Route) -> Refusal | None:
-        """Forward the data of a caller that closed its socket before it could be identified. It gets no response."""
-        data = await _read_until_eof(accepted)
-        # If anything is partitioned from the destination, drop the data, because that could be the caller.
-        if data is None or (data and self._links.has_partition_to(route.endpoint)):
-            return Refusal.UNKNOWN_OWNER
-        if data:
-            await self._send_once(route, data)
-        return None
-
-    async def _send_once(self, route: Route, data: bytes) -> None:
-        """Deliver `data` to the server on a new connection, and close that connection."""
-        loop = asyncio.get_running_loop()
-        try:
-            target, _ = await loop.create_connection(asyncio.Protocol, route.target_host, route.target_port)
-        except OSError:
-            self.refusals[Refusal.TARGET_DOWN] += 1
-            return
-        target.write(data)
-        target.close()
-        counters = self._links.get(CLIENT, route.endpoint).counters
-        counters.connections += 1
-        counters.reads += 1
-        counters.sent_bytes += len(data)
+    def _evict_abandoned(self, link: Link) -> bool:
+        """Drop the link's oldest abandoned connection, if any, so that retries in a long partition are not reset."""
+        for connection in self._list_oldest_first():
+            if connection.is_abandoned and connection.forward.counters is link.counters:
+                self._count_refusal(Refusal.CONNECTION_LIMIT)
+                connection.reset()
+                return True
+        return False
 
     async def _find_owner(self, source: TcpAddress, route: Route) -> NodeId | NonNodeOwner:
         """Identify the caller of a connection, in a thread.
@@ -258,16 +260,8 @@ def _has_closed(source: TcpAddress, route: Route) -> bool:
         return False
 
 
-async def _read_until_eof(connection: socket.socket) -> bytes | None:
-    """Return all that the peer wrote, or None if it is still connected, has reset the connection or wrote too much."""
-    connection.setblocking(False)
-    data = bytearray()
+def _has_ended_without_data(connection: socket.socket) -> bool:
     try:
-        async with asyncio.timeout(_UNIDENTIFIED_EOF_TIMEOUT_S):
-            while chunk := await asyncio.get_running_loop().sock_recv(connection, WAITING_BYTES_MAX):
-                data += chunk
-                if len(data) > WAITING_BYTES_MAX:
-                    return None
-    except OSError:  # includes the timeout
-        return None
-    return bytes(data)
+        return not connection.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+    except OSError:  # still open, or reset
+        return False

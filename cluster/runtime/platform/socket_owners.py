@@ -46,6 +46,17 @@ def supports_socket_lookup() -> bool:
 
 def find_tcp_socket(local: TcpAddress, remote: TcpAddress) -> SocketIdentity | None:
     """Look up the socket with these IPv4 addresses. Return None if no process has it open. May raise `OSError`."""
+    found = _query_socket(local, remote)
+    return found if found is not None and found.inode else None
+
+
+def is_orphaned(local: TcpAddress, remote: TcpAddress) -> bool:
+    """Return whether the socket's process has closed it, but the kernel still keeps it. May raise `OSError`."""
+    found = _query_socket(local, remote)
+    return found is not None and not found.inode
+
+
+def _query_socket(local: TcpAddress, remote: TcpAddress) -> SocketIdentity | None:
     addresses = struct.pack("!HH16s16s", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0]))
     header = (struct.calcsize(_DIAG_REQUEST), _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST)
     query = (socket.AF_INET, socket.IPPROTO_TCP, _ALL_TCP_STATES, addresses, _NO_COOKIE)
@@ -55,7 +66,7 @@ def find_tcp_socket(local: TcpAddress, remote: TcpAddress) -> SocketIdentity | N
     if len(response) < struct.calcsize(_DIAG_RESPONSE):
         return None
     message_type, uid, inode = struct.unpack_from(_DIAG_RESPONSE, response)
-    return SocketIdentity(uid, inode) if message_type == _SOCK_DIAG_BY_FAMILY and inode else None
+    return SocketIdentity(uid, inode) if message_type == _SOCK_DIAG_BY_FAMILY else None
 
 
 @contextmanager

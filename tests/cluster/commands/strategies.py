@@ -79,6 +79,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         for_us=for_us,
     ),
     model.Truncate: st.builds(model.Truncate, links=links, bytes_max=st.integers(0, 10_000_000_000), for_us=for_us),
+    model.Refuse: st.builds(model.Refuse, targets=targets, for_us=for_us),
     model.Throttle: st.builds(model.Throttle, links=links, bytes_per_s=st.integers(1, 10_000_000_000), for_us=for_us),
     model.Skew: st.builds(
         model.Skew, targets=targets, skew_us=st.integers(-3_600_000_000, 3_600_000_000).filter(bool), for_us=for_us
@@ -112,7 +113,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Workload: st.builds(model.Workload, st.one_of(st.none(), st.integers(0, 100_000))),
     model.Rumour: st.builds(
         model.Rumour, st.one_of(st.sampled_from(("", "from n2 x")), texts), st.sampled_from(("", "n3", "leader"))
-    ).filter(lambda rumour: not (rumour.origin and rumour.text.startswith(","))),  # "from n3 , n4" is all text
+    ),
     model.SetSetting: toggle_settings(),
     model.Tune: tunings(),
     model.Repeat: st.tuples(

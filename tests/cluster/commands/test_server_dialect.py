@@ -42,6 +42,8 @@ def test_delay_is_the_link_fault() -> None:
         *("loss n1 5%", "duplicate n1 5%", "reorder n1 5%", "every 1s loss n1 5%", "skew n1 +1s"),
         *("hold x", "break on x", "deliver", "drop", "late 1s", "edit a=1", "send n1 {}", "step"),
         *("crash n0", "crash n0-n2", "crash sentinel3", "reject n1 > n2", "reject ring", "reject n1"),
+        *("refuse client", "refuse n1 once", "blackhole n1 | n2 once", "isolate n1 on 5%"),
+        *("reject n1 | n2 on", "reject n1 | n2 on 0%", "reject n1 | n2 on 101%", "reject n1 | n2 once on 5%"),
     ],
 )
 def test_unsupported_command_is_explained(text: str) -> None:
@@ -62,6 +64,23 @@ def test_completion_offers_reject_and_server_names() -> None:
     assert complete("rej", ROSTER, SERVERS) == ["reject"]
     assert complete("reject n1 | ma", ROSTER, SERVERS) == ["reject n1 | majority", "reject n1 | main-db"]
     assert complete("los", ROSTER, SERVERS) == []
+
+
+def test_only_servers_have_connections_to_select() -> None:
+    assert complete("latency n1 5ms o", ROSTER, SERVERS) == ["latency n1 5ms once", "latency n1 5ms on"]
+    assert complete("latency o", ROSTER, SERVERS) == complete("latency n1 5ms o", ROSTER, LAB) == []
+    with pytest.raises(UsageError, match="'once' selects TCP connections"):
+        parse("partition n1 | n2 once", USER_NODE_LAB)
+
+
+def test_partition_of_one_connection_does_not_split_the_cluster() -> None:
+    table = FaultTable()
+    table.add(parse("partition n1 | n2 once", SERVERS), ROSTER, "", "test", 0)
+    assert [link.cut for link in table.plan().links] == [False, False]
+
+
+def test_server_named_follower_takes_precedence_over_the_role() -> None:
+    assert parse("crash follower", server_dialect({"follower": ("n1",)})) == Crash(targets=("n1",))
 
 
 def test_reject_overrides_a_partition_until_its_lease_ends() -> None:

@@ -57,7 +57,7 @@ PROMISED = [
 
 def test_table_has_the_documented_verbs() -> None:
     assert sorted(verb.verb for verb in VERBS) == sorted(PROMISED)
-    assert BY_STORED_NAME.keys() == {*PROMISED, "reject", "corrupt", "blackhole", "truncate", "stop"}
+    assert BY_STORED_NAME.keys() == {*PROMISED, "reject", "corrupt", "blackhole", "truncate", "refuse", "stop"}
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: verb.verb)

@@ -106,7 +106,7 @@ SERVER_ACTIONS = (
         label="Reject",
         command="reject {sides}",
         role="operator",
-        description="Partition the servers: reset open connections and refuse new ones. Shows a preview first.",
+        description="Partition the servers: reset open and new connections. Shows a preview first.",
         keywords="connection refused, firewall",
     ),
     Action(

@@ -12,9 +12,12 @@ import subprocess
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager
 
+from cluster.commands import Roster, parse
+from cluster.commands.dialect import server_dialect
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.proxy.listener import Route
 from cluster.external.proxy.server_proxy import ServerProxy
+from cluster.faults.fault_table import FaultTable
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 
@@ -77,11 +80,12 @@ def is_refused(port: int) -> bool:
 class Network:
     """The proxy of the server `TARGET`, and the listener behind it."""
 
-    def __init__(self, tasks: asyncio.TaskGroup, resources: ExitStack, is_attached: bool) -> None:
+    def __init__(self, tasks: asyncio.TaskGroup, resources: ExitStack, is_attached: bool, seed: int, **options) -> None:
+        self._faults = FaultTable()
         self._resources = resources
         self.port, self._target_port = resources.enter_context(closing(ports.allocate(2))).ports
         self.start_listening()
-        self.proxy = ServerProxy(tasks, random.Random(1))
+        self.proxy = ServerProxy(tasks, random.Random(seed), **options)
         self.proxy.listen(Route(TARGET, "main", self.port, self._target_port, is_attached=is_attached))
 
     def start_listening(self) -> None:
@@ -93,6 +97,24 @@ class Network:
 
     def set_faults(self, *faults: LinkFault) -> None:
         self.proxy.set_faults(faults)
+
+    def inject(self, text: str) -> None:
+        """Add the fault of a command, in which `TARGET` is named db."""
+        roster = Roster(nodes=("n1", TARGET), voters=("n1", TARGET))
+        self._faults.add(parse(text, server_dialect({"db": (TARGET,)})), roster, text, "test", 0)
+        self.proxy.set_faults(link for fault in self._faults.active() for link in fault.plan.links)
+
+    def heal(self) -> None:
+        for fault in self._faults.active():
+            self._faults.end(fault.id)
+        self.set_faults()
+
+    async def send_and_close(self, data: bytes) -> None:
+        """Close a connection before the proxy can accept it, and wait until the proxy has handled it."""
+        before = self._count_handled()
+        with socket.create_connection(("127.0.0.1", self.port)) as caller:
+            caller.sendall(data)
+        await until(lambda: self._count_handled() > before)
 
     def counters(self, source: str, target: str) -> LinkCounters:
         matches = (link for link in self.proxy.counters() if (link.source, link.target) == (source, target))
@@ -131,10 +153,10 @@ class Network:
 
 
 @asynccontextmanager
-async def running_network(*, is_attached: bool = True) -> AsyncIterator[Network]:
+async def running_network(*, is_attached: bool = True, seed: int = 1, **options) -> AsyncIterator[Network]:
     with ExitStack() as resources:
         async with asyncio.TaskGroup() as tasks:
-            network = Network(tasks, resources, is_attached)
+            network = Network(tasks, resources, is_attached, seed, **options)
             try:
                 yield network
             finally:

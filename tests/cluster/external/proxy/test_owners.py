@@ -71,7 +71,7 @@ def test_socket_closed_during_the_search_is_not_taken_for_a_client(
 ) -> None:
     with socket.create_connection(destination) as caller:
         monkeypatch.setattr(owners, "has_socket_inode", lambda _pid, _inode: caller.close())
-        assert find_owner(caller.getsockname(), destination, {os.getpid(): "n1"}) is NonNodeOwner.UNKNOWN
+        assert find_owner(caller.getsockname(), destination, {os.getpid(): "n1"}) is NonNodeOwner.CLOSED
 
 
 _FIND_OTHER_USERS_SOCKET = """

@@ -297,32 +297,85 @@ async def test_other_user_is_refused(monkeypatch: pytest.MonkeyPatch, lookup: st
         await network.connect("n1")  # a server may run as any user
 
 
-@pytest.mark.exhaustive(keep=1)
-@pytest.mark.parametrize("faults", [(), (BACKWARD_CUT,), (LinkFault("n1", "n3", cut=True),)])
-async def test_data_of_a_caller_that_closed_before_the_lookup_is_delivered(faults: tuple[LinkFault, ...]) -> None:
+async def test_other_user_that_half_closes_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 12_345)
     async with running_network() as network:
-        network.set_faults(*faults)
-        with network.new_socket() as caller:
-            caller.connect(("127.0.0.1", network.port))
-            caller.send(b"hello")
-        assert await receive(await network.accept(), 6) == b"hello"
+        caller = network.new_socket()
+        caller.connect(("127.0.0.1", network.port))
+        caller.send(b"x")
+        caller.shutdown(socket.SHUT_WR)
+        await until(lambda: network.proxy.refusals)
+        assert network.proxy.counters() == ()
+
+
+async def test_allowed_other_user_is_a_client(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "geteuid", lambda: os.getuid() + 12_345)
+    async with running_network(allow_other_users=True) as network:
+        caller, target = await network.connect()
+        network.inject("truncate db>client 2B")
+        await send(target, b"abc")
+        assert await receive(caller, 3) == b"ab"
+
+
+@pytest.mark.exhaustive(keep=2)
+@pytest.mark.parametrize(
+    ("fault", "is_dialed"),
+    [
+        ("latency client>db 1h", True),
+        ("partition client | db", False),
+        ("partition n1 | db", False),
+        ("reject n1 | db", False),
+    ],
+)
+async def test_data_of_a_caller_that_closed_before_the_lookup_waits_for_the_fault(fault: str, is_dialed: bool) -> None:
+    async with running_network(allow_other_users=not owners.supports_socket_lookup()) as network:
+        network.inject(fault)
+        await network.send_and_close(b"hello")
+        await until(lambda: network.counters(CLIENT, "n2").sent_bytes == 5)
+        target = await network.accept() if is_dialed else None
+        await network.connect("n3")  # fails if the target accepts a held connection first
+        assert target is None or is_silent(target)
+        network.heal()
+        assert await receive(target or await network.accept(), 6) == b"hello"
         assert not network.proxy.refusals
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("faults", "data"), [((FORWARD_CUT,), b"x"), (REJECT[1:], b"x"), ((), b"too long")])
-async def test_caller_that_closed_before_the_lookup_bypasses_no_partition_or_limit(
-    monkeypatch: pytest.MonkeyPatch, faults: tuple[LinkFault, ...], data: bytes
-) -> None:
-    monkeypatch.setattr(server_proxy, "WAITING_BYTES_MAX", 4)
+async def test_client_that_half_closes_during_a_partition_gets_its_response() -> None:
     async with running_network() as network:
-        network.set_faults(*faults)
-        with network.new_socket() as caller:
-            caller.connect(("127.0.0.1", network.port))
-            caller.send(data)
-        await until(lambda: network.proxy.refusals)
-        assert network.proxy.refusals == {Refusal.UNKNOWN_OWNER: 1}
-        assert network.proxy.counters() == ()
+        network.inject("partition client | db")
+        caller = await network.dial()
+        await send(caller, b"request")
+        caller.shutdown(socket.SHUT_WR)
+        await network.connect("n1")
+        network.heal()
+        target = await network.accept()
+        assert await receive(target, 100) == b"request"
+        await send(target, b"x")
+        assert await receive(caller) == b"x"
+
+
+@pytest.mark.parametrize("lookup", ["native"], indirect=True)
+async def test_oldest_held_connection_is_dropped_at_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(server_proxy, "LINK_CONNECTIONS_MAX", 2)
+    async with running_network(allow_other_users=True) as network:
+        network.inject("partition client | db")
+        for data, server in [(b"a", "n3"), (b"b", "n4"), (b"c", "n5")]:
+            await network.send_and_close(data)
+            await network.connect(server)  # the proxy reads the EOF meanwhile
+        network.heal()
+        assert {await receive(await network.accept()) for _ in range(2)} == {b"b", b"c"}
+        assert network.proxy.refusals == {Refusal.CONNECTION_LIMIT: 1}
+
+
+async def test_request_truncated_before_the_server_is_connected_is_delivered() -> None:
+    async with running_network() as network:
+        network.inject("partition client | db")
+        network.inject("truncate client>db 2B")
+        caller = await network.dial()
+        await send(caller, b"abc")
+        assert await receive(caller) == b""
+        network.heal()
+        assert await receive(await network.accept(), 3) == b"ab"
 
 
 async def test_overlapping_partitions_are_each_credited_with_the_held_bytes() -> None:

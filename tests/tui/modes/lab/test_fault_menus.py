@@ -30,7 +30,7 @@ def test_degrade_menu_has_the_faults_of_the_lab(lab, keys):
 
 def test_server_legend_explains_reject_under_the_glyph_that_is_drawn():
     meanings = {symbol.glyph: symbol.meaning for symbol in fault_symbols(LabKind.SERVERS)}
-    assert meanings["╳"] == "partition or isolation or connection reset or blackhole"
+    assert meanings["╳"] == "partition or isolation or connection reset or closed port or blackhole"
     assert [*meanings] == ["╳", "»", "▾", "¬", "‖", "✖", "#2"]
 
 

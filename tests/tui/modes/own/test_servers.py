@@ -285,7 +285,7 @@ async def test_clients_menu_fits_80_columns_and_each_key_builds_its_command():
         await user.press("c")
         assert "x truncate" in user.text("narrator")
         await user.press("z", "escape")
-        for key in "podtrbx":
+        for key in "podtrfbx":
             await user.press("c", key, "enter")
     assert user.session.submitted == [
         "partition client | etcd1",
@@ -293,6 +293,7 @@ async def test_clients_menu_fits_80_columns_and_each_key_builds_its_command():
         "latency client > etcd1 500ms",
         "throttle etcd1 > client 64kB/s",
         "reject client | etcd1",
+        "refuse etcd1",
         "blackhole client | etcd1",
         "truncate etcd1 > client 0B",
     ]
