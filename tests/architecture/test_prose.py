@@ -41,6 +41,7 @@ ALLOWED = {
         "cluster/processes/limits.py",
         "cluster/external/lab/crash_logs.py",
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
+        "cluster/external/servers/redis_client.py",
         "cluster/external/sim/process.py",
         "cluster/external/sim/runtimes.py: go: downloading",
         "api/faultline/_engine/options.py: str(error)",
