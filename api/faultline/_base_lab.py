@@ -261,11 +261,15 @@ class BaseLab:
             return self._request(list[str], "take_idle_faults")
         return None
 
-    def _report_idle_faults(self, descriptions: Sequence[str]) -> None:
+    def _report_idle_faults(self, descriptions: Sequence[str], location: tuple[str, int] | None = None) -> None:
+        """Warn at the file and line `location`, or else at the user's call. A strict lab raises the warning."""
         if descriptions and self._options["strict"]:
             raise IdleFaultWarning("\n".join(descriptions))
         for description in descriptions:
-            warnings.warn(description, IdleFaultWarning, stacklevel=3)
+            if location:
+                warnings.warn_explicit(description, IdleFaultWarning, *location)
+            else:
+                warnings.warn(description, IdleFaultWarning, stacklevel=3)
 
     def _request_fault_end(self, key: int) -> Call[None] | None:
         """Heal the fault that `start_fault` started under `key`. Return None if the lab has stopped."""

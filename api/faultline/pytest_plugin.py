@@ -259,7 +259,7 @@ def pytest_runtest_call(item: pytest.Item) -> None:
     __tracebackhide__ = True
     for each in item.stash.get(_TEST_LABS, _TestLabs()).scopes:
         if idle := each._request_idle_faults():
-            each._report_idle_faults(idle.wait())
+            each._report_idle_faults(idle.wait(), (str(item.path), (item.location[1] or 0) + 1))
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # outermost, to see the outcome after `xfail` has been applied

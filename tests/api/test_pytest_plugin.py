@@ -188,6 +188,6 @@ def test_fault_that_misses_the_application_is_reported_for_its_own_test(project,
     assert "1 failed, 3 passed, 1 warning in" in output
     failure, warning = output.split("warnings summary")
     assert "IdleFaultWarning: fault #1 (latency client > db 5s)" in failure
-    assert "test_misses_the_proxy" in warning
+    assert "def test_misses_the_proxy" in warning
     assert f'lab.endpoints["cache"].proxy_port is {output.split("PORT")[1].split()[0]}' in warning
     assert_nothing_left(runtime)

@@ -24,7 +24,7 @@ class IdleServerFaults:
 
     def record(self, event: Event) -> None:
         match event:
-            case FaultBegan():
+            case FaultBegan() if event.kind != "refuse":  # a closed port cannot count the attempts
                 self._faults.setdefault(event.id, event)
             case FaultPlanChanged():
                 self._on_links.update(link.fault_id for link in event.plan.links)
