@@ -269,6 +269,11 @@ function installClocks() {
   process.cpuUsage = (previous) => ({ user: readUptimeUs() - (previous?.user ?? 0), system: 0 });
   performance.now = () => readUptimeUs() / 1000;
   Object.defineProperty(performance, 'timeOrigin', { value: (EPOCH_US + STARTED_US) / 1000 });
+  Object.defineProperty(Event.prototype, 'timeStamp', {
+    get() {
+      return Object.defineProperty(this, 'timeStamp', { value: performance.now() }).timeStamp; // fixed when first read
+    },
+  });
   intercept(performance, 'mark', (mark, name, options) => mark(name, { startTime: performance.now(), ...options }));
   intercept(performance, 'measure', (measure, name, start, end) => {
     const options = typeof start === 'string' ? { start, end } : { end, ...start };
@@ -437,6 +442,10 @@ function installRefusals() {
   refuseAll('a socket', net.Server.prototype, 'listen');
   refuseAll('a socket', require('dgram'), 'createSocket');
   refuseAll('a socket', globalThis, 'fetch');
+  for (const dns of [require('dns'), require('dns/promises')]) {
+    const lookups = Object.keys(dns).filter((name) => /^(lookup|resolve|reverse)/i.test(name));
+    refuseAll('DNS', dns, ...lookups);
+  }
   const spawners = ['exec', 'execFile', 'execFileSync', 'execSync', 'fork', 'spawn', 'spawnSync'];
   refuseAll('a subprocess', require('child_process'), ...spawners);
   refuseAll('a worker thread', workerThreads, 'Worker');

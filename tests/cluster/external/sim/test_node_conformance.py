@@ -32,6 +32,11 @@ PROGRAMS = {
         "for (const set of [setTimeout, setInterval, setImmediate]) set(() => log('ran'))[Symbol.dispose](); log(1);",
         "1",
     ),
+    "event time": (
+        """const before = performance.now(), event = new Event('x'), stamp = event.timeStamp;
+        log(before <= stamp, stamp <= performance.now()); await sleep(2); log(event.timeStamp === stamp);""",
+        "true true true",
+    ),
     "callback order": (
         """setTimeout(() => {
           setImmediate(log, 'immediate'); queueMicrotask(() => log('microtask')); process.nextTick(log, 'tick');
@@ -132,6 +137,7 @@ REFUSED = {
     "a socket": "import { createServer } from 'node:net'; createServer().listen(0, '127.0.0.1');",
     "a subprocess": "import { execSync } from 'node:child_process'; execSync('true');",
     "a worker thread": "import { Worker } from 'node:worker_threads'; new Worker('', { eval: true });",
+    "DNS": "import { lookup } from 'node:dns/promises'; await lookup('127.0.0.1');",
     "a file watcher": "fs.watch(new URL(import.meta.url));",
     "a signal to another process": MOCK_KILL + "process.kill(process.ppid);",
     "the signal SIGSTOP": MOCK_KILL + "process.kill(process.pid, 'SIGSTOP');",
