@@ -23,6 +23,8 @@ CHANGES_FAULTS = model.Fault | model.Heal | model.Undo | model.Resume | model.Re
 class LabCommander(LabDriver):
     """A running lab and the task that receives its events."""
 
+    stopped_error: type[Exception] = EnvironmentFailed
+
     def __init__(self, session: LiveSession) -> None:
         super().__init__(session)
         self._responses: dict[int, CommandDone | None] = {}  # by request number; None until the response arrives
@@ -50,7 +52,7 @@ class LabCommander(LabDriver):
         return response.client_name == self.session.name and response.request in self._responses
 
     async def wait_until(self, condition: Callable[[], object], timeout_s: float | None) -> None:
-        """Wait for `condition`. Raise `describe_end()` if the lab stops first, or `TimeoutError` on timeout."""
+        """Wait for `condition`. Raise `stopped_error` if the lab stops first, or `TimeoutError` on timeout."""
         await super().wait_until(lambda: self.has_ended or condition(), timeout_s)
         if self.has_ended and not condition():
             raise self.describe_end()
@@ -58,7 +60,7 @@ class LabCommander(LabDriver):
     def describe_end(self) -> Exception:
         """Return the exception that explains why the lab has stopped."""
         failure = self.view.traffic.failure or self.connection_error or self.receiver.exception()
-        return EnvironmentFailed(f"the lab has stopped: {failure or self.view.closed or 'it was terminated'}")
+        return self.stopped_error(f"the lab has stopped: {failure or self.view.closed or 'it was terminated'}")
 
     async def execute(self, text: str) -> CommandDone:
         """Send a command and return its response."""

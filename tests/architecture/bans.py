@@ -40,7 +40,7 @@ DETERMINISTIC = (*PURE, "cluster/sim/")
 
 # Files that may create a task outside a TaskGroup, with the reason.
 LOOSE_TASKS: dict[str, str] = {
-    "api/faultline/_engine/client.py": "the last events arrive after the tasks of all requests have been cancelled",
+    "cluster/session/commander.py": "the last events arrive after the tasks of all requests have been cancelled",
 }
 # Test files that may poll (always with a deadline), with the reason why there is no event to await.
 POLLS = {

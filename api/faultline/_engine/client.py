@@ -3,9 +3,7 @@
 A *lab* is a running local cluster. For example, `Lab.run("crash leader")` sends its command through a `LabClient` and
 waits for the response. The client also receives the lab's events, runs the final checks and stops the lab.
 
-Invariants:
-- Every wait ends when the lab stops.
-- Once `LabClient.stop` has returned, the supervisor has exited.
+Invariant: once `LabClient.stop` has returned, the supervisor has exited.
 """
 
 from __future__ import annotations
@@ -15,12 +13,11 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from cluster.clock.monotonic import now_us
-from cluster.core.types import MS, Micros, NodeId
-from cluster.session.driver import LabDriver
+from cluster.core.types import MS, Micros
+from cluster.session.commander import LabCommander
 from cluster.session.live import LiveSession
 from cluster.telemetry import traffic
-from cluster.telemetry.events import CommandDone, Event, FaultPlanApplied
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.events import Event
 from faultline._engine.idle_faults import IdleServerFaults
 from faultline._errors import EnvironmentFailed, LabStopped, UsageError
 
@@ -31,80 +28,22 @@ _CHECKER_TIMEOUT_S = 10.0
 _CHECKER_LAG_US: Micros = 150 * MS
 
 
-class LabClient(LabDriver):
-    """A running lab and the task that receives its events. `on_batch` is called after the view has been updated."""
+class LabClient(LabCommander):
+    """A lab that this process started. `on_batch` is called after the view has been updated."""
+
+    stopped_error = LabStopped
 
     def __init__(self, session: LiveSession, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
         super().__init__(session)
         self._on_batch = on_batch
-        self._responses: dict[int, CommandDone | None] = {}  # by request number; None until the response arrives
-        self._applied_plans: dict[NodeId, int] = {}
         self.idle_faults = IdleServerFaults()
-        self.receiver = asyncio.create_task(self.receive_events())
-        self.receiver.add_done_callback(lambda _: self.wake_waiters())
-
-    @property
-    def view(self) -> ClusterView:
-        return self.reporter.view
-
-    @property
-    def has_ended(self) -> bool:
-        """Whether no further event will arrive."""
-        return self.receiver.done()
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
         self._on_batch(batch)
-        for event in batch:
-            if self.view.servers:
+        super().handle_batch(batch)
+        if self.view.servers:
+            for event in batch:
                 self.idle_faults.record(event)
-            if isinstance(event, FaultPlanApplied):
-                self._applied_plans[event.node] = event.version
-            elif isinstance(event, CommandDone) and self._is_awaited(event):
-                self._responses[event.request] = event
-
-    def _is_awaited(self, response: CommandDone) -> bool:
-        return response.client_name == self.session.name and response.request in self._responses
-
-    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None) -> None:
-        """Wait for `condition`. Raise `LabStopped` if the lab stops first, or `TimeoutError` after `timeout_s`."""
-        await super().wait_until(lambda: self.has_ended or condition(), timeout_s)
-        if self.has_ended and not condition():
-            raise self.describe_end()
-
-    def describe_end(self) -> LabStopped:
-        """Return the exception that explains why the lab has stopped."""
-        failure = self.view.traffic.failure or self.connection_error or self.receiver.exception()
-        return LabStopped(f"the lab has stopped: {failure or self.view.closed or 'it was terminated'}")
-
-    # ---- commands ---------------------------------------------------------------------------------------------------
-
-    async def execute(self, text: str) -> CommandDone:
-        """Send a command and return its response."""
-        request = await self.session.submit(text)
-        self._responses[request] = None
-        await self.wait_until(lambda: self._responses[request], None)
-        response = self._responses.pop(request)
-        assert response is not None
-        return response
-
-    def are_faults_applied(self) -> bool:
-        """Return whether the processes and the network match the active faults. Restarts need not have finished."""
-        view = self.view
-        faults = [active.fault for active in view.faults.values()]
-        crashed = {node for fault in faults if fault.kind in ("crash", "stop") for node in fault.targets}
-        paused = {node for fault in faults if fault.kind == "pause" for node in fault.targets}
-        for name, node in view.nodes.items():
-            if node.process == "down":
-                continue
-            if name in crashed or (not view.frozen and (name in paused) != (node.process == "paused")):
-                return False
-            # The router of a program's nodes receives the plan before any later command, and acknowledges nothing.
-            must_acknowledge = node.process == "up" and not view.frozen and (view.servers or not view.has_user_nodes)
-            if must_acknowledge and self._applied_plans.get(name, 0) < view.plan.version:
-                return False
-        return True
-
-    # ---- start and end ----------------------------------------------------------------------------------------------
 
     async def wait_for_start(self, timeout_s: float) -> None:
         """Wait until the cluster is ready. Raise `EnvironmentFailed` or `UsageError` if it cannot start."""

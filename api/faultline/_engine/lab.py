@@ -17,6 +17,7 @@ from cluster.commands import display_command, model, parse
 from cluster.commands.words import ParseError, did_you_mean
 from cluster.core.types import SECOND
 from cluster.processes.exits import read_log_tail
+from cluster.session.commander import APPLY_TIMEOUT_S, CHANGES_FAULTS
 from cluster.session.driver import READY_TIMEOUT_S
 from cluster.session.journal import check_recording_path
 from cluster.session.live import LiveSession
@@ -42,8 +43,6 @@ from faultline._errors import (
 from faultline._events import Event
 from faultline._report import Report
 
-_APPLY_TIMEOUT_S = 30.0
-_CHANGES_FAULTS = model.Fault | model.Heal | model.Undo | model.Resume | model.Restart
 _ERRORS = {CommandOutcome.REJECTED: CommandRejected, CommandOutcome.MISSED: ExpectationMissed}
 
 
@@ -176,7 +175,7 @@ class EngineLab:
         if isinstance(parsed, model.Keep):
             raise UsageError("'keep' is not available in Python: a lab always stops at the end of its block")
         result = await _execute(client, command, command)
-        if isinstance(parsed, _CHANGES_FAULTS):
+        if isinstance(parsed, CHANGES_FAULTS):
             await _wait_until_applied(client, command)
         return result
 
@@ -216,7 +215,7 @@ class EngineLab:
 
         try:
             if not self._is_stopping:
-                await _wait(client, is_decided, _APPLY_TIMEOUT_S, "the proxies did not report their traffic")
+                await _wait(client, is_decided, APPLY_TIMEOUT_S, "the proxies did not report their traffic")
         except LabStopped:
             return []  # the last counters are missing
         return client.idle_faults.take_descriptions(client.view)
@@ -282,7 +281,7 @@ async def _wait(client: LabClient, condition: Callable[[], object], timeout_s: f
 
 async def _wait_until_applied(client: LabClient, command: str) -> None:
     """Wait until the current set of faults is in effect. `command` is named in the error on timeout."""
-    await _wait(client, client.are_faults_applied, _APPLY_TIMEOUT_S, f"{command!r} did not take effect")
+    await _wait(client, client.are_faults_applied, APPLY_TIMEOUT_S, f"{command!r} did not take effect")
 
 
 def _find_fault(client: LabClient, fault_id: int) -> Fault:
