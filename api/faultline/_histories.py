@@ -88,11 +88,11 @@ def check(
 
 def _find_descriptor(name: str) -> int | None:
     """Return the file descriptor of this process to which a path such as /dev/stdin or /dev/fd/63 refers, if any."""
-    directories = {os.path.realpath(each) for each in ("/dev/fd", "/proc/thread-self/fd")}
+    directory = os.path.realpath("/dev/fd")
     path = Path(name)
     for _ in range(_SYMLINKS_MAX):
         for part in (path, *path.parents):
-            if part.name.isdecimal() and os.path.realpath(part.parent) in directories:
+            if part.name.isdecimal() and os.path.realpath(part.parent) == directory:
                 if not os.path.exists(part):
                     raise UsageError(f"cannot read {name}: file descriptor {part.name} is not open")
                 return int(part.name)

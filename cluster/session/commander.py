@@ -8,12 +8,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from cluster.commands import model
+from msgspec.structs import replace
+
+from cluster.commands import model, parse
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import NodeId
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
+from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.events import CommandDone, Event, FaultPlanApplied
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 
 APPLY_TIMEOUT_S = 30.0
@@ -70,6 +74,12 @@ class LabCommander(LabDriver):
         response = self._responses.pop(request)
         assert response is not None
         return response
+
+    async def execute_with_names(self, text: str) -> CommandResult:
+        """Send a command and return its result, whose `detail` calls servers by their names."""
+        result = (await self.execute(text)).result
+        quotes_data = isinstance(parse(text, self.view.dialect), model.Put | model.Get)
+        return result if quotes_data else replace(result, detail=name_servers(self.view, result.detail))
 
     def are_faults_applied(self) -> bool:
         """Return whether the processes and the network match the active faults. Restarts need not have finished."""

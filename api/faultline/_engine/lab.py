@@ -261,12 +261,10 @@ class EngineLab:
 
 async def _execute(client: LabClient, text: str, typed: str) -> CommandResult:
     """Run the command `text`. An error names it as the user `typed` it."""
-    result = (await client.execute(text)).result
-    quotes_data = isinstance(parse(text, client.view.dialect), model.Put | model.Get)
-    detail = result.detail if quotes_data else name_servers(client.view, result.detail)
+    result = await client.execute_with_names(text)
     if not result.outcome.succeeded:
-        raise _ERRORS.get(result.outcome, CommandFailed)(typed, detail)
-    return CommandResult(detail, result.value, result.fault or None)
+        raise _ERRORS.get(result.outcome, CommandFailed)(typed, result.detail)
+    return CommandResult(result.detail, result.value, result.fault or None)
 
 
 async def _wait(client: LabClient, condition: Callable[[], object], timeout_s: float, failure: str) -> None:

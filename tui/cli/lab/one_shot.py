@@ -16,7 +16,6 @@ from cluster.session.driver import READY_TIMEOUT_S
 from cluster.session.live import LiveSession
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import PHASE_STARTING
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION, print_error
@@ -35,10 +34,9 @@ async def run_commands(run_dir: Path, commands: Sequence[str], *, as_json: bool)
         await _wait_for_start(lab)
         for text in commands:
             result = CommandResult(CommandOutcome.NOT_RUN) if code else await _run_command(lab, text)
-            detail = name_servers(lab.view, result.detail) if result.value is None else result.detail
-            entries.append({"text": text, **msgspec.structs.asdict(result), "detail": detail})
-            repeats_command = result.fault and result.outcome.succeeded
-            line = ": ".join(filter(None, (result.outcome.replace("_", " "), "" if repeats_command else text, detail)))
+            entries.append({"text": text, **msgspec.structs.asdict(result)})
+            command = "" if result.fault and result.outcome.succeeded else text  # a fault's detail repeats it
+            line = ": ".join(filter(None, (result.outcome.replace("_", " "), command, result.detail)))
             if not result.outcome.succeeded:
                 code = print_error(line, code or (VIOLATION if result.outcome is CommandOutcome.MISSED else UNKNOWN))
             elif not as_json:
@@ -59,7 +57,7 @@ async def _wait_for_start(lab: LabCommander) -> None:
 
 
 async def _run_command(lab: LabCommander, text: str) -> CommandResult:
-    result = (await lab.execute(text)).result
+    result = await lab.execute_with_names(text)
     if result.outcome.succeeded and isinstance(parse(text, lab.view.dialect), CHANGES_FAULTS):
         try:
             await lab.wait_until(lab.are_faults_applied, APPLY_TIMEOUT_S)
