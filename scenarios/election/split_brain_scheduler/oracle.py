@@ -112,8 +112,12 @@ def _find_missing_and_unexpected(
     missing = [key for key in dict.fromkeys(planned) if key not in sent]
     expected = set(planned)
     unexpected = [key for key in sent if key not in expected]
+    # Jobs run in order. An email was skipped if a later one was sent; otherwise the schedulers ran out of time.
+    last_slot = max((key.slot for key in sent), default=0)
     missed = [
         Violation("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),))
+        if key.slot < last_slot
+        else Violation("overdue", ("truth.json",), f"{key}: not sent by the end", subjects=(str(key.slot),))
         for key in missing
         if schedulers_finished
     ]

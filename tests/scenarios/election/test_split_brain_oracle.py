@@ -123,6 +123,11 @@ def test_missing_and_unexpected_email_are_violations(tmp_path: Path) -> None:
     assert outcome.violations.by_rule == {"never_mailed": 10, "strange_mail": 1}
 
 
+def test_email_after_the_last_sent_one_violates_only_a_timing_bound(tmp_path: Path) -> None:
+    outcome = judged(build_run(tmp_path, [*BY_S1, *BY_S3[:2], LATE]))
+    assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"overdue": 10})
+
+
 def test_unsent_email_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
     outcome = judged(build_run(tmp_path / "late", [*BY_S1, *BY_S3[:2], LATE], done=False))
     assert (outcome.verdict, outcome.violations.count, outcome.labelled_coverage()["all schedulers finished"]) == (
