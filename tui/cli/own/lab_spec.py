@@ -82,7 +82,10 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
 
 def _parse_proxy_port(text: str) -> tuple[str, int]:
     name, _, port = text.rpartition("=")
-    return name.strip().lower(), click.IntRange(1, PORT_MAX).convert(port, click.Option(["--proxy-port"]), None)
+    option = click.Option(["--proxy-port"])
+    return name.strip().lower(), click.IntRange(1, PORT_MAX).convert(
+        click.INT.convert(port, option, None), option, None
+    )
 
 
 def _parse_param(text: str) -> tuple[str, str]:
