@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import click
@@ -82,10 +83,9 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
 
 def _parse_proxy_port(text: str) -> tuple[str, int]:
     name, _, port = text.rpartition("=")
-    option = click.Option(["--proxy-port"])
-    return name.strip().lower(), click.IntRange(1, PORT_MAX).convert(
-        click.INT.convert(port, option, None), option, None
-    )
+    if not re.fullmatch(r"[0-9]{1,5}", port.strip()) or not 1 <= int(port) <= PORT_MAX:
+        raise UsageError(f"--proxy-port: expected [NAME=]PORT with a port from 1 to {PORT_MAX}, got {text[:40]!r}")
+    return name.strip().lower(), int(port)
 
 
 def _parse_param(text: str) -> tuple[str, str]:
