@@ -44,6 +44,7 @@ def build_server_spec(
     allow_external: bool = False,
     allow_other_users: bool = False,
     params: Mapping[str, object] | None = None,
+    proxy_port: int = 0,
     proxy_ports: Mapping[str, int] | None = None,
     ready_timeout_us: Micros = 0,
     options: UserNodeOptions = _DEFAULT_OPTIONS,
@@ -60,6 +61,7 @@ def build_server_spec(
         keep: Whether the lab keeps running after the last user detaches from it.
         allow_external: Whether servers may have addresses other than loopback.
         allow_other_users: Turns on the file's `allow_other_users`.
+        proxy_port: The fixed proxy port of the only server, or 0. It excludes `proxy_ports`.
         proxy_ports: Fixed proxy ports by server name. The name "" stands for the only server.
         params: Overrides values of the file's `[param]` table.
         ready_timeout_us: Overrides the file's `ready_timeout`, unless it is 0.
@@ -72,6 +74,10 @@ def build_server_spec(
     file = _select_workload(load_server_file(path, WORKLOADS, params), workload)
     file = replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
     file = replace(file, allow_other_users=allow_other_users or file.allow_other_users)
+    if proxy_port:
+        if proxy_ports:
+            raise UsageError("pass either proxy_port or proxy_ports, not both")
+        proxy_ports = {"": proxy_port}
     for name, port in (proxy_ports or {}).items():
         file = _set_proxy_port(file, name, port)
     check_addresses(file, allows_external=allow_external)

@@ -109,6 +109,10 @@ def test_fixed_proxy_port_must_be_free_and_differ_from_the_servers():
         port = listener.getsockname()[1]
         with pytest.raises(EnvironmentFailed, match=f"port {port} is in use"):
             build_server_spec("127.0.0.1:1", proxy_ports={"": port})
+        with pytest.raises(EnvironmentFailed, match=f"port {port} is in use"):
+            build_server_spec("127.0.0.1:1", proxy_port=port)
+        with pytest.raises(UsageError, match="not both"):
+            build_server_spec("127.0.0.1:1", proxy_port=port, proxy_ports={"db": port})
         with pytest.raises(UsageError, match="its own port"):
             build_server_spec(f"localhost:{port}", proxy_ports={"db": port})
 
