@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import warnings
 from collections.abc import Iterable, Mapping
 from contextlib import ExitStack, closing
@@ -16,6 +17,7 @@ from faultline._errors import UsageError
 from faultline._verdicts import BaseReport
 
 _SYMLINKS_MAX = 40
+_THREAD_DIRECTORY = re.compile(r"/task/[0-9]+")  # Linux also lists the descriptors under each thread
 
 
 class _Initial(Enum):
@@ -92,7 +94,7 @@ def _find_descriptor(name: str) -> int | None:
     path = Path(name)
     for _ in range(_SYMLINKS_MAX):
         for part in (path, *path.parents):
-            if part.name.isdecimal() and os.path.realpath(part.parent) == directory:
+            if part.name.isdecimal() and _THREAD_DIRECTORY.sub("", os.path.realpath(part.parent)) == directory:
                 if not os.path.exists(part):
                     raise UsageError(f"cannot read {name}: file descriptor {part.name} is not open")
                 return int(part.name)

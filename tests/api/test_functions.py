@@ -242,3 +242,13 @@ async def test_cancelled_incident_stops(tmp_path, runtime):
 async def test_run_incident_rejects_invalid_options(options, tmp_path):
     with pytest.raises(faultline.UsageError):
         await faultline.run_incident(**{"incident": "retry-double-charge", "runs_dir": tmp_path, **options})
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists the descriptors of a thread")
+def test_check_reads_a_descriptor_of_the_calling_thread(tmp_path):
+    records = [{"process": 1, "type": kind, "f": "write", "key": "a", "value": 1} for kind in ("invoke", "ok")]
+    path = tmp_path / "history.jsonl"
+    path.write_text("".join(f"{json.dumps(record)}\n" for record in records))
+    with path.open() as file:
+        assert faultline.check(f"/proc/thread-self/fd/{file.fileno()}").operations == 1
