@@ -77,7 +77,8 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
         *([("timeouts", f"{ops['timeouts']}, with {ops['late']} late responses")] if ops["timeouts"] else []),
         *([] if has_servers else [_message_row(report)]),
         *_quantile_rows(report["metrics"], "latency"),
-        *_quantile_rows(report["metrics"], "propagation"),
+        # This name is too long for the label column.
+        *[("", f"{name} time: {text}") for name, text in _quantile_rows(report["metrics"], "propagation")],
         *[_check_row(name, check) for name, check in report["checks"].items()],
         *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
         *[("note", note) for note in report["notes"]],

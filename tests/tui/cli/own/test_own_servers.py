@@ -121,6 +121,8 @@ def test_report_counts_elections_and_attributes_lost_writes():
     text = format_own_report(report)
     assert "etcd2 (term 3)" in text
     assert not {"n1", "n2", "messages"} & set(text.split())
+    rows = format_own_report({**report, "metrics": {"latency_max_ms": 1, "propagation_max_ms": 2}})
+    assert "latency    max 1.0 ms\n           propagation time: max 2.0 ms" in rows
 
 
 @pytest.mark.parametrize(("is_usage_error", "code"), [(True, 2), (False, 4)])
