@@ -351,12 +351,22 @@ def _parse_refuse(line: Line) -> Refuse:
     targets = take_targets(line)
     if CLIENT in targets:
         raise UsageError("'refuse' closes a port to every caller: name only the server or its port, not 'client'")
+    _reject_selection(line, "reject")
     return line.end_with(Refuse(targets=targets, for_us=line.for_us))
 
 
 def _parse_blackhole(line: Line) -> Blackhole:
     sides, _ = _take_sides(line, ("|",), "'|' (for one direction, use 'partition A > B')")
+    _reject_selection(line, "partition")
     return line.end_with(Blackhole(sides=sides, for_us=line.for_us))
+
+
+def _reject_selection(line: Line, alternative: str) -> None:
+    if line.words and line.words[0].key in _SELECTION_WORDS:
+        raise ParseError(
+            line.words[0].column,
+            f"'{line.verb.text}' cannot select connections; use '{alternative}', as in '{alternative} A | B once'",
+        )
 
 
 def _take_selection(line: Line) -> Selection | None:

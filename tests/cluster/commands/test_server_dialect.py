@@ -73,6 +73,12 @@ def test_only_servers_have_connections_to_select() -> None:
         parse("partition n1 | n2 once", USER_NODE_LAB)
 
 
+@pytest.mark.parametrize(("text", "verb"), [("refuse n1 once", "reject"), ("blackhole n1 | n2 on 5%", "partition")])
+def test_fault_on_all_connections_names_its_selective_alternative(text: str, verb: str) -> None:
+    with pytest.raises(UsageError, match=f"cannot select connections; use '{verb}'"):
+        parse(text, SERVERS)
+
+
 def test_partition_of_one_connection_does_not_split_the_cluster() -> None:
     table = FaultTable()
     table.add(parse("partition n1 | n2 once", SERVERS), ROSTER, "", "test", 0)
