@@ -255,17 +255,18 @@ class BaseLab:
         weakref.finalize(self, self._engine.close)
         return self._engine.start_lab(self._options, updates.receive)
 
-    def _request_idle_faults(self) -> Call[list[str]] | None:
+    def _request_idle_faults(self) -> Call[tuple[list[str], list[str]]] | None:
         """Request a description of each new fault that affected no traffic. Return None unless servers are running."""
         if self._is_running and self._options["servers"] and self._updates.state:
-            return self._request(list[str], "take_idle_faults")
+            return self._request(tuple[list[str], list[str]], "take_idle_faults")
         return None
 
-    def _report_idle_faults(self, descriptions: Sequence[str], location: tuple[str, int] | None = None) -> None:
-        """Warn at the file and line `location`, or else at the user's call. A strict lab raises the warning."""
-        if descriptions and self._options["strict"]:
-            raise IdleFaultWarning("\n".join(descriptions))
-        for description in descriptions:
+    def _report_idle_faults(self, found: tuple[list[str], list[str]], location: tuple[str, int] | None = None) -> None:
+        """Warn at the file and line `location`, or else at the user's call. A strict lab raises for idle faults."""
+        idle, between_servers = found
+        if idle and self._options["strict"]:
+            raise IdleFaultWarning("\n".join(idle))
+        for description in (*idle, *between_servers):
             if location:
                 warnings.warn_explicit(description, IdleFaultWarning, *location)
             else:

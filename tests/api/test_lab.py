@@ -395,7 +395,7 @@ def test_idle_fault_between_servers_names_the_command_for_clients(tmp_path):
 
     def inject():
         with faultline.SyncLab(servers=tmp_path / "db.toml", ready_timeout=100) as lab:
-            for command in (*advice, "pause db1", "refuse db1"):
+            for command in (*advice, "pause db1"):
                 with lab.fault(command):
                     pass
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import suppress
+from contextlib import closing, suppress
 
 import pytest
 
@@ -66,6 +66,29 @@ async def test_retry_succeeds_after_a_refused_and_a_truncated_connection(write_f
             assert [await request(f"127.0.0.1:{port}", b"ROLE\n") for _ in range(2)] == [b"", b'"leader"\n']
         report = await lab.finish()
     assert (report.verdict, report.warnings) == ("pass", ())
+
+
+@pytest.mark.exhaustive
+@needs("redis-server")
+@pytest.mark.parametrize("strict", [False, True])
+async def test_fault_that_delays_only_replication_warns_but_passes(write_file, strict):
+    replica = """
+        [server.replica]
+        extends = "db"
+        depends_on = ["db"]
+        extra_args = ["--replicaof", "127.0.0.1", "{db.client.proxy}"]
+    """
+    path = write_file(ONE_REDIS + 'extra_args = ["--repl-diskless-sync", "no"]' + replica)
+    async with faultline.Lab(servers=path, strict=strict) as lab:
+        await lab.run("latency db 1ms")
+        reader, writer = await asyncio.open_connection("127.0.0.1", lab.endpoints["db"].proxy_port)
+        with closing(writer):
+            writer.write(b"SET a 1\r\nWAIT 1 0\r\n")
+            assert await reader.readexactly(9) == b"+OK\r\n:1\r\n"
+        with pytest.warns(faultline.IdleFaultWarning, match="only traffic between servers.*'latency client>db 1ms'"):
+            report = await lab.finish()
+    assert report.passed
+    assert "only traffic between servers" in str(report.details["notes"] if strict else report.warnings)
 
 
 @pytest.mark.parametrize(

@@ -41,8 +41,8 @@ class LabClient(LabCommander):
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
         self._on_batch(batch)
         super().handle_batch(batch)
-        if self.view.servers:
-            for event in batch:
+        if self.view.lab and self.view.servers:
+            for event in (self.view.lab, *batch):  # the lab opened before the first batch
                 self.idle_faults.record(event)
 
     async def wait_for_start(self, timeout_s: float) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT, without_port
 from cluster.external.lab.idle_faults import CLIENT_ADVICE, suggest_client_fault
+from cluster.external.lab.missed_clients import MissedClients
 from cluster.telemetry.events import Event, FaultBegan, FaultPlanChanged
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import TrafficCounted
@@ -21,10 +22,12 @@ class IdleServerFaults:
         self._faults: dict[int, FaultBegan] = {}
         self._on_links: set[int] = set()
         self._effective: set[int] = set()
+        self._missed_clients = MissedClients()
 
     def record(self, event: Event) -> None:
+        self._missed_clients.record(event)
         match event:
-            case FaultBegan() if event.kind != "refuse":  # a closed port cannot count the attempts
+            case FaultBegan():
                 self._faults.setdefault(event.id, event)
             case FaultPlanChanged():
                 self._on_links.update(link.fault_id for link in event.plan.links)
@@ -32,15 +35,22 @@ class IdleServerFaults:
                 self._effective.update(event.effective_faults)
                 self._effective.update(fault_id for fault_id, drops in event.drops_by_fault.items() if drops)
 
-    def find(self) -> list[FaultBegan]:
+    def needs_counters(self) -> bool:
+        """Return whether newer traffic counters could change the descriptions."""
+        return bool(self._find()) or self._missed_clients.needs_counters()
+
+    def _find(self) -> list[FaultBegan]:
         faults = [fault for fault in self._faults.values() if fault.id in self._on_links]
         effective = {fault.text for fault in faults if fault.id in self._effective}
         return list({fault.text: fault for fault in faults if fault.text not in effective}.values())
 
-    def take_descriptions(self, view: ClusterView) -> list[str]:
-        descriptions = [_describe(fault, view) for fault in self.find()]
+    def take_descriptions(self, view: ClusterView) -> tuple[list[str], list[str]]:
+        """Describe the faults that affected no traffic, and those that seem to have missed the application."""
+        idle = [_describe(fault, view) for fault in self._find()]
+        missed = [name_servers(view, text) for text in self._missed_clients.describe()]
         self._faults.clear()
-        return descriptions
+        self._missed_clients.reset()
+        return idle, missed
 
 
 def _describe(fault: FaultBegan, view: ClusterView) -> str:

@@ -204,20 +204,20 @@ class EngineLab:
             with suppress(CommandRejected):  # the fault has just expired
                 await self.run(f"heal {fault_id}")
 
-    async def take_idle_faults(self) -> list[str]:
-        """Describe the faults since the previous call that affected no traffic. This also works after `finish`."""
+    async def take_idle_faults(self) -> tuple[list[str], list[str]]:
+        """Return `IdleServerFaults.take_descriptions` once the counters are current. This also works after `finish`."""
         client = self._started_client
         assert client is not None
         requested_us = now_us()
 
         def is_decided() -> bool:
-            return not client.idle_faults.find() or client.view.traffic.counts.at_us > requested_us
+            return not client.idle_faults.needs_counters() or client.view.traffic.counts.at_us > requested_us
 
         try:
             if not self._is_stopping:
                 await _wait(client, is_decided, APPLY_TIMEOUT_S, "the proxies did not report their traffic")
         except LabStopped:
-            return []  # the last counters are missing
+            return [], []  # the last counters are missing
         return client.idle_faults.take_descriptions(client.view)
 
     async def heal(self) -> None:

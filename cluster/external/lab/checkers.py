@@ -25,6 +25,7 @@ from cluster.external.lab.final_result import FinalResult
 from cluster.external.lab.history_checks import create_history_check
 from cluster.external.lab.idle_faults import CLIENT_ADVICE, IdleFaults
 from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
+from cluster.external.lab.missed_clients import MissedClients
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
 from cluster.external.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
@@ -98,6 +99,7 @@ class UserNodeCheckers(Checkers):
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
         self.idle_faults = IdleFaults(has_servers=bool(self._servers))
+        self._missed_clients = MissedClients()
 
     def add_history(self, history: HistoryBatch, now: Micros) -> None:
         # The router sends the whole history in real-time order, so the lines need no sorting.
@@ -125,6 +127,7 @@ class UserNodeCheckers(Checkers):
             self._check.feed(line)
 
     def handle_event(self, event: Event) -> None:
+        self._missed_clients.record(event)
         match event:
             case LabOpened():
                 self._opened_us = event.at_us
@@ -232,7 +235,12 @@ class UserNodeCheckers(Checkers):
         return result
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
-        for text in (*self.idle_faults.describe(), *result.warnings):
+        warnings = [*self.idle_faults.describe(), *result.warnings]
+        if self._options.is_strict:  # a warning would fail the run
+            notes = [*self._missed_clients.describe(), *notes]
+        else:
+            warnings += self._missed_clients.describe()
+        for text in warnings:
             self.report_problem(Problem("", ProblemKind.WARNING, text))
         for line in self._successes.last_failures.values():
             if line.error == INVALID_RESPONSE:
@@ -314,6 +322,7 @@ class UserNodeCheckers(Checkers):
             f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"
             for overlap in self._overlaps.confirmed
         ]
+        notes += self._missed_clients.describe_unconfirmed()
         if not self._options.workload:
             notes.append("no workload ran, so no client history was checked")
         if self._partitions.has_partitions and not self._traffic.node_messages:

@@ -49,7 +49,7 @@ class IdleFaults:
         self._previous: dict[tuple[str, str], LinkTraffic] = {}
 
     def record_active(self, fault: ActiveFault) -> None:
-        if any(not link.cut for link in fault.plan.links) and fault.text not in self._effective:
+        if any(link.refuse or not link.cut for link in fault.plan.links) and fault.text not in self._effective:
             self._watched[fault.id] = fault
             self._idle.setdefault(fault.text, fault)
 

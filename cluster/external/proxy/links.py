@@ -165,6 +165,10 @@ class LinkTable:
             for fault in faults
         )
 
+    def list_refuse_ids(self) -> set[int]:
+        """Return the IDs of the active `refuse` faults."""
+        return {fault.fault_id for faults in self._faults.values() for fault in faults if fault.refuse}
+
     def find_fault(self, source: str, target: str) -> LinkFault:
         """Return the combined fault of every connection between two endpoints, without creating their link."""
         return _combine(source, target, (each for each in self._list_faults(source, target) if not each.is_selective))
@@ -182,8 +186,6 @@ class LinkTable:
         self._selections = {}
         for fault in faults:
             self._faults.setdefault((fault.source, fault.target), []).append(fault)
-            if fault.refuse:  # a closed port cannot count the attempts to connect, so assume that there are some
-                self.effective_faults.add(fault.fault_id)
             if fault.is_selective:
                 self._selections[fault.fault_id] = previous.get(fault.fault_id) or self._create_selections(fault)
         for fault in list(self._throttles):

@@ -30,6 +30,7 @@ from cluster.external.proxy.listener import Listener, Route
 from cluster.external.proxy.owners import NonNodeOwner, find_owner
 from cluster.external.proxy.server_connection import ServerConnection
 from cluster.faults.plan import LinkFault
+from cluster.runtime.platform.failed_connects import count_failed_connects
 from cluster.runtime.platform.packet_drops import set_dropping, supports_packet_drops
 from cluster.runtime.platform.socket_owners import TcpAddress, find_tcp_socket, supports_socket_lookup
 
@@ -68,6 +69,7 @@ class ServerProxy:
         self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
         self._listeners: dict[str, Listener] = {}  # by endpoint
         self._following: dict[Listener, asyncio.Task[None]] = {}  # the listeners whose servers are running
+        self._failed_connects: dict[int, int | None] = {}  # the count at the last change, by ID of a `refuse` fault
 
     def listen(self, route: Route) -> None:
         """Forward the connections to a proxy port. Raise `EnvironmentFailed` if binding fails."""
@@ -112,9 +114,19 @@ class ServerProxy:
         """Replace the faults, which may overlap. They apply to all connections by the time this method returns."""
         self.poll()
         self._links.set_faults(faults)
+        # The counts are read before a port closes and after it opens, so that they cover every refused attempt.
+        failed_connects = {fault_id: count_failed_connects() for fault_id in self._links.list_refuse_ids()}
         self._update_listeners()
+        self._credit_refuse_faults()
+        self._failed_connects = failed_connects
         for connection in self._list_oldest_first():
             connection.apply_faults()
+
+    def _credit_refuse_faults(self) -> None:
+        """Count each `refuse` as effective, unless it reset nothing and no `connect` on the machine has failed."""
+        for fault_id, before in self._failed_connects.items():
+            if before is None or self._links.blocked_by_fault[fault_id] or count_failed_connects() != before:
+                self._links.effective_faults.add(fault_id)
 
     def _list_oldest_first(self) -> list[ServerConnection]:
         return sorted(self._front_end.connections, key=attrgetter("opened_us"))
@@ -161,6 +173,7 @@ class ServerProxy:
 
     def effective_faults(self) -> tuple[int, ...]:
         """Return the IDs of the faults, other than partitions, that have affected data since the previous call."""
+        self._credit_refuse_faults()
         effective = tuple(self._links.effective_faults)
         self._links.effective_faults.clear()
         return effective

@@ -104,6 +104,24 @@ async def test_down_refuses_new_connections_and_resets_open_ones():
         await network.connect()
 
 
+@pytest.mark.parametrize(("count", "is_connected", "effective"), [(7, False, ()), (7, True, (1,)), (None, False, (1,))])
+async def test_down_without_failed_attempts_is_idle(monkeypatch, count, is_connected, effective):
+    monkeypatch.setattr("cluster.external.proxy.server_proxy.count_failed_connects", lambda: count)
+    async with running_network() as network:
+        if is_connected:
+            await network.connect()
+        network.inject("refuse db")
+        network.heal()
+        assert network.proxy.effective_faults() == effective
+
+
+async def test_down_is_effective_for_a_caller_that_never_connects():
+    async with running_network() as network:
+        network.inject("refuse db")
+        assert is_refused(network.port)
+        assert network.proxy.effective_faults() == (1,)
+
+
 async def test_down_spares_the_connections_that_the_server_opens():
     async with running_network() as network:
         network.inject("refuse n1")
