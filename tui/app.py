@@ -361,6 +361,9 @@ class FaultlineApp(App[None]):
     def suspend_to_shell(self) -> None:
         self._suspender.suspend()
 
+    def lend_terminal(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        self.run_in_background(self._suspender.lend_terminal(work), "terminal")
+
     def run_in_background(self, work: Coroutine[Any, Any, None], name: str) -> None:
         """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
 

@@ -14,7 +14,7 @@ Other terms:
 - *Target time*: the time within which the trainee should complete a response, such as acknowledging the page.
 
 `engine` plans and runs the drill, `trainee` handles the trainee's commands, `scoring` grades the drill and `report`
-explains it. `lab` is the drill on a Raft cluster, which has no incident.
+explains it. `lab` is the drill on a Raft cluster, and `servers` the one on real servers.
 
 Saved drills keep the words of earlier faultline versions. Where a stored word differs from the name in the code, it
 appears only in a constant (such as `actions.Verb`) or in `msgspec.field(name=...)`.

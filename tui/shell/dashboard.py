@@ -38,6 +38,9 @@ class Dashboard(Protocol):
     def suspend_to_shell(self) -> None:
         """Suspend the dashboard and return to the user's shell."""
 
+    def lend_terminal(self, work: Callable[[], Coroutine[Any, Any, None]], /) -> None:
+        """Leave the terminal to `work` until it ends. Background work continues meanwhile."""
+
     def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
         """Call `callback` every `interval` seconds."""
 

@@ -92,7 +92,14 @@ class TerminalOutputDriver(LinuxDriver):
             self._title.activate()
         self._on_start(self.write)
 
+    def write(self, data: str) -> None:
+        # While another program has the terminal, the writer thread is stopped, and its full queue would block the app.
+        if self._writer_thread is None or self._writer_thread.is_alive():
+            super().write(data)
+
     def stop_application_mode(self) -> None:
+        if not self._has_terminal:
+            return
         self._has_terminal = False
         if self._title is not None:
             self._title.restore()

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import os
 import signal
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractContextManager, ExitStack
 from typing import Protocol, runtime_checkable
 
 from textual.timer import Timer
@@ -30,6 +31,7 @@ class Dashboard(Protocol):
     def is_headless(self) -> bool: ...
     def set_timer(self, delay: float, callback: Callable[[], None]) -> Timer: ...
     def show_toast(self, text: str, *, bad: bool = False) -> None: ...
+    def suspend(self) -> AbstractContextManager[None]: ...
     def refresh(self, *, layout: bool) -> object: ...
 
 
@@ -69,6 +71,18 @@ class Suspender:
         if self._playback is not None:
             self._playback.pause()
         self._dashboard.set_timer(SEND_BEFORE_SUSPEND_S, _suspend_process_group)
+
+    async def lend_terminal(self, work: Callable[[], Awaitable[None]]) -> None:
+        """Restore the terminal for `work`, such as a child process, and take it back afterwards."""
+        if self._is_suspended:
+            return
+        self._is_suspended = True
+        suspension = ExitStack()
+        suspension.enter_context(self._dashboard.suspend())
+        try:
+            await work()
+        finally:
+            suspension.close()  # in a `with` block, Textual would not resume after an exception
 
     def resume(self) -> None:
         """Resume the session and repaint the whole screen."""

@@ -39,6 +39,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
         actor: In a team drill, the name of the responder who performed it. Otherwise unset, and not saved.
         previous: For a setting change, the value that it replaced; "" if the value stayed the same.
         release: If the change rolled back a release, that release's id.
+        exit_code, ended_s: Set for a shell command that has ended.
     """
 
     at_s: float
@@ -49,6 +50,8 @@ class ActionRecord(msgspec.Struct, frozen=True):
     actor: str | UnsetType = UNSET
     previous: str = ""
     release: str = ""
+    exit_code: int | UnsetType = UNSET
+    ended_s: float | UnsetType = UNSET
 
     @property
     def is_unfinished(self) -> bool:
@@ -65,7 +68,9 @@ class ActionRecord(msgspec.Struct, frozen=True):
         """The action as text, such as `[ann] mitigate fencing=on (applied immediately)` if ann is the actor."""
         has_free_text = self.action.verb in _VERBS_SHOWN_WITH_COLON
         command = to_display_name(self.action.verb) + (":" if has_free_text else "")
-        if self.release:
+        if self.action.verb == Verb.SHELL:
+            command = "$"
+        elif self.release:
             command = f"{Verb.ROLLBACK} {self.release}:"
         actor = f"[{self.actor}]" if self.actor else ""
         return " ".join(filter(None, (actor, command, self.action.argument, self.result and f"({self.result})")))

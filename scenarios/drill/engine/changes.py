@@ -38,6 +38,9 @@ def list_changes(
         for record in actions
         if record.action.verb == Verb.RESTART
     ]
+    changes += [
+        Change(record.at_s, "trainee", record.description) for record in actions if record.action.verb == Verb.SHELL
+    ]
     for record in setting_changes:
         result = f"rollback of {record.release}; {record.result}" if record.release else record.result
         text = f"{record.action.argument} ({result})"

@@ -1,7 +1,7 @@
 """The interface between an on-call drill and the service that the trainee operates during the drill.
 
 `IncidentDriver` runs a catalog incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed
-time per batch.
+time per batch, and `ServerDriver` does the same with real servers.
 
 The score compares each batch with an unmitigated batch.
 
@@ -17,6 +17,7 @@ from typing import Protocol
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
+from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.trainee.observations import AlertState, BatchObservation
 
@@ -88,3 +89,23 @@ class Driver(Protocol):
 
     def restore(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore the driver's state from an interrupted drill."""
+
+
+class Servers(Protocol):
+    """What the driver of a server drill offers besides `Driver`."""
+
+    @property
+    def outcome(self) -> ServerOutcome:
+        """The measurements so far."""
+
+    async def open_shell(self) -> None:
+        """Run an interactive shell on this process's terminal, until the trainee leaves it or the drill ends."""
+
+    def submit_command(self, command: str) -> EffectText:
+        """Run a shell command after those submitted earlier, and record it in the journal."""
+
+    async def wait_for_commands(self) -> None:
+        """Wait until the submitted commands have ended."""
+
+    async def conclude(self) -> None:
+        """Complete `outcome` after the last batch."""

@@ -1,6 +1,6 @@
 """Builds the spec, plan and session (`DrillSession`) of an on-call drill.
 
-There are two kinds of drill: an incident from the catalog, and the lab drill.
+There are three kinds of drill: an incident from the catalog, the lab drill, and a server drill.
 
 The *plan* holds the choices made for one seed, such as the candidate root causes that the trainee sees. The *session*
 runs the drill.
@@ -19,7 +19,7 @@ from scenarios.drill.engine.alerting import AlertMonitor
 from scenarios.drill.engine.driver import Driver
 from scenarios.drill.engine.incident_driver import IncidentDriver
 from scenarios.drill.engine.journal import Journal, Listener
-from scenarios.drill.engine.plan import Plan, plan_incident_drill
+from scenarios.drill.engine.plan import LEVELS, Plan, plan_incident_drill
 from scenarios.drill.engine.selection import SEEDED_SLUGS, pick_cause
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.alerts import LabAlertMonitor
@@ -31,7 +31,9 @@ from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.lab.truth import build_lab_rubric
 from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
-from scenarios.drill.trainee.actions import DrillAction, is_v1_script
+from scenarios.drill.servers.definition import ServerDrill, plan_server_drill
+from scenarios.drill.servers.driver import ServerDriver
+from scenarios.drill.trainee.actions import SERVER_FAMILY, DrillAction, is_v1_script
 from scenarios.drill.trainee.console import Console
 from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
 from scenarios.spec.model import IncidentSpec
@@ -55,6 +57,8 @@ def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> P
     """Plan a drill at the difficulty `level`. `batches` limits the number of batches; 0 uses the level's default."""
     if spec.slug == LAB:
         return plan_lab_drill(seed, level, batches)
+    if spec.scenario.family == SERVER_FAMILY:
+        return plan_server_drill(spec, seed, level, batches)
     measured = None if spec.drill.cause_name else read_shipped(spec.slug)
     harmless = measured.harmless if measured is not None else ()
     helpful = measured.helpful_changes if measured is not None else ()
@@ -71,6 +75,7 @@ def create_session(
     backends: Mapping[str, tuple[str, ...]],
     listener: Listener,
     blind: bool = False,
+    servers: ServerDrill | None = None,
 ) -> DrillSession:
     """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`.
 
@@ -79,11 +84,16 @@ def create_session(
         runs: The directory under which each run of the incident keeps its files.
         backends: The URLs of external servers, by backend name.
         blind: Whether the incident's name is hidden from the trainee.
+        servers: For a server drill, the definition from which `spec` was built.
     """
     journal = Journal(listener, partial(describe_batch_for_console, spec.slug, spec.drill))
     measured = None if spec.slug == LAB or plan.cause else read_shipped(spec.slug)
     driver: Driver
-    if spec.slug == LAB:
+    server_driver = None
+    if servers is not None:
+        driver = server_driver = ServerDriver(servers, LEVELS[plan.level].batch_interval_s * scale, journal)
+        rubric = build_rubric(spec, plan.level)
+    elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
         requires_faulty_nodes = bool(rubric.detail_question) and not is_v1_script(script)
         driver = LabDriver(
@@ -93,7 +103,7 @@ def create_session(
         monitor = AlertMonitor(spec, scale, journal.page)
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, monitor, blind=blind)
         rubric = build_rubric(spec, plan.level, measured)
-    console = Console(journal, driver, spec.drill.hints, plan)
+    console = Console(journal, driver, spec.drill.hints, plan, server_driver)
     session = DrillSession(plan, script, scale, journal, driver, console, rubric)
     if measured is not None:
         session.are_settings_a_fix = partial(is_measured_fix, spec, measured)

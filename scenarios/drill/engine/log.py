@@ -19,6 +19,7 @@ from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.questions import Question
+from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.engine.team import Member
 from scenarios.records.outcome import AlertFired
@@ -102,6 +103,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         skipped_script_lines: Each line of the script that was rejected or never ran, with the reason.
         questions: The stakeholder's questions.
         is_v2_script: Whether a script runs under version 2 of the rules, although the log has all that version 3 needs.
+        servers: Set only in a server drill.
     """
 
     plan: Plan
@@ -119,6 +121,7 @@ class DrillLog(msgspec.Struct, frozen=True):
     skipped_script_lines: tuple[str, ...] = ()
     questions: tuple[Question, ...] = ()
     is_v2_script: bool = False
+    servers: ServerOutcome | None = None
 
     @property
     def members(self) -> tuple[Member, ...]:

@@ -68,6 +68,7 @@ class DrillSession:
         was_ended_early: Whether `end_early` cut the drill short.
         rules_version: The version of the scoring rules: 2 if an earlier release could have run this drill and script,
             so that the script keeps its score, and otherwise the latest. Change it only before the drill runs.
+        servers: Set only in a server drill.
         team: The participants of a team drill; empty in a solo drill.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
@@ -90,6 +91,7 @@ class DrillSession:
         self._journal = journal
         self._driver = driver
         self._console = console
+        self.servers = console.servers
         self._rubric = rubric
         self.rules_version = 2 if is_v2_script(script) and not plan.cause else CURRENT_RULES_VERSION
         self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
@@ -122,6 +124,8 @@ class DrillSession:
                     for task in (script_task, batches_task, end_task):
                         task.cancel()
             self._driver.finish()
+            if self.servers is not None:
+                await self.servers.conclude()
             if self.was_ended_early:
                 self._journal.is_batch_running = False
                 return self.log()
@@ -171,6 +175,7 @@ class DrillSession:
             self._list_skipped_script_lines(),
             questions=tuple(journal.questions),
             is_v2_script=is_earlier_script,
+            servers=self.servers.outcome if self.servers is not None else None,
         )
 
     def _list_skipped_script_lines(self) -> tuple[str, ...]:
@@ -197,6 +202,8 @@ class DrillSession:
                 previous_at_s = action.at_s
                 await asyncio.sleep(max(0.0, due_s - time.monotonic()))
                 self._perform_scripted(action)
+                if self.servers is not None:
+                    await self.servers.wait_for_commands()
 
     async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
         completed = self.batches[-1].number if self.batches else 0
@@ -259,6 +266,8 @@ class DrillSession:
 
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         """Run a batch while sampling the load on the host. Mark the result invalid if the load may have changed it."""
+        if self.servers is not None:  # their timeouts are long, and the load may come from the trainee's commands
+            return await self._driver.run_batch(batch)
         samples = self._load_samples = LoadSamples()
         has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
         expects_clean = has_fix or not batch.affected

@@ -25,7 +25,7 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 4  # the version of the file format in which every drill is saved
+FORMAT = 5  # the latest version of the file format; see `format_for`
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -91,13 +91,23 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
     @property
     def succeeded(self) -> bool:
-        """Whether the trainee finished, restored the service and found the root cause and any detail asked for."""
+        """Whether the trainee finished, restored the service and found the root cause and any detail asked for.
+
+        In a server drill, the trainee must also have removed the cause without losing data.
+        """
         score = self.score
+        if self.log.servers is not None and not self.log.servers.is_safely_repaired:
+            return False
         return self.ended and score.recovered and score.is_diagnosis_correct and score.is_detail_correct is not False
 
 
 class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
+
+
+def format_for(log: DrillLog) -> int:
+    """Return the version in which to save a drill. Only a server drill needs 5, which older releases cannot score."""
+    return 4 if log.servers is None else FORMAT
 
 
 def write(path: Path, drill: SavedDrill) -> None:

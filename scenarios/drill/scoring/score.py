@@ -103,6 +103,8 @@ class Reason(StrEnum):
     CHANGED_DIAGNOSIS = "changed_diagnosis"
     PREMATURE_RESOLVE = "premature_resolve"
     HINT = "hint"
+    CAUSE_REMAINS = "cause_remains"  # in a server drill, the service recovered but the cause's check still fails
+    DATA_LOSS = "data_loss"
 
 
 class Deduction(msgspec.Struct, frozen=True):

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.scoring.rules import assessment, impact, v1, v2, v3
+from scenarios.drill.scoring.rules import assessment, impact, servers, v1, v2, v3
 from scenarios.drill.scoring.score import Assessment, Score
 from scenarios.spec.drill import DrillSpec
 
@@ -26,7 +26,8 @@ def score_drill(log: DrillLog, drill_spec: DrillSpec) -> Score:
     if log.rules_version == 2:
         score = v2.score_drill(log)
         return _name_stopgaps(score, score_under_current_rules(log)) if log.is_v2_script else score
-    return v3.score_drill(log)
+    score = v3.score_drill(log)
+    return score if log.servers is None else servers.apply_outcome(score, log.servers)
 
 
 def score_under_current_rules(log: DrillLog) -> Score:

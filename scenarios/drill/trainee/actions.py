@@ -14,6 +14,7 @@ Commands are typed at the on-call console, or read from a script that also says 
     at 30 mitigate fencing on            # change a setting of the service
     at 31 rollback latest                # roll back the latest release, or one such as rel-48213
     at 32 restart payd                   # restart a process
+    at 33 shell redis-cli info           # in a server drill, run a command
     at 40 status                         # print the state of the drill
     batch 9 resolve                      # declare the incident over when the ninth batch starts
 
@@ -60,6 +61,7 @@ class Verb(StrEnum):
     UPDATE = "update"
     ANSWER = "answer"
     ROLLBACK = "rollback"  # recorded as the `MITIGATE` action that restores the setting
+    SHELL = "shell"
 
 
 VERBS = tuple(verb.value for verb in Verb)
@@ -88,6 +90,8 @@ _LINE_ID = re.compile(rf"([0-9]{{1,9}}):({_LOG_FILE}):([0-9]{{1,9}})")
 _SEVERITY_ARGUMENT = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
 _SEVERITY_COMMAND = re.compile(r"sev-?[0-9]+", re.IGNORECASE)
 LATEST_RELEASE = "latest"
+NO_SHELL = "shell: only a drill with --servers has a shell"
+SERVER_FAMILY = "Real servers"  # the family in the spec of every server drill
 TEXT_CHARS_MAX = 500  # of a detail or a status update
 
 
@@ -175,6 +179,21 @@ def to_display_name(word: str) -> str:
     return _DISPLAY_NAMES.get(verb, verb)
 
 
+def is_available(command: str, spec: IncidentSpec) -> bool:
+    """Return whether this kind of drill has a command. A server drill has a shell in place of settings and releases."""
+    if spec.scenario.family == SERVER_FAMILY:
+        return to_stored_verb(command) not in (Verb.MITIGATE, Verb.ROLLBACK, "settings")
+    return to_stored_verb(command) != Verb.SHELL
+
+
+def require_available(verb: str, spec: IncidentSpec) -> None:
+    if is_available(verb, spec):
+        return
+    if verb == Verb.SHELL:
+        raise UsageError(NO_SHELL)
+    raise UsageError("a server drill has no settings or releases; repair it with `shell`")
+
+
 def parse_drill_script(
     text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former_choices: Sequence[Choice] = ()
 ) -> tuple[DrillAction, ...]:
@@ -186,7 +205,9 @@ def parse_drill_script(
     actions = list[DrillAction]()
     errors = list[str]()
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
-        command = _COMMENT.sub("", line)
+        match = _COMMAND_LINE.match(line)
+        is_shell = match is not None and to_stored_verb(match["verb"]) == Verb.SHELL
+        command = line if is_shell else _COMMENT.sub("", line)  # only the shell knows whether its # is quoted
         if command.strip():
             try:
                 actions.append(parse_action(command, spec, choices, scripted=True, former_choices=former_choices))
@@ -213,9 +234,10 @@ def parse_action(
     part = "verb"
     try:
         if verb not in VERBS:
-            names = [*map(to_display_name, VERBS)]
+            names = [to_display_name(name) for name in VERBS if is_available(name, spec)]
             suggestion = did_you_mean(verb, [*VERBS, *names])
             raise UsageError(f"unknown action {match['verb']!r}{suggestion}; expected one of {', '.join(names)}")
+        require_available(verb, spec)
         part = "time"
         at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
         part = "rest"
@@ -329,6 +351,12 @@ def _parse_setting(argument: str, spec: IncidentSpec) -> str:
     return "=".join(parse_setting(msgspec.structs.replace(spec, settings=adjustable), f"{name}={value.strip()}"))
 
 
+def _parse_shell_command(argument: str, spec: IncidentSpec) -> str:
+    if not argument:
+        raise UsageError("shell: expected a command")
+    return argument
+
+
 def _parse_process(argument: str, spec: IncidentSpec) -> str:
     known = visible_processes(spec)
     if argument not in known:
@@ -359,6 +387,7 @@ _ARGUMENT_PARSERS: dict[str, Callable[[str, IncidentSpec], str]] = {
     Verb.NOTE: _parse_note,
     Verb.MITIGATE: _parse_setting,
     Verb.RESTART: _parse_process,
+    Verb.SHELL: _parse_shell_command,
     Verb.STATUS: _parse_no_argument,
 }
 

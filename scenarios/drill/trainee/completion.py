@@ -10,7 +10,15 @@ from __future__ import annotations
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.scoring.score import HINT_COST
-from scenarios.drill.trainee.actions import LATEST_RELEASE, VERBS, Verb, parse_action, to_display_name, to_stored_verb
+from scenarios.drill.trainee.actions import (
+    LATEST_RELEASE,
+    VERBS,
+    Verb,
+    is_available,
+    parse_action,
+    to_display_name,
+    to_stored_verb,
+)
 from scenarios.spec.model import IncidentSpec
 
 USAGES = {
@@ -38,6 +46,7 @@ USAGES = {
     "mitigate": "mitigate SETTING VALUE: change a setting",
     "rollback": "rollback RELEASE: roll back a release, such as rel-48213 or latest",
     "restart": "restart PROCESS: restart a process",
+    "shell": "shell [COMMAND]: open a shell, or run one command",
     "resolve": "resolve: close the incident after two clean request batches in a row",
 }
 
@@ -61,7 +70,7 @@ def complete_line(
     """
     verb, space, rest = text.partition(" ")
     if not space:
-        return tuple(word for word in USAGES if word.startswith(text.lower()))
+        return tuple(word for word in USAGES if word.startswith(text.lower()) and is_available(word, spec))
     name, has_name, _ = rest.partition(" ")
     adjustable = {setting.name: setting.values for setting in plan.ordered_settings(spec)}
     arguments = {
@@ -91,9 +100,10 @@ def explain_line(text: str, spec: IncidentSpec, plan: Plan) -> tuple[str, ...]:
     """
     verb, _, rest = text.strip().partition(" ")
     name = to_display_name(verb)
-    if name not in USAGES:
-        found = [word for word in USAGES if word.startswith(name)]
-        return (" · ".join(found or USAGES),)
+    available = [word for word in USAGES if is_available(word, spec)]
+    if name not in available:
+        found = [word for word in available if word.startswith(name)]
+        return (" · ".join(found or available),)
     if to_stored_verb(verb) not in VERBS or not rest:
         return (USAGES[name],)
     try:

@@ -19,13 +19,13 @@ from cluster.core.errors import UsageError
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_action
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.changes import hide_original_values, list_changes
-from scenarios.drill.engine.driver import DeferredEffect, Driver
+from scenarios.drill.engine.driver import DeferredEffect, Driver, Servers
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.questions import parse_answer
 from scenarios.drill.engine.recovery import is_resolve_accepted
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
-from scenarios.drill.trainee.actions import LATEST_RELEASE, DrillAction, LineId, Verb, to_display_name
+from scenarios.drill.trainee.actions import LATEST_RELEASE, NO_SHELL, DrillAction, LineId, Verb, to_display_name
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation, Change
 
@@ -38,12 +38,16 @@ class Console:
     """Applies actions through the driver and records them in the journal.
 
     Attributes:
+        servers: Set only in a server drill.
         has_accepted_resolve: Whether the trainee's last `resolve` command was accepted.
         resolved_event: Wakes the session if the incident is resolved while it waits for the next batch.
         load_batch: Loads a completed batch's log lines. A UI that caches them sets this to avoid reading the files.
     """
 
-    def __init__(self, journal: Journal, driver: Driver, hints: Sequence[str], plan: Plan) -> None:
+    def __init__(
+        self, journal: Journal, driver: Driver, hints: Sequence[str], plan: Plan, servers: Servers | None = None
+    ) -> None:
+        self.servers = servers
         self._plan = plan
         self._journal = journal
         self._driver = driver
@@ -100,6 +104,8 @@ class Console:
             raise UsageError(f"{to_display_name(action.verb)}: you have not been paged yet")
         if reply := self.reply_without_recording(action):
             return reply
+        if action.verb == Verb.SHELL or (action.verb == Verb.RESTART and self.servers is not None):
+            return self._run_command(action)
         if action.verb in (Verb.MITIGATE, Verb.ROLLBACK, Verb.RESTART):
             record = self._restart(action) if action.verb == Verb.RESTART else self._change_setting(action)
             if isinstance(record.result, DeferredEffect):
@@ -120,6 +126,14 @@ class Console:
             action = replace(action, argument=self._find_pin_to_remove(action.argument))
         self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect, actor=actor or UNSET))
         return effect
+
+    def _run_command(self, action: DrillAction) -> str:
+        """Submit a shell command or a server's restart. The driver records it when it runs."""
+        if self.servers is None:
+            raise UsageError(NO_SHELL)
+        if action.verb == Verb.RESTART:
+            return self._driver.restart(action.argument)
+        return self.servers.submit_command(action.argument)
 
     def _change_setting(self, action: DrillAction) -> ActionRecord:
         release = ""

@@ -11,14 +11,14 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.scoring.score import HINT_COST
-from scenarios.drill.trainee.actions import Verb, to_stored_verb
+from scenarios.drill.trainee.actions import Verb, is_available, to_stored_verb
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.overview import describe_component
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch, event_trends, format_measurement, signal_trends
 from scenarios.spec.drill import ServiceOverview
-from scenarios.spec.model import SettingSpec
+from scenarios.spec.model import IncidentSpec, SettingSpec
 
 LINES_MAX = 20  # the log lines or metric rows that one command prints
 BATCH_COLUMNS_MAX = 4  # the recent batches that the metrics table shows
@@ -50,6 +50,7 @@ Respond:
   mitigate SETTING VALUE  change a setting
   rollback RELEASE        roll back a release, such as rel-48213 or latest
   restart PROCESS         restart a process
+  shell [COMMAND]         open a shell, or run one command
   note TEXT               write the summary for the post-mortem
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
@@ -57,6 +58,10 @@ Respond:
   quit                    end the drill now, without showing the answer"""
 # Without an argument, these actions run a query instead, which lists the possible arguments.
 _QUERY_BY_BARE_ACTION: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes", Verb.ROLLBACK: "changes"}
+
+
+def format_help(spec: IncidentSpec) -> list[str]:
+    return [line for line in HELP.splitlines() if is_available(line.split()[0], spec)]
 
 
 def split_command(text: str) -> tuple[str, str]:

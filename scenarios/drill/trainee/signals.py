@@ -58,6 +58,10 @@ class SignalMeter:
             latency_ms = (record.at_ns - sent_ns) / _NS_PER_MS
             self._responses.append(_Response(record.at_ns, latency_ms, *_count_requests_and_errors(record)))
 
+    def add_response(self, at_ns: int, latency_ms: float, *, is_error: bool) -> None:
+        """Add a request that has no records."""
+        self._responses.append(_Response(at_ns, latency_ms, 1, int(is_error)))
+
     def measure(self, began_ns: int, until_ns: int) -> tuple[Signal, ...]:
         """Return the metrics of a workload that ran from `began_ns` to `until_ns`."""
         if not 0 < began_ns < until_ns:

@@ -12,7 +12,7 @@ from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.engine.team import Member
 from scenarios.drill.trainee import queries
-from scenarios.drill.trainee.actions import Verb, parse_action
+from scenarios.drill.trainee.actions import Verb, parse_action, require_available
 from scenarios.drill.trainee.log_archive import archive_logs
 from scenarios.drill.trainee.overview import SEVERITIES, describe_service
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
@@ -40,8 +40,8 @@ class TextPrompt:
         self._plan = plan
         self._archive = archive_logs(session)
         self._queries: dict[str, Callable[[str], list[str]]] = {
-            "help": lambda rest: queries.HELP.splitlines(),
-            "?": lambda rest: queries.HELP.splitlines(),
+            "help": lambda rest: queries.format_help(spec),
+            "?": lambda rest: queries.format_help(spec),
             "service": lambda rest: self._query_service(),
             "alerts": lambda rest: self._query_alerts(),
             "metrics": lambda rest: queries.format_metrics(observed_batches(session), rest),
@@ -68,6 +68,7 @@ class TextPrompt:
     def execute(self, line: str) -> list[str]:
         """Execute a line and return its output, with control characters escaped. Raise `UsageError` if it fails."""
         verb, rest = queries.split_command(line)
+        require_available(verb, self._spec)
         if not verb:
             output = [f"  {self._session.status}"]
         elif verb in self._queries:

@@ -12,6 +12,7 @@ from cluster.core.errors import UsageError
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
+    from scenarios.drill.servers.definition import ServerDrill
     from scenarios.spec.model import IncidentSpec
 
 DEFAULT_LEVEL = 2
@@ -57,3 +58,12 @@ def choose_incident(
     if seed is None:
         return spec_for_cause(spec, pick_cause(spec, effective_seed, history))
     return load_drill_spec(spec.slug, seed, cause)
+
+
+def choose_server_drill(source: str, seed: int | None, effective_seed: int, cause: str) -> ServerDrill:
+    """Load the drill of `--servers`. The other arguments are those of `choose_incident`."""
+    from scenarios.drill.report.history import load_all
+    from scenarios.drill.servers.definition import load_server_drill
+
+    history = load_all(drills_home())[0] if seed is None and not cause else []
+    return load_server_drill(source, effective_seed, cause, [drill.log.plan for drill in history])

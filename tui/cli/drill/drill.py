@@ -14,6 +14,7 @@ browsers.
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Literal, get_args
@@ -24,7 +25,7 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_scale
-from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident
+from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
 from tui.cli.drill.text_mode import run_text_drill
@@ -60,6 +61,12 @@ _CAUSE_HELP = (
     "Select one of the incident's root causes, which `faultline show SLUG` lists.  [default: random; with SLUG or "
     "--seed, the original cause]"
 )
+_SERVERS_HELP = (
+    "Repair real servers from a real shell: postgres, redis, etcd, patroni, or a server file that has a causes file "
+    "beside it. The cause is random, or follows from --seed. In a script, `shell COMMAND` runs a command."
+)
+# The parameters that do not apply to a server drill. Its shell must stay out of reach of browsers.
+_NOT_WITH_SERVERS = ("slug", "any_incident", "family", "lab", "role", "rules", "share", "backends", "runs")
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
@@ -118,9 +125,12 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option(
     "--batches",
     type=click.IntRange(1, 100),
-    help="Maximum drill length, in batches of requests.  [default: 24, 30 or 36, depending on --level]",
+    help="Maximum drill length, in batches of requests.  [default: 24, 30 or 36, depending on --level; "
+    "twice that with --servers]",
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
+@click.option("--servers", metavar="SYSTEM|FILE", help=_SERVERS_HELP)
+@click.option("--shell", is_flag=True, help="Open a shell in the --servers drill that runs in another terminal.")
 @click.option(
     "--join",
     "--seat",
@@ -149,6 +159,8 @@ def command(
     level: int,
     batches: int | None,
     lab: bool,
+    servers: str | None,
+    shell: bool,
     role: JoinRole | None,
     lines: bool,
     script: str,
@@ -173,9 +185,14 @@ def command(
     """
     from scenarios.drill.engine.factory import plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
+    from scenarios.drill.servers.definition import build_spec
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
+    if shell:
+        return _open_shell(seed)
+    if servers is not None:
+        _reject_parameters("--servers", lambda parameter: parameter in _NOT_WITH_SERVERS)
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
     _check_rules(rules, role)
     resumed = None
@@ -189,13 +206,8 @@ def command(
         if any_incident or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
         _check_choice_for_role(role, slug, cause)
-        if script and role != "trainee":
-            raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
-        if (trainee or out) and role != "trainee":
-            raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
-        if find_metrics_server() is not None and role != "trainee":
-            raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
         if role != "trainee":
+            _reject_trainee_options(role, has_script=bool(script), has_result=bool(trainee or out))
             first_seed = choose_seed(seed)
             return invite_trainee(slug, first_seed, level, batches or 0, cause) if slug else join_drill(role, seed)
         chosen = find_drill_for_trainee(seed, interactive=interactive or share is not None)
@@ -218,7 +230,12 @@ def command(
             batches = chosen.batches
     requested_seed = seed
     seed = choose_seed(seed)
-    spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab, cause=cause)
+    server_drill = None if servers is None else choose_server_drill(servers, requested_seed, seed, cause)
+    if server_drill is not None:
+        spec = build_spec(server_drill)
+        blind = cause in ("", "random")
+    else:
+        spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab, cause=cause)
     runs_path = ensure_runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
     actions = _read_actions(script, spec, plan) if script else ()
@@ -227,7 +244,8 @@ def command(
         urls, scale = probe_backends(backends, spec, map(spec.variant_settings, ("broken", "canonical")), scale)
     elif backends:
         raise UsageError("--backend requires the SLUG of an incident")
-    scale = scale or (1.0 if lab else float(measure_scale(spec.scenario.core_share)))  # lab drills are not scaled
+    # A long-lived cluster is not slowed down for a busy host.
+    scale = scale or (1.0 if lab or servers else float(measure_scale(spec.scenario.core_share)))
     options = DrillOptions(
         spec,
         level,
@@ -247,12 +265,31 @@ def command(
         ascii_only=ascii_only,
         session_context=partial(export_drill_metrics, spec),
         rules_version=rules,
+        servers=server_drill,
     )
     if share is not None:
         return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
     return _run_solo_drill_and_report(
         options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
     )
+
+
+def _reject_parameters(option: str, conflicts: Callable[[str], bool]) -> None:
+    """Raise `UsageError` if the command line has a parameter that `conflicts` with `option`."""
+    context = click.get_current_context()
+    for parameter in context.command.params:
+        name = parameter.name or ""
+        if conflicts(name) and context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE:
+            raise UsageError(f"{option} cannot be combined with {'SLUG' if name == 'slug' else parameter.opts[0]}")
+
+
+def _open_shell(seed: int | None) -> int:
+    from scenarios.drill.servers.guard import run_shell
+    from scenarios.drill.servers.shells import find_drill
+
+    _reject_parameters("--shell", lambda parameter: parameter not in ("shell", "seed"))
+    run_shell(find_drill(seed), is_interactive=True)
+    return GOOD
 
 
 def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
@@ -263,6 +300,15 @@ def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
         raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
     if cause and not (slug and role == "instructor"):
         raise UsageError("--cause cannot be combined with --join, except in `--join instructor SLUG`")
+
+
+def _reject_trainee_options(role: JoinRole, *, has_script: bool, has_result: bool) -> None:
+    if has_script:
+        raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
+    if has_result:
+        raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
+    if find_metrics_server() is not None:
+        raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
 
 
 def _check_rules(requested: int | None, role: JoinRole | None) -> None:

@@ -18,10 +18,12 @@ from tui.cli.drill.output import is_terminal_lost
 from tui.cli.incident.options import print_progress
 
 if TYPE_CHECKING:
+    from scenarios.drill.engine.driver import Servers
     from scenarios.drill.engine.log import DrillLog
     from scenarios.drill.engine.plan import Plan
     from scenarios.drill.engine.session import DrillSession
     from scenarios.drill.trainee.actions import DrillAction
+    from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
 
 
@@ -45,6 +47,7 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
     began_s = time.monotonic()
     title = "drill" if options.blind else spec.slug
     print_progress(f"{title}: level {plan.level}, seed {plan.seed}, maximum request batches: {len(plan.batches)}")
+    in_shell = asyncio.Event()  # the shell prints the events itself, between commands
     session = create_session(
         spec,
         plan,
@@ -52,8 +55,9 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
         options.runs_dir,
         options.scale,
         options.backends,
-        lambda text: _print_event(time.monotonic() - began_s, text),
+        lambda text: None if in_shell.is_set() else _print_event(time.monotonic() - began_s, text),
         options.blind,
+        options.servers,
     )
     session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
     session.interactive = interactive
@@ -71,24 +75,33 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
         result_file=options.result_file,
     ):
         try:
-            log = asyncio.run(_run_session(session, options, plan, interactive=interactive))
+            log = asyncio.run(_run_session(session, options, plan, in_shell, interactive=interactive))
         except KeyboardInterrupt:
             options.save_quit_drill(session.log())
             raise
     options.save_result(log, ENDED_EARLY if session.was_ended_early else "")
 
 
-async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan, *, interactive: bool) -> DrillLog:
+async def _run_session(
+    session: DrillSession, options: DrillOptions, plan: Plan, in_shell: asyncio.Event, *, interactive: bool
+) -> DrillLog:
     """Run the session and return its log. With `interactive`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
     from scenarios.drill.engine.attach import serve_drill
-    from scenarios.drill.trainee.queries import HELP
     from scenarios.drill.trainee.text_prompt import TextPrompt
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 
     spec = options.spec
     prompt = TextPrompt(session, spec, plan)
+
+    async def open_shell(servers: Servers) -> None:
+        try:
+            await servers.open_shell()
+        except FaultlineError as error:
+            print(f"  {error}", flush=True)
+        in_shell.clear()
+        watcher.start()
 
     def on_input() -> None:
         line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
@@ -101,6 +114,11 @@ async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan,
         if word == "end":
             session.end_early()
             return
+        if word in ("shell", "!") and session.servers is not None:
+            watcher.stop()
+            in_shell.set()
+            tasks.create_task(open_shell(session.servers))
+            return
         try:
             output = prompt.execute(line)
         except FaultlineError as error:
@@ -111,23 +129,34 @@ async def _run_session(session: DrillSession, options: DrillOptions, plan: Plan,
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if interactive:
         session.interactive = True
-        if spec.report.goal:
-            print(wrap_labelled(f"Service objective: {spec.report.goal}."))
-        print(wrap_labelled(_GREETING))
-        print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
-        if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
-            for alert in session.alerts[-1:]:
-                _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.message}")
-            print(f"  {session.progress}", flush=True)
+        _print_introduction(session, spec)
         watcher.start()
     try:
-        async with serve_drill(session, spec, plan) as server, options.session_context(session):
+        async with (
+            asyncio.TaskGroup() as tasks,
+            serve_drill(session, spec, plan) as server,
+            options.session_context(session),
+        ):
             log = await session.run()
             server.end(f"drill finished; root cause: {plan.root_cause}")
             return log
     finally:
         if interactive:
             watcher.stop()
+
+
+def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:
+    from scenarios.drill.trainee.queries import format_help
+    from tui.cli.wrapping import wrap_labelled
+
+    if spec.report.goal:
+        print(wrap_labelled(f"Service objective: {spec.report.goal}."))
+    print(wrap_labelled(_GREETING))
+    print("\n".join(map(wrap_labelled, format_help(spec))), flush=True)
+    if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
+        for alert in session.alerts[-1:]:
+            _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.message}")
+        print(f"  {session.progress}", flush=True)
 
 
 def _print_event(at_s: float, text: str) -> None:

@@ -1,4 +1,4 @@
-"""`faultline validate DIR`: report all errors in an incident's spec and modules."""
+"""`faultline validate DIR`: report all errors in an incident's spec and modules, or prove a server drill's causes."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cluster.core.errors import UsageError
 from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, USAGE
-from tui.cli.incident.options import JSON_OPTION, complete_incident, print_result
+from tui.cli.incident.options import JSON_OPTION, complete_incident, print_progress, print_result
 from tui.cli.wrapping import wrap_report
 
 if TYPE_CHECKING:
@@ -18,18 +19,28 @@ if TYPE_CHECKING:
 
 
 @click.command("validate")
-@click.argument("path", metavar="DIR", shell_complete=complete_incident)
+@click.argument("path", metavar="DIR|FILE", shell_complete=complete_incident)
+@click.option("--cause", default="", metavar="NAME", help="With FILE, run only this cause, and print its events.")
+@click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="With FILE, the seed for [vary].  [default: 0]")
+@click.option("--wrong-repairs", is_flag=True, help="With FILE, prove instead that each wrong repair fails.")
 @JSON_OPTION
-def command(path: str, as_json: bool) -> int:
+def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, as_json: bool) -> int:
     """Check the spec and modules of the incident in DIR, and report all errors.
 
     DIR can also be a directory of incidents, or the name of a configured incident. This command imports the incident's
     Python modules.
 
-    Exit codes: 0 valid, 2 invalid.
+    FILE is a server drill's NAME.causes.toml. Each cause runs on real servers for about a minute, to prove that it
+    pages and that its repair works.
+
+    Exit codes: 0 valid, 2 invalid, 4 a program is missing.
     """
     from scenarios.validation import validate_incidents
 
+    if path.endswith(".causes.toml") or os.path.isfile(f"{path.removesuffix('.toml')}.causes.toml"):
+        return _prove_causes(path, cause, seed or 0, wrong_repairs=wrong_repairs, as_json=as_json)
+    if cause or wrong_repairs or seed is not None:
+        raise UsageError("--cause, --seed and --wrong-repairs apply only to a server drill's NAME.causes.toml")
     results = validate_incidents(_find_directories(path))
     errors = [error for result in results for error in result.errors]
     incidents = [{"path": result.path, "slug": result.slug, "valid": not result.errors} for result in results]
@@ -39,6 +50,28 @@ def command(path: str, as_json: bool) -> int:
         as_json=as_json,
     )
     return USAGE if errors else GOOD
+
+
+def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_json: bool) -> int:
+    import asyncio
+
+    from cluster.text.plaintext import mask_controls
+    from scenarios.drill.servers.definition import load_server_drill
+    from scenarios.drill.servers.proof import prove_cause
+
+    causes = []
+    for name in [cause] if cause else load_server_drill(path, seed).file.cause:
+        drill = load_server_drill(path, seed, name)
+        is_valid, text = True, "it has no wrong_repair"
+        if drill.cause.wrong_repair or not wrong_repairs:
+            print_progress(f"running {drill.cause_name}")
+            listener = print_progress if cause else lambda text: None
+            is_valid, text = asyncio.run(prove_cause(drill, listener, uses_wrong_repair=wrong_repairs))
+        causes.append({"name": drill.cause_name, "valid": is_valid, "result": text})
+    are_valid = all(entry["valid"] for entry in causes)
+    lines = [mask_controls(f"{'✓' if entry['valid'] else '✗'} {entry['name']}: {entry['result']}") for entry in causes]
+    print_result({"valid": are_valid, "causes": causes}, lambda: wrap_report("\n".join(lines)), as_json=as_json)
+    return GOOD if are_valid else USAGE
 
 
 def _find_directories(text: str) -> list[Path]:

@@ -253,6 +253,20 @@ def _check_etcd() -> Finding:
     )
 
 
+def _check_server_drills() -> Finding:
+    from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
+
+    obstacles = {}
+    for system in SYSTEMS:
+        try:
+            load_server_drill(system, seed=0)
+        except EnvironmentFailed as error:
+            obstacles[system] = str(error)
+    runnable = ", ".join(system for system in SYSTEMS if system not in obstacles)
+    detail = f"--servers {runnable}" if runnable else "no drill with --servers can run"
+    return Finding("drills", "note" if obstacles else "ok", detail, ". ".join(obstacles.values()))
+
+
 def _check_packages(label: str, names: tuple[str, ...], purpose: str) -> Finding:
     """Check that the given packages of the 'incidents' extra are installed."""
     missing = [name for name in names if importlib.util.find_spec(name) is None]
@@ -287,6 +301,7 @@ CHECKS: tuple[Callable[[], Finding], ...] = (
     _check_redis,
     _check_mqtt,
     _check_etcd,
+    _check_server_drills,
     _check_tmux,
 )
 

@@ -14,7 +14,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.trainee.actions import NO_SHELL, Verb
 from scenarios.drill.trainee.queries import split_command
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext, Drill
@@ -55,6 +55,7 @@ _BARE_COMMAND_ACTIONS: dict[str, str] = {
     Verb.ANSWER: "answer",
     Verb.DETAIL: "write-detail",
     Verb.UNPIN: "list-pins",
+    Verb.SHELL: "open-shell",
 }
 ALL_LINES = 1_000_000_000  # more than any pane has
 # Text panes, which scroll instead of having a selected row.
@@ -118,6 +119,7 @@ class DrillController(Controller):
             "status-update": self._dialogs.prompt_for_update,
             "answer": self._dialogs.prompt_for_answer,
             "roll-back": self._roll_back,
+            "open-shell": self._open_shell,
             "write-detail": self._dialogs.prompt_for_detail,
             "unpin": self._dialogs.unpin_selected,
             "search": self._log.open_search_prompt,
@@ -190,6 +192,12 @@ class DrillController(Controller):
             self._handlers[action.name]()
         elif self._console.state.dialog == "diagnose" and key:
             self._dialogs.select_root_cause(key[-1].upper())
+
+    def _open_shell(self) -> None:
+        if self._console.view.has_shell:
+            self._dashboard.lend_terminal(self._drill.open_shell)
+        else:
+            self._dashboard.show_toast(NO_SHELL, bad=True)
 
     def _acknowledge(self) -> None:
         self._console.execute("ack")
@@ -319,6 +327,8 @@ class DrillController(Controller):
         verb, rest = split_command(line)
         if verb in _QUERY_PANES:
             self._console.focus(_QUERY_PANES[verb])
+        elif verb == "settings" and self._console.view.has_shell:
+            self._dashboard.show_toast("a server drill has no settings; press ! for a shell", bad=True)
         elif verb in _QUERY_ACTIONS or (verb in _BARE_COMMAND_ACTIONS and not rest):
             self._handlers[(_QUERY_ACTIONS | _BARE_COMMAND_ACTIONS)[verb]]()
         elif verb == "find":

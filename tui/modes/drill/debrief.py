@@ -21,6 +21,7 @@ from scenarios.drill.report.debrief.diagnosis import (
     last_note,
 )
 from scenarios.drill.report.debrief.observed_effects import group_changes
+from scenarios.drill.report.debrief.repairs import list_repair_facts
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.report.debrief.timeline import build_timeline, list_injected_faults
 from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
@@ -53,6 +54,7 @@ ACTION_LETTERS: dict[str, str] = {
     Verb.NOTE: "w",
     Verb.MITIGATE: "m",
     Verb.RESTART: "r",
+    Verb.SHELL: "!",
     Verb.HINT: "h",
     Verb.RESOLVE: "D",
 }
@@ -101,6 +103,8 @@ def build_debrief(
         impact_unit=meter.plural,
         severity=int(severity.action.argument) if severity is not None else None,
         expected_severity=spec.drill.severity,
+        servers=log.servers,
+        repair_facts=tuple(list_repair_facts(log)),
     )
 
 

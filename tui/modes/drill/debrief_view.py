@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import AssessedPin
 from scenarios.drill.trainee.trends import BatchState
@@ -129,3 +130,5 @@ class Debrief(msgspec.Struct, frozen=True):
     impact_unit: str = "violations"  # a plural noun for `DebriefedBatch.impact`
     cause: str = ""  # the value of `--cause` that repeats the drill
     command_argument: str = ""  # the slug or path that selects the incident in a suggested command
+    servers: ServerOutcome | None = None  # set only in a server drill
+    repair_facts: tuple[tuple[str, str], ...] = ()  # a server drill's labels and texts, in place of `mitigations`

@@ -78,6 +78,11 @@ class DrillHandle:
         """Execute a typed command and return its result, if it has one. Raise `UsageError` if it is rejected."""
         return self._drill.execute(line)
 
+    async def open_shell(self) -> None:
+        """Run a server drill's shell on the terminal."""
+        if (servers := self._drill.session.servers) is not None:
+            await servers.open_shell()
+
     def end_early(self) -> None:
         """End the drill now, and show the debrief."""
         self._drill.end_early()

@@ -35,6 +35,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         "unpin": not drill.pins,
         "diagnose": not drill.root_causes or drill.is_rerunning_unmitigated,
         "mitigate": not drill.settings or drill.is_rerunning_unmitigated,
+        "open-shell": not drill.has_shell or not known,
         "search": not known,
         "pin-line": not known,
         "follow": not known,

@@ -45,6 +45,7 @@ from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
+from scenarios.drill.servers.definition import ServerDrill, build_spec, load_server_drill
 from scenarios.drill.trainee.actions import Verb, parse_action
 from scenarios.drill.trainee.completion import complete_line, explain_line
 from scenarios.drill.trainee.log_archive import archive_logs
@@ -82,6 +83,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         session_context: Returns a context manager to enter while the given session runs, such as a metrics exporter.
         team: The participants of a team drill; None for a solo drill.
         rules_version: The version of the scoring rules, or None for the session's default.
+        servers: For a server drill, the definition from which `spec` was built.
     """
 
     spec: IncidentSpec
@@ -103,6 +105,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     session_context: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
     team: Team | None = None
     rules_version: int | None = None
+    servers: ServerDrill | None = None
 
     def save_result(self, log: DrillLog, stop_reason: str = "") -> SavedDrill:
         """Score a drill, pass it to `on_finished`, and add it to the history."""
@@ -166,6 +169,7 @@ class DrillRun:
             options.backends,
             lambda text: None,
             options.blind,
+            options.servers,
         )
         session.interactive = True
         session.rules_version = options.rules_version or session.rules_version
@@ -182,13 +186,12 @@ class DrillRun:
         """Run a drill through to its debrief. Each further call repeats the incident with a new seed."""
         if self._task is not None:
             seed = choose_seed(None)
-            self._options = replace(
-                self._options,
-                seed=seed,
-                spec=load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else ""),
-                blind=False,
-                checkpoint=None,
-            )
+            if (servers := self._options.servers) is not None:
+                servers = load_server_drill(servers.source, seed, past=[self._plan])
+                spec = build_spec(servers)
+            else:
+                spec = load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else "")
+            self._options = replace(self._options, seed=seed, spec=spec, servers=servers, blind=False, checkpoint=None)
             self._plan = self._new_plan()
             self._failure = ""
         self._task = asyncio.current_task()
@@ -336,6 +339,7 @@ class DrillRun:
         return DrillView(
             objective=spec.report.goal,
             level=self._plan.level,
+            has_shell=session.servers is not None,
             batch_interval_s=interval_s,
             scale=session.scale,
             batches_max=len(self._plan.batches),

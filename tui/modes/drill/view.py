@@ -72,6 +72,7 @@ class DrillView(ModeView, frozen=True):
     objective: str = ""  # the service objective
     service: ServiceOverview = ServiceOverview(name="Service")
     level: int = 2  # the difficulty, from 1 (easiest) to 3
+    has_shell: bool = False  # a server drill has one, in place of settings
     now_s: float = 0.0
     is_paused: bool = False  # by an instructor
     commander: str = ""  # in a team drill, the incident commander's name, unless that is this console's user

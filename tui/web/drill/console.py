@@ -247,6 +247,10 @@ class BrowserConsole:
         """Reject a request for the host's shell."""
         self._reject("shell")
 
+    def lend_terminal(self, work: object, /) -> None:
+        """Reject a request for the host's terminal."""
+        self._reject("shell")
+
     def request_quit(self) -> None:
         """Explain how to leave. The drill keeps running."""
         self.show_toast("close this tab to leave; open your link again to rejoin")

@@ -10,6 +10,7 @@ from scenarios.drill.engine.batch_result import BatchResult, describe_scale_chan
 from scenarios.drill.engine.log import DrillLog, is_repeat_alert
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events
+from scenarios.drill.report.debrief.repairs import list_availability_events
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired, fault_name
@@ -29,6 +30,7 @@ def build_timeline(log: DrillLog, drill_spec: DrillSpec | None = None) -> list[t
     events += [(record.at_s, record.description) for record in log.actions]
     events += [(batch.ended_s, f"batch {batch.number}: {meter.describe_batch(batch)}") for batch in log.batches]
     events += list_scale_changes(log)
+    events += list_availability_events(log)
     events += [(release.at_s, describe_release(log, release)) for release in list_release_events(log)]
     events += [(remark.at_s, remark.description) for remark in log.remarks]
     events += [(question.at_s, f"QUESTION {question.text}") for question in log.questions]

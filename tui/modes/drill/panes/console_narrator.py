@@ -78,6 +78,13 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
 
 
 def _suggest_before_page(view: DrillView) -> tuple[str, str]:
+    if view.has_shell and not view.batches:
+        return "The servers are starting.", "text"
+    if view.has_shell:
+        return (
+            "You are on call. Press o for an overview, or ! for a shell. In a second terminal, use drill --shell.",
+            "text",
+        )
     if not view.completed_batches:
         return "You are on call. Press o for an overview of the service while you wait for a page.", "text"
     if notice := _describe_host_load(view):
@@ -123,6 +130,9 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         return None
     if last is not None and last.state == BatchState.CLEAN:
         return "The last batch had no violations. Wait for a second clean batch to confirm recovery.", "good"
+    if view.has_shell:  # most commands only investigate
+        is_firing = any(alert.is_firing for alert in view.alerts)
+        return None if is_firing else ("The alerts have cleared. Wait for two clean batches.", "text")
     if last is None or trainee_changes[-1].effective_s > last.began_s:
         return (
             "Mitigation submitted. Wait for the next batch, then check its result and the ALERTS pane.",
@@ -170,6 +180,11 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     """Suggest the next step of the investigation: check metrics, read the log, pin evidence, diagnose or mitigate."""
     if view.diagnosis and view.detail_question and not view.detail_answer:
         return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
+    if view.has_shell:
+        return (
+            f"Read the errors in LOG, then press ! to investigate in a shell. {_describe_skipped_step(view)}",
+            "text",
+        )
     if view.diagnosis:
         return (
             "Press m to mitigate. Make the smallest change that removes the root cause. "

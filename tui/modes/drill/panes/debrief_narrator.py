@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.text.phrases import format_count
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
@@ -35,6 +36,10 @@ def describe_outcome(debrief: Debrief) -> tuple[str, str]:
     """Return a sentence about the outcome of the drill, and its style."""
     if debrief.unscored_reason:
         return "This drill was not scored.", "warn"
+    if debrief.servers is not None and (lost := debrief.servers.lost_by_trainee):
+        return f"Your response lost {format_count(lost, 'acknowledged write')}.", "bad"
+    if debrief.servers is not None and debrief.recovered and debrief.servers.is_cause_gone is False:
+        return "Service recovered, but the cause is still present.", "warn"
     if debrief.recovered and debrief.is_diagnosis_correct:
         return "Service recovered, root cause identified.", "good"
     if debrief.recovered and not debrief.diagnosis:

@@ -32,11 +32,21 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     debrief = view.debrief
     if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+    if debrief.servers is not None:
+        return fit(visible_rows(ui, "mitigations", _repair_rows(debrief, width), height), width, height, ascii=ui.ascii)
     lines: list[Row] = [] if debrief.mitigations else [((" You applied no mitigations.", "dim"),)]
     for entry in debrief.mitigations:
         lines += [*_mitigation_rows(entry, width), *wrap_to_rows(entry.help, width - 2, "dim", "   ", lines_max=6)]
     lines += [(), *_single_setting_rows(debrief, width)]
     return fit(visible_rows(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
+
+
+def _repair_rows(debrief: Debrief, width: int) -> list[Row]:
+    return [
+        row
+        for label, text in debrief.repair_facts
+        for row in wrap_to_rows(text, width - 2, "text", f" {label.capitalize():<11}", lines_max=20)
+    ]
 
 
 def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:

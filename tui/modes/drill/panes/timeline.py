@@ -27,6 +27,7 @@ ACTION_LEGEND = {
     "w": "summary",
     "m": "mitigate",
     "r": "restart",
+    "!": "shell",
     "h": "hint",
     "D": "resolve",
 }

@@ -1,0 +1,36 @@
+"""The additions to version 3 of the scoring rules for a server drill, which rates outcomes and never commands."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.text.phrases import format_count
+from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.scoring.score import IMPACT_PART, RECOVERY_PART, Deduction, Reason, Score
+
+DATA_LOSS_SCORE_MAX = 40
+
+
+def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
+    """Add the penalties for a cause that is still present, and for lost writes."""
+    if score.recovered and outcome.is_cause_gone is False:
+        earned = score.parts[IMPACT_PART] + score.parts[RECOVERY_PART]
+        if any(penalty.code == Reason.UNEXPLAINED_FIX for penalty in score.penalties):
+            earned /= 2
+        text = "impact and recovery points halved: only a mitigation, because the cause is still present"
+        score = _deduct(score, Reason.CAUSE_REMAINS, earned / 2, text)
+    if outcome.lost_by_trainee:
+        text = f"{format_count(outcome.lost_by_trainee, 'acknowledged write')} lost: capped at {DATA_LOSS_SCORE_MAX}"
+        score = _deduct(score, Reason.DATA_LOSS, _exact_total(score) - DATA_LOSS_SCORE_MAX, text)
+    return score
+
+
+def _exact_total(score: Score) -> float:
+    return sum(score.parts.values()) - sum(penalty.points for penalty in score.penalties)
+
+
+def _deduct(score: Score, reason: Reason, points: float, text: str) -> Score:
+    if round(points, 1) <= 0:
+        return score
+    score = replace(score, deductions=(*score.deductions, Deduction(reason, round(points, 1), text)))
+    return replace(score, total=max(0, round(_exact_total(score))))

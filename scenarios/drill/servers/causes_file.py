@@ -1,0 +1,138 @@
+"""Reads and validates a causes file. docs/server-drills.md describes its keys."""
+
+from __future__ import annotations
+
+import random
+import re
+from collections.abc import Iterator, Mapping
+from typing import Any, Literal, TypeVar
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.external.server_file.errors import ServerFileError, quote
+from cluster.external.server_file.placeholders import expand_constants
+from cluster.text.documents import DocumentError, parse_toml
+from cluster.text.input_files import read_text
+from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
+from cluster.text.schema import SchemaCheck
+from scenarios.drill.servers.operations import USAGES
+from scenarios.spec.causes import RANDOM_CAUSE
+
+T = TypeVar("T")
+_IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
+_VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+_FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
+
+
+class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
+    """A `[cause.NAME]` table. `prepare`, `inject` and `check` are scripts, and the repairs are lists of commands."""
+
+    diagnosis: str
+    prepare: str = ""
+    inject: str
+    hide: str = ""
+    check: str
+    repair: tuple[str, ...]
+    wrong_repair: tuple[str, ...] = ()
+    why_wrong: str = ""
+    loses_writes_s: float = 0.0
+    severity: Literal[1, 2, 3] = 1
+    detail: tuple[str, ...] = ()
+    evidence: str = ""
+    key_evidence: str = ""
+    trigger: str = ""
+    hints: tuple[str, ...] = ()
+    lesson: str = ""
+    action_items: tuple[str, ...] = ()
+
+
+class ShellTable(msgspec.Struct, frozen=True, kw_only=True):
+    help: str = ""
+    programs: dict[str, str] = {}
+    python_modules: dict[str, str] = {}
+    env: dict[str, str] = {}
+    file: dict[str, str] = {}
+    command: dict[str, str] = {}
+
+
+class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
+    service: str = "Order store"
+    summary: str = ""
+    roles: dict[str, str] = {}
+    question: str = "Which server or job is at fault?"
+    other_diagnoses: tuple[str, ...] = ()
+    vary: dict[str, tuple[str, ...]] = {}
+    param: dict[str, str] = {}
+    shell: ShellTable = ShellTable()
+    cause: dict[str, ServerCause]
+
+
+def read_causes_file(path: str, seed: int) -> CausesFile:
+    """Return the file with the values of `[vary]` that `seed` selects. Raise `UsageError` if it is invalid."""
+    try:
+        document = parse_toml(read_text(path, SERVER_FILE_BYTES_MAX))
+    except DocumentError as error:
+        raise UsageError(f"{error.location(path)}: invalid TOML: {error.reason}") from None
+    if errors := SchemaCheck(document, CausesFile, errors_max=1).errors:
+        raise ServerFileError(path, *errors[0])
+    file = msgspec.convert(document, CausesFile)
+    values: dict[str, str] = {}
+    for key, candidates in file.vary.items():
+        names = key.split()
+        if len(candidates) < len(names):
+            raise ServerFileError(path, f"vary.{key}", "expected at least one value for each name")
+        values.update(zip(names, random.Random(f"{seed}/{key}").sample(candidates, len(names)), strict=True))
+    file = fill_placeholders(file, values)
+    for key, reason in _find_errors(file):
+        raise ServerFileError(path, key, reason)
+    return file
+
+
+def fill_placeholders(table: T, values: Mapping[str, str]) -> T:
+    """Replace the placeholders that are in `values`. Keep all other braces, which shell scripts need."""
+
+    def fill(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {key: fill(item) for key, item in value.items()}
+        if isinstance(value, tuple | list):
+            return list(map(fill, value))
+        return expand_constants(value, values) if isinstance(value, str) else value
+
+    return msgspec.convert(fill(msgspec.to_builtins(table)), type(table))
+
+
+def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
+    if not file.cause:
+        yield "cause", "expected at least one [cause.NAME] table"
+    shell = file.shell
+    patterns = {"env": _VARIABLE, "python_modules": _VARIABLE, "file": _FILE_NAME, "command": _FILE_NAME}
+    for table, pattern in patterns.items():
+        for name in getattr(shell, table):
+            if not pattern.fullmatch(name):
+                yield f"shell.{table}", f"{quote(name)} is not a valid name"
+    for name in sorted(shell.command.keys() & USAGES.keys() | shell.file.keys() & {"data", "logs"}):
+        yield "shell", f"the name {name} is built in; choose another"
+    for name, cause in file.cause.items():
+        if not _IDENTIFIER.fullmatch(name) or name == RANDOM_CAUSE:
+            yield f"cause.{name}", "expected a name such as full_disk, in lower case"
+        for key, reason in _find_cause_errors(cause):
+            yield f"cause.{name}.{key}", reason
+
+
+def _find_cause_errors(cause: ServerCause) -> Iterator[tuple[str, str]]:
+    for key in ("diagnosis", "inject", "check", "repair"):
+        if not "".join(getattr(cause, key)).strip():
+            yield key, "the value is empty"
+    if bool(cause.wrong_repair) != bool(cause.why_wrong):
+        yield "why_wrong", "set both wrong_repair and why_wrong, or neither"
+    if not cause.loses_writes_s >= 0:
+        yield "loses_writes_s", "expected 0 or more seconds"
+    for key in ("hide", "evidence"):
+        try:
+            re.compile(getattr(cause, key))
+        except re.error as error:
+            yield key, f"invalid regular expression: {error}"
+    for key in ("diagnosis", "why_wrong", "detail", "key_evidence", "trigger", "hints", "lesson", "action_items"):
+        if found := re.search(r"\{[a-z_]+\}", "".join(getattr(cause, key))):
+            yield key, f"unknown placeholder {found[0]}; define it in [vary]"

@@ -1,0 +1,96 @@
+"""Records the trainee's shell commands in the drill's journal, from the records that `startup.sh` writes."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from cluster.text.escaping import escape_line
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.trainee.actions import DrillAction, Verb
+
+COMMAND_CHARS_MAX = 2_000
+_RECORD = re.compile(r"(begin|end) ([0-9]+) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
+_LEAVING = ("exit", "logout")
+
+
+class CommandLog:
+    """Calls `on_end` whenever a command has ended."""
+
+    def __init__(self, folder: Path, journal: Journal, on_end: Callable[[], None]) -> None:
+        self._folder = folder
+        self._journal = journal
+        self._on_end = on_end
+        self._offsets = Counter[Path]()
+        self._polled_s = journal.now_s()
+        self._running: dict[str, int] = {}  # the index of each shell's command in the journal, by PID
+        self._last_numbers: dict[str, str] = {}
+        self._is_announcing = False
+        journal.listeners.append(self._show_event)
+
+    def _show_event(self, text: str) -> None:
+        """Let the shells print an event at their next prompt, since the trainee may not see the console."""
+        if not self._is_announcing:
+            with suppress(OSError), (self._folder / "events").open("a", encoding="utf-8") as file:
+                file.write(f"[drill] {escape_line(text)}\n")
+
+    def begin(self, command: str, at_s: float) -> int:
+        """Record that a command has started, and return its index in the journal."""
+        action = DrillAction(Verb.SHELL.value, _shorten(command))
+        self._journal.actions.append(ActionRecord(at_s, action, "still running"))
+        return len(self._journal.actions) - 1
+
+    def end(self, index: int, exit_code: int, typed: str = "") -> None:
+        """Complete a command's record. `typed` is what the trainee entered at the command's own prompt."""
+        record = self._journal.actions[index]
+        if typed:
+            record = replace(
+                record, action=replace(record.action, argument=_shorten(f"{record.action.argument} ▸ {typed}"))
+            )
+        record = replace(record, result=f"exit {exit_code}", exit_code=exit_code, ended_s=self._journal.now_s())
+        self._journal.actions[index] = record
+        self._is_announcing = True
+        self._journal.announce(record.description)
+        self._is_announcing = False
+        self._on_end()
+
+    def poll(self) -> None:
+        """Read the new records. A command's recorded period includes its true one, however late this is called."""
+        since_s, self._polled_s = self._polled_s, self._journal.now_s()
+        for record in self._read_new(self._folder / "commands", b"\0"):
+            if (found := _RECORD.fullmatch(record)) is None:
+                continue
+            kind, shell, number, command = found.groups()
+            if kind == "end" and shell in self._running:
+                self.end(self._running.pop(shell), int(number), self._read_client_input())
+            elif kind == "begin" and self._last_numbers.get(shell) != number and command.strip() not in _LEAVING:
+                self._last_numbers[shell] = number  # bash reports a command twice
+                self._running[shell] = self.begin(command, since_s)
+
+    def _read_client_input(self) -> str:
+        """Return what clients such as psql and redis-cli have added to their history files."""
+        paths = sorted((self._folder / "home").glob(".*_history"))
+        lines = [line for path in paths for line in self._read_new(path, b"\n")]
+        # libedit begins with a header, and escapes spaces. psql stores a line break as \x01.
+        return " ▸ ".join(re.sub(r"\\040|\x01", " ", line) for line in lines if line != "_HiStOrY_V2_")
+
+    def _read_new(self, path: Path, terminator: bytes) -> list[str]:
+        try:
+            with path.open("rb") as file:
+                file.seek(self._offsets[path])
+                *records, _ = file.read().split(terminator)
+        except OSError:  # the trainee has deleted it
+            return []
+        self._offsets[path] += sum(len(record) + 1 for record in records)
+        return [record.decode(errors="replace") for record in records]
+
+
+def _shorten(command: str) -> str:
+    text = escape_line(command.strip())
+    return text if len(text) <= COMMAND_CHARS_MAX else f"{text[:COMMAND_CHARS_MAX]}…"

@@ -1,0 +1,213 @@
+"""Loads a server drill from its two files, and derives the spec and the plan that the drill engine needs.
+
+Invariant: the same files, seed, cause and level give the same drill.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import os
+import random
+import re
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+import cluster
+from cluster.commands.normalization import match_name
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.external.lab.options import user_python_path
+from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.server_file.errors import ServerFileError
+from cluster.external.server_file.host import build_search_path
+from cluster.external.server_file.loading import load_server_file
+from cluster.external.server_file.model import ServerFile
+from cluster.session.server_spec import build_server_spec
+from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from scenarios.drill.engine.choices import FALSE_ALARM, Choice
+from scenarios.drill.engine.plan import LEVELS, Batch, Plan
+from scenarios.drill.servers.application import APPLICATION, OBJECTIVE
+from scenarios.drill.servers.causes_file import CausesFile, ServerCause, read_causes_file
+from scenarios.drill.trainee.actions import SERVER_FAMILY
+from scenarios.spec.causes import RANDOM_CAUSE
+from scenarios.spec.diagnoses import Diagnosis
+from scenarios.spec.drill import ActionItem, Component, DrillSpec, ImpactUnit, ServiceOverview
+from scenarios.spec.evidence import DetailQuestion
+from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo
+from scenarios.spec.processes import ProcessSpec
+
+SYSTEMS: Final = ("postgres", "redis", "etcd", "patroni")
+BASELINE_BATCHES: Final = 2
+RECOVERY_TARGET_S: Final = 300.0  # typing commands takes longer than choosing from a menu
+_CAUSES_SUFFIX: Final = ".causes.toml"
+_SLUG_SUFFIX: Final = "-drill"
+
+
+class ServerDrill(msgspec.Struct, frozen=True):
+    """The servers and the cause of one drill. `source` is the value of `--servers`."""
+
+    source: str
+    slug: str
+    seed: int
+    file: CausesFile
+    cause_name: str
+    lab: LabSpec
+    search_path: str
+
+    @property
+    def cause(self) -> ServerCause:
+        return self.file.cause[self.cause_name]
+
+    @property
+    def servers(self) -> ServerFile:
+        assert self.lab.user_nodes is not None
+        assert self.lab.user_nodes.servers is not None
+        return self.lab.user_nodes.servers
+
+
+def load_server_drill(source: str, seed: int, cause: str = "", past: Sequence[Plan] = ()) -> ServerDrill:
+    """Load a shipped system or a pair of files. Without a `cause`, pick one that the latest `past` drills did not have.
+
+    Raise `UsageError` for an invalid file or cause, and `EnvironmentFailed` if a program is missing.
+    """
+    server_path, causes_path = _find_files(source)
+    file = read_causes_file(causes_path, seed)
+    servers = load_server_file(server_path, WORKLOADS, file.param)
+    _check_servers(servers, file, causes_path)
+    name = re.sub("[^a-z0-9]+", "-", Path(server_path).stem.lower()).strip("-")[:40] or "server"
+    slug = name.removesuffix(_SLUG_SUFFIX) + _SLUG_SUFFIX
+    cause = _pick_cause(list(file.cause), cause, seed, [plan.cause for plan in past if plan.slug == slug])
+    search_path = _build_search_path(servers)
+    _require_clients(file, search_path, slug)
+    options = UserNodeOptions(command=(), python_path=user_python_path())
+    lab = build_server_spec(server_path, workload="lin-kv", rate=0, seed=seed, params=file.param, options=options)
+    return ServerDrill(source, slug, seed, file, cause, lab, search_path)
+
+
+def _find_files(source: str) -> tuple[str, str]:
+    """Return the paths of the server file and of the causes file. `source` may name either."""
+    name = source.strip().lower().removesuffix(_SLUG_SUFFIX).replace("postgresql", "postgres")
+    if name in SYSTEMS:
+        source = str(Path(cluster.__file__).parent / "examples" / f"{name}{_SLUG_SUFFIX}.toml")
+    if not source.endswith(".toml"):
+        raise UsageError(
+            f"--servers: expected {', '.join(SYSTEMS)} or a .toml file{did_you_mean(name[:40], SYSTEMS)}; "
+            "a drill runs only on servers that faultline starts"
+        )
+    stem = os.path.expanduser(source).removesuffix(_CAUSES_SUFFIX).removesuffix(".toml")
+    paths = f"{stem}.toml", f"{stem}{_CAUSES_SUFFIX}"
+    for path in paths:
+        if not os.path.exists(path):
+            raise UsageError(f"{path} does not exist; a drill needs NAME.toml and NAME{_CAUSES_SUFFIX} side by side")
+    return paths
+
+
+def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str) -> None:
+    for server in servers.servers:
+        if server.is_attached:
+            reason = "a drill damages its servers, so it refuses one that faultline did not start; use `command`"
+            raise ServerFileError(servers.path, f"{server.table}.address", reason)
+        if server.name == APPLICATION:
+            raise ServerFileError(servers.path, server.table, "the drill's application has this name; choose another")
+    groups = [server.group for server in servers.servers]
+    for name in file.roles:
+        if name not in groups:
+            raise ServerFileError(causes_path, f"roles.{name}", f"no such server table{did_you_mean(name, groups)}")
+
+
+def _pick_cause(names: list[str], requested: str, seed: int, past: list[str]) -> str:
+    if requested.lower() in ("", RANDOM_CAUSE):
+        recent = past[::-1][: max(0, len(names) - 2)]  # two candidates remain, so that the cause is never certain
+        return random.Random(f"{seed}/cause").choice([name for name in names if name not in recent])
+    if (name := match_name(requested, names)) is None:
+        raise UsageError(f"--cause: unknown cause {requested[:40]!r}; choose from {', '.join(names)}")
+    return name
+
+
+def _build_search_path(servers: ServerFile) -> str:
+    """Return the servers' PATH and their programs' real directories, where tools such as `patronictl` are."""
+    directories = []
+    for server in servers.servers:
+        path = build_search_path(server, servers.constants)
+        directories += path.split(os.pathsep)
+        if program := shutil.which(server.command[0], path=path):
+            directories.append(os.path.dirname(os.path.realpath(program)))
+    return os.pathsep.join(dict.fromkeys(map(os.path.abspath, directories)))
+
+
+def _require_clients(file: CausesFile, search_path: str, slug: str) -> None:
+    programs = {**file.shell.programs, "bash": "apt install bash"}
+    modules = file.shell.python_modules
+    missing = [name for name in programs if not shutil.which(name, path=search_path)]
+    missing += [name for name in modules if importlib.util.find_spec(name) is None]
+    if missing:
+        raise EnvironmentFailed(f"{slug} needs {missing[0]}; to install it: {(programs | modules)[missing[0]]}")
+
+
+def build_spec(drill: ServerDrill) -> IncidentSpec:
+    """Return the texts of a drill in the form that the console and the reports use. The spec contains no scripts."""
+    cause = drill.cause
+    return IncidentSpec(
+        scenario=ScenarioInfo(drill.slug, title=cause.diagnosis, family=SERVER_FAMILY),
+        report=OriginalReport(goal=OBJECTIVE),
+        processes=tuple(ProcessSpec(name, "server") for name in drill.servers.names),
+        settings=(),
+        drill=DrillSpec(
+            diagnoses=_list_diagnoses(drill),
+            key_evidence=cause.key_evidence,
+            hints=cause.hints,
+            lesson=cause.lesson,
+            target_recover_s=RECOVERY_TARGET_S,
+            service=_describe_service(drill),
+            trigger=cause.trigger,
+            severity=cause.severity,
+            impact=ImpactUnit(one="failed request", many="failed requests"),
+            detail=DetailQuestion(question=drill.file.question) if cause.detail else None,
+            action_items=tuple(ActionItem(text=text) for text in cause.action_items),
+        ).with_both_diagnosis_forms(),
+    )
+
+
+def _list_diagnoses(drill: ServerDrill) -> tuple[Diagnosis, ...]:
+    causes = (
+        Diagnosis(id=name, text=cause.diagnosis, right=name == drill.cause_name)
+        for name, cause in drill.file.cause.items()
+    )
+    others = (Diagnosis(id=f"other-{number}", text=text) for number, text in enumerate(drill.file.other_diagnoses, 1))
+    return (*causes, *others)
+
+
+def _describe_service(drill: ServerDrill) -> ServiceOverview:
+    servers = drill.servers.servers
+    called = tuple(dict.fromkeys(server.group for server in servers if server.client))
+    components = [Component(name=APPLICATION, processes=(), role="stores orders and reads them back", calls=called)]
+    for group in dict.fromkeys(server.group for server in servers):
+        names = tuple(server.name for server in servers if server.group == group)
+        components.append(Component(name=group, processes=names, role=drill.file.roles.get(group, "")))
+    return ServiceOverview(name=drill.file.service, summary=drill.file.summary, components=tuple(components))
+
+
+def plan_server_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
+    """Plan the drill of a spec from `build_spec`. With `batches` 0, it lasts twice as long as other drills can."""
+    rng = random.Random(f"{seed}/{spec.slug}/{level}")
+    right = Choice.from_diagnosis(spec.drill.root_cause)
+    wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
+    menu = [right, *rng.sample(wrong, len(wrong)), FALSE_ALARM][: LEVELS[level].choice_count]
+    rng.shuffle(menu)
+    count = max(batches or 2 * LEVELS[level].max_batches, BASELINE_BATCHES + 1)
+    return Plan(
+        spec.slug,
+        seed,
+        level,
+        tuple(Batch(number, seed, number > BASELINE_BATCHES) for number in range(1, count + 1)),
+        tuple(choice.text for choice in menu),
+        right.text,
+        choices=tuple(menu),
+        root_cause_id=right.id,
+        former_choices=tuple(wrong),  # so that a script may name a cause that this menu omits
+        cause=right.id,
+    )

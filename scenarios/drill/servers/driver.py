@@ -1,0 +1,337 @@
+"""Runs a server drill: one cluster for the whole drill, the application, the cause and the trainee's shells.
+
+In the terms of the `Driver` protocol, a batch is a period of the application's traffic, and a violation is a request
+that failed or was slow.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import re
+import time
+from collections.abc import AsyncIterator, Coroutine
+from contextlib import asynccontextmanager, suppress
+from math import inf
+from typing import Any
+
+from msgspec.structs import replace
+
+from cluster.commands import parse
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.session.commander import LabCommander
+from cluster.session.live import LiveSession
+from cluster.telemetry.traffic import PHASE_RUNNING
+from cluster.text.escaping import escape_line
+from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.driver import EffectText, ResultCallback
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.plan import Batch
+from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
+from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
+from scenarios.drill.servers import measurements, shells, workspace
+from scenarios.drill.servers.alerts import ServerAlertMonitor
+from scenarios.drill.servers.application import FAILED_SHARE_MAX, Application, Request
+from scenarios.drill.servers.causes_file import fill_placeholders
+from scenarios.drill.servers.command_log import CommandLog
+from scenarios.drill.servers.definition import ServerDrill
+from scenarios.drill.servers.ledger import Ledger
+from scenarios.drill.servers.observer import ServerObserver
+from scenarios.drill.servers.operations import Operations
+from scenarios.drill.trainee.observations import AlertState, BatchObservation
+
+POLL_INTERVAL_S = 0.1
+WARMUP_REQUESTS = 10  # consecutive successes
+WARMUP_TIMEOUT_S = 60
+PAGE_TIMEOUT_S = 60
+LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
+AUDIT_PATIENCE_S = 5.0  # the final audit ends after this long without progress
+OUTPUT_LINES_MAX = 20
+
+
+class ServerDriver:
+    """Implements `Driver` and `Servers`. A batch lasts `batch_s`, but the first affected one awaits the page."""
+
+    needs_unmitigated_rerun = False
+
+    def __init__(self, drill: ServerDrill, batch_s: float, journal: Journal) -> None:
+        self._drill = drill
+        self._batch_s = batch_s
+        self._journal = journal
+        self._ledger = Ledger()
+        self._monitor = ServerAlertMonitor()
+        self._requests: list[Request] = []  # of the completed batches
+        self._observations: dict[float, BatchObservation] = {}  # by the batch's start
+        self._between_batches: BatchObservation | None = BatchObservation()
+        self._injection_s = (inf, inf)
+        self._audited_s = inf
+        self._is_cause_gone: bool | None = None
+        self._is_running = False
+        self._queued_commands: asyncio.Queue[str] = asyncio.Queue()
+        self._background: list[asyncio.Task[None]] = []
+
+    # ---- lifecycle
+
+    @asynccontextmanager
+    async def start(self) -> AsyncIterator[None]:
+        """Start the servers and the application, and remove everything on exit."""
+        self._journal.announce("starting the servers")
+        session = await LiveSession.open(self._drill.lab)
+        self._lab = lab = LabCommander(session)
+        try:
+            await lab.wait_until(lambda: lab.view.traffic.phase == PHASE_RUNNING, None)
+            self._create_parts()
+            async with (
+                shells.serve_shells(session.run_dir, self._drill.seed, Operations(lab)),
+                asyncio.TaskGroup() as self._tasks,
+            ):
+                await self._prepare()
+                self._is_running = True
+                yield
+                for task in self._background:
+                    task.cancel()
+        finally:
+            self._is_running = False
+            await session.close(end=True)
+            lab.receiver.cancel()
+
+    def _create_parts(self) -> None:
+        assert self._lab.view.lab is not None
+        servers = self._lab.view.lab.servers
+        self._drill = replace(
+            self._drill, file=fill_placeholders(self._drill.file, workspace.list_placeholders(servers))
+        )
+        run_dir = self._lab.session.run_dir
+        folder = workspace.create_workspace(run_dir, self._drill.file.shell, servers, self._drill.search_path)
+        self._observer = ServerObserver(folder / "home/logs")
+        self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request)
+        self._commands = CommandLog(folder, self._journal, self._application.request_audit)
+
+    async def _prepare(self) -> None:
+        self._run_in_background(self._poll())
+        if self._drill.cause.prepare:
+            await self._run_hidden("prepare", self._drill.cause.prepare)
+        self._traffic = self._run_in_background(self._application.run(random.Random(self._drill.seed)))
+        self._run_in_background(self._run_queued_commands())
+        requests = self._observer.requests
+        try:
+            await self._lab.wait_until(
+                lambda: sum(not request.has_failed for request in requests[-WARMUP_REQUESTS:]) == WARMUP_REQUESTS,
+                WARMUP_TIMEOUT_S,
+            )
+        except TimeoutError:
+            error = next((request.error for request in reversed(requests) if request.error), "its requests are slow")
+            raise EnvironmentFailed(f"the application fails before the incident: {error}") from None
+        self._observer.begin_batch(self._journal.now_s())
+
+    def _run_in_background(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        self._background.append(self._tasks.create_task(work))
+        return self._background[-1]
+
+    async def _poll(self) -> None:
+        while True:
+            self._observer.read_logs(self._lab.view, self._journal.now_s())
+            self._commands.poll()
+            await asyncio.sleep(POLL_INTERVAL_S)
+
+    def _add_request(self, request: Request) -> None:
+        self._observer.add_request(request)
+        self._monitor.add(request)
+        if self._injection_s[1] < inf:  # a repair must not race the injection
+            for alert in self._monitor.evaluate(self._ledger.lost_count):
+                self._journal.page(alert)
+
+    def finish(self) -> None:
+        self._is_running = False
+        self._traffic.cancel()
+
+    async def conclude(self) -> None:
+        """Audit the orders, and check whether the cause is gone."""
+        self._journal.announce("checking that the cause is gone, and that no acknowledged write was lost")
+        self._audited_s = self._journal.now_s()
+        audit = self._run_in_background(self._application.audit())
+        progress = -1
+        while not audit.done() and progress != self._ledger.read_count:
+            progress = self._ledger.read_count
+            await asyncio.wait([audit], timeout=AUDIT_PATIENCE_S)
+        audit.cancel()
+        if self._injection_s[1] < inf:
+            self._is_cause_gone = (await self.check_cause()).exit_code == 0
+
+    @property
+    def outcome(self) -> ServerOutcome:
+        cause = self._drill.cause
+        losses = self._ledger.group_losses()
+        return ServerOutcome(
+            source=self._drill.source,
+            outages=measurements.find_outages(self._requests),
+            acknowledged=len(self._ledger.acknowledged),
+            unverified=self._ledger.count_unread_since(self._audited_s),
+            losses=tuple(measurements.attribute_loss(lost, cause, self._injection_s) for lost in losses),
+            is_cause_gone=self._is_cause_gone,
+            repair=cause.repair,
+            wrong_repair=cause.wrong_repair,
+            why_wrong=cause.why_wrong,
+        )
+
+    # ---- the cause
+
+    async def check_cause(self) -> shells.ScriptResult:
+        return await self._run_cause_script(self._drill.cause.check)
+
+    async def _run_cause_script(self, script: str) -> shells.ScriptResult:
+        run_dir = self._lab.session.run_dir
+        fault = workspace.build_client_command(run_dir, "fault")
+        return await shells.run_script(run_dir, f"fault() {{ {fault}; }}; set -e; {script}")
+
+    async def _run_hidden(self, key: str, script: str) -> None:
+        """Run a script of the cause, and withhold the log lines that would reveal it."""
+        hide = self._drill.cause.hide
+        self._observer.hidden = re.compile(hide) if hide else None
+        result = await self._run_cause_script(script)
+        if result.exit_code:
+            raise EnvironmentFailed(escape_line(f"cause.{self._drill.cause_name}.{key} failed: {result.describe()}"))
+        await asyncio.sleep(LOG_DELAY_S)
+        self._observer.read_logs(self._lab.view, self._journal.now_s())
+        self._observer.hidden = None
+
+    async def _inject_cause(self) -> None:
+        began_s = self._journal.now_s()
+        self._injection_s = began_s, inf
+        await self._run_hidden("inject", self._drill.cause.inject)
+        self._injection_s = began_s, self._journal.now_s()
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._journal.paged.wait(), PAGE_TIMEOUT_S)
+        if not self._journal.alerts:
+            raise EnvironmentFailed(f"cause.{self._drill.cause_name}.inject caused no page within {PAGE_TIMEOUT_S} s")
+
+    # ---- batches
+
+    async def run_batch(self, batch: Batch) -> BatchResult:
+        """Observe the application for one batch. It begins where the last one ended, to miss no request."""
+        until_s = time.monotonic() + self._batch_s
+        began_s = self._observer.began_s
+        self._journal.batch_began_monotonic_s = time.monotonic() - (self._journal.now_s() - began_s)
+        self._between_batches = None
+        is_onset = batch.affected and self._injection_s[0] == inf
+        if is_onset:
+            await self._inject_cause()
+        await asyncio.sleep(until_s - time.monotonic())
+        ended_s = self._journal.now_s()
+        requests = self._observer.requests
+        self._requests += requests
+        self._between_batches = self._observations[began_s] = observation = self.observe()
+        self._observer.begin_batch(ended_s)
+        failed = [request for request in requests if request.has_failed]
+        truth = GroundTruth(impact=len(failed))
+        if batch.affected:
+            truth = measurements.build_ground_truth(self._drill.cause, observation, failed)
+        if is_onset:
+            truth = replace(
+                truth, faults=(InjectedFault(self._injection_s[0] - began_s, "the root cause was injected"),)
+            )
+        return BatchResult(
+            batch.number,
+            batch.affected,
+            began_s,
+            ended_s,
+            "FAIL" if is_onset else self._judge(requests, failed),
+            len(failed),
+            {},
+            "",
+            served=round(1 - len(failed) / max(1, len(requests)), 3),
+            truth=truth,
+        )
+
+    def _judge(self, requests: list[Request], failed: list[Request]) -> str:
+        if not requests:  # the console was suspended
+            return "ERROR"
+        previous = self._journal.valid_affected_batches[-1:]
+        # The objective tolerates a few failures, but not those with which an outage ends.
+        ends_outage = any(
+            not batch.clean and request.answered_s - batch.ended_s < measurements.OUTAGE_GAP_S
+            for batch in previous
+            for request in failed
+        )
+        return "FAIL" if ends_outage or len(failed) > FAILED_SHARE_MAX * len(requests) else "PASS"
+
+    async def measure_unmitigated_violations(self) -> int:
+        """Return the failures of the worse of the first two affected batches. The first may have begun healthy."""
+        return max((batch.violations for batch in self._journal.valid_affected_batches[:2]), default=0)
+
+    @property
+    def alert_states(self) -> tuple[AlertState, ...]:
+        return self._monitor.states
+
+    def observe(self, *, is_running: bool = False) -> BatchObservation:
+        return self._between_batches or self._observer.snapshot(self._lab.view, self._journal.now_s())
+
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
+        return self._observations[batch.began_s]
+
+    # ---- commands of the trainee and the instructor
+
+    def _require_running(self) -> None:
+        if not self._is_running:
+            raise UsageError("the drill has ended" if self._observations else "the servers are still starting")
+
+    async def open_shell(self) -> None:
+        self._require_running()
+        await shells.run_interactive_shell(self._lab.session.run_dir)
+
+    def submit_command(self, command: str) -> EffectText:
+        self._require_running()
+        self._queued_commands.put_nowait(command)
+        return "started"
+
+    async def wait_for_commands(self) -> None:
+        await self._queued_commands.join()
+
+    async def _run_queued_commands(self) -> None:
+        while True:
+            command = await self._queued_commands.get()
+            index = self._commands.begin(command, self._journal.now_s())
+            exit_code, lines = await shells.run_script(self._lab.session.run_dir, command)
+            self._commands.end(index, exit_code)
+            self._observer.add_output("shell", lines, self._journal.now_s())
+            if len(lines) > OUTPUT_LINES_MAX:
+                lines = ["… earlier output omitted", *lines[-OUTPUT_LINES_MAX:]]
+            for line in lines:
+                self._journal.announce(f"| {escape_line(line)}")
+            self._queued_commands.task_done()
+
+    def restart(self, name: str) -> EffectText:
+        return self.submit_command(f"restart {name}")
+
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> EffectText:
+        self._require_running()
+        parse(line, self._lab.view.dialect)
+
+        async def submit() -> None:
+            result = await self._lab.execute_with_names(line)
+            on_result(result.detail)
+            if result.outcome.succeeded:
+                self._journal.add_remark("inject", line, actor)
+
+        self._run_in_background(submit())
+        return f"injecting: {line}"
+
+    # ---- the parts of `Driver` that do not apply to servers
+
+    @property
+    def settings(self) -> dict[str, str]:
+        return {}
+
+    def apply_mitigation(self, change: SettingChange) -> EffectText:
+        raise UsageError("a server drill has no settings; use the shell")
+
+    def rescale(self, scale: float) -> bool:
+        return False
+
+    def build_resume_state(self) -> ResumeState | None:
+        return None
+
+    def restore(self, checkpoint: ClaimedCheckpoint) -> None:
+        raise UsageError("a server drill cannot be resumed")

@@ -1,0 +1,68 @@
+"""Derives the results of a server drill from the application's requests and the logs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from scenarios.drill.engine.server_outcome import DataLoss, Outage
+from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, distinct_examples
+from scenarios.drill.servers.application import APPLICATION, Request
+from scenarios.drill.servers.causes_file import ServerCause
+from scenarios.drill.servers.ledger import LostOrders
+from scenarios.drill.trainee.observations import BatchObservation
+
+OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
+
+
+def find_outages(requests: Sequence[Request]) -> tuple[Outage, ...]:
+    """Group the failures among `requests`, which are in the order of their responses."""
+    spans: list[list[int]] = []
+    for index, request in enumerate(requests):
+        if request.has_failed:
+            if not spans or request.answered_s - requests[spans[-1][-1]].answered_s > OUTAGE_GAP_S:
+                spans.append([])
+            spans[-1].append(index)
+    return tuple(
+        Outage(
+            began_s=round(requests[span[0]].answered_s, 3),
+            ended_s=round(requests[span[-1]].answered_s, 3),
+            failed=len(span),
+            requests=span[-1] - span[0] + 1,
+        )
+        for span in spans
+    )
+
+
+def attribute_loss(lost: LostOrders, cause: ServerCause, injection_s: tuple[float, float]) -> DataLoss:
+    """Decide whether the cause, which was injected during the period `injection_s`, explains a loss.
+
+    A crash can lose the writes just before it, although they go missing only when the trainee completes the failover.
+    """
+    began_s, ended_s = injection_s
+    was_during_injection = began_s <= lost.before_s <= ended_s
+    were_doomed = cause.loses_writes_s > 0 and all(
+        began_s - cause.loses_writes_s <= at_s <= ended_s for at_s in lost.acknowledged_s
+    )
+    count = len(lost.acknowledged_s)
+    return DataLoss(count, round(lost.after_s, 3), round(lost.before_s, 3), was_during_injection or were_doomed)
+
+
+def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed: Sequence[Request]) -> GroundTruth:
+    """Return the facts of an affected batch. The application's failures are evidence of every cause."""
+    evidence: dict[str, list[int]] = {}
+    examples = []
+    for line in observation.lines:
+        if line.process == APPLICATION:
+            shows = "" if line.is_periodic else "a failed request"
+        else:
+            shows = "a sign of the root cause" if cause.evidence and re.search(cause.evidence, line.text) else ""
+        if shows:
+            evidence.setdefault(line.file, []).append(line.number)
+            examples.append(EvidenceExample(line.file, line.number, shows))
+    return GroundTruth(
+        evidence={file: tuple(numbers) for file, numbers in evidence.items()},
+        details=cause.detail,
+        impact=len(failed),
+        examples=distinct_examples(examples),
+    )

@@ -1,0 +1,131 @@
+"""Collects what the trainee of a server drill can observe: the logs, the processes and the application's metrics."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from contextlib import suppress
+from itertools import pairwise
+from pathlib import Path
+
+from cluster.telemetry.view import ClusterView
+from cluster.text.escaping import escape_line
+from scenarios.drill.servers.application import APPLICATION, Request
+from scenarios.drill.trainee.log_lines import Level, ObservedLine
+from scenarios.drill.trainee.observations import NS, BatchObservation, ObservedProcess
+from scenarios.drill.trainee.signals import SignalMeter
+
+LINES_MAX = 1_000  # per process and batch in the console; the log files have every line
+LINE_CHARS_MAX = 500
+_READ_BYTES_MAX = 1 << 20
+_LEVEL_PATTERNS: dict[Level, re.Pattern[str]] = {
+    "ERROR": re.compile(r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|"level":"(error|fatal|panic)"| [EC] \| '),
+    "WARN": re.compile(r'\bWARN(ING)?\b|"level":"warn"| W \| |^[0-9]+:[A-Z] .{24} # '),
+}
+# The console has columns for the time and the level, so it omits them from the lines of PostgreSQL, Redis and etcd.
+_PREFIX = re.compile(
+    r"^(?:[0-9]{4}-[0-9-]{5}[ T][0-9:.,]{8,}Z?(?: [A-Z]{3,4}(?= \[))? "
+    r"|[0-9]+:[A-Z] .{24} [#*.-] "
+    r'|\{"level":"[a-z]+","ts":[^,]+,(?:"(?:logger|caller)":"[^"]*",)*"msg":)'
+)
+
+
+class ServerObserver:
+    """Collects the lines and requests of the current batch, and keeps the trainee's copy of each log in `log_dir`.
+
+    Attributes:
+        hidden: Matches the log lines to withhold, because they would reveal the injection.
+    """
+
+    def __init__(self, log_dir: Path) -> None:
+        self._log_dir = log_dir
+        self._offsets = Counter[str]()
+        self.hidden: re.Pattern[str] | None = None
+        self.begin_batch(0.0)
+
+    def begin_batch(self, at_s: float) -> None:
+        self.began_s = at_s
+        self.requests: list[Request] = []
+        self._lines: list[ObservedLine] = []
+        self._line_counts = Counter[str]()
+        self._event_counts = Counter[str]()
+        self._meter = SignalMeter(None)
+
+    def add_request(self, request: Request) -> None:
+        self.requests.append(request)
+        self._meter.add_response(round(request.answered_s * NS), 1000 * request.latency_s, is_error=bool(request.error))
+        level: Level = "DEBUG"
+        outcome = "ok"
+        if request.has_failed:
+            level, outcome = ("ERROR", "failed") if request.error else ("WARN", "slow")
+        event = f"{request.operation} {outcome}"
+        text = f"{event}: {request.error}" if request.error else event
+        text += f" order-{request.order} {1000 * request.latency_s:.0f} ms"
+        self._save(APPLICATION, [f"{request.answered_s:.3f} s {level} {text}"])
+        self._add_line(APPLICATION, request.answered_s, level, text, event)
+
+    def add_output(self, process: str, lines: list[str], at_s: float) -> None:
+        lines = [line for line in lines if line.strip() and not (self.hidden and self.hidden.search(line))]
+        self._save(process, lines)
+        for line in lines:
+            level = next((level for level, pattern in _LEVEL_PATTERNS.items() if pattern.search(line)), None) or "INFO"
+            self._add_line(process, at_s, level, _PREFIX.sub("", line), level)
+
+    def read_logs(self, view: ClusterView, at_s: float) -> None:
+        """Add the complete lines that the servers have logged since the last call."""
+        assert view.lab is not None
+        for server in view.lab.servers:
+            path = Path(view.lab.log_dir, f"{server.name}.log")
+            with suppress(FileNotFoundError):
+                size = path.stat().st_size
+                if size == self._offsets[server.name]:
+                    continue
+                offset = self._offsets[server.name] if size > self._offsets[server.name] else 0  # it was rotated
+                with path.open("rb") as file:
+                    file.seek(offset)
+                    data = file.read(_READ_BYTES_MAX)
+                if len(data) < _READ_BYTES_MAX:
+                    data = data[: data.rfind(b"\n") + 1]
+                self._offsets[server.name] = offset + len(data)
+                self.add_output(server.name, data.decode(errors="replace").splitlines(), at_s)
+
+    def _save(self, process: str, lines: list[str]) -> None:
+        # The trainee may delete or replace anything in the directory.
+        with suppress(OSError), (self._log_dir / f"{process}.log").open("a", encoding="utf-8") as file:
+            file.writelines(f"{line}\n" for line in lines)
+
+    def _add_line(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
+        self._event_counts[f"{process} {event}"] += 1
+        self._line_counts[process] += 1
+        number = self._line_counts[process]
+        if number > LINES_MAX:
+            return
+        if number == LINES_MAX:
+            text = f"further lines of this batch are omitted; read them in the shell, in logs/{process}.log"
+        text = escape_line(text[:LINE_CHARS_MAX])
+        self._lines.append(ObservedLine(round(at_s * NS), f"trace/{process}", text, level == "DEBUG", number, level))
+
+    def snapshot(self, view: ClusterView, at_s: float) -> BatchObservation:
+        """Summarize the batch until `at_s`."""
+        assert view.lab is not None
+        processes = []
+        for server in view.lab.servers:
+            node = view.nodes[server.node]
+            is_up = node.process != "down"
+            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, self._gap_s(server.name, at_s)))
+        names = (APPLICATION, *(process.name for process in processes), *self._line_counts)
+        began_ns = round(self.began_s * NS)
+        return BatchObservation(
+            began_ns=began_ns,
+            lines=tuple(sorted(self._lines, key=lambda line: line.at_ns)),
+            processes=tuple(processes),
+            counts=dict(self._event_counts),
+            files=tuple(f"trace/{name}" for name in dict.fromkeys(names)),
+            setup_ns=began_ns,
+            setup_s=self.began_s,
+            signals=self._meter.measure(began_ns, round(at_s * NS)),
+        )
+
+    def _gap_s(self, process: str, at_s: float) -> float:
+        logged_s = [line.at_ns / NS for line in self._lines if line.process == process]
+        return max(after - before for before, after in pairwise([self.began_s, *logged_s, at_s]))

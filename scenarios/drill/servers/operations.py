@@ -1,0 +1,129 @@
+"""The shell's commands that control the servers, in place of a service manager such as systemd."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from cluster.session.commander import LabCommander
+from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.servers import ServerInfo
+from cluster.text.columns import align_columns
+
+USAGES: Final = {
+    "status": ("status [NAME...]", "show the state, role and ports of the servers"),
+    "logs": ("logs NAME [-f] [-n N]", "show the end of a server's log, or of app's"),
+    "start": ("start NAME...", "start servers; NAME can also be a group, or all"),
+    "stop": ("stop NAME...", "shut servers down"),
+    "restart": ("restart NAME...", "stop and start servers"),
+    "crash": ("crash NAME...", "kill servers with SIGKILL"),
+    "wipe": ("wipe NAME...", "empty the data directories of stopped servers"),
+    "primary": ("primary", "print the name of the primary or leader"),
+    "port": ("port NAME [PORT]", "print a server's port number"),
+}
+_START_WAIT_S = 10.0  # a member of a cluster may become ready only after the trainee has started another
+
+
+class Operations:
+    def __init__(self, lab: LabCommander) -> None:
+        assert lab.view.lab is not None
+        self._lab = lab
+        self._servers = lab.view.lab.servers
+
+    async def execute(self, words: Sequence[str]) -> str:
+        """Run an operation and return its output. Raise `UsageError` if it fails."""
+        match words:
+            case ["fault", *command]:  # only the scripts of a cause have this one
+                return await self._submit(" ".join(command))
+            case [_, "-h" | "--help"]:
+                return ": ".join(USAGES[words[0]])
+            case ["status", *names]:
+                return self._format_status(self._select(names or ["all"]))
+            case ["primary"]:
+                return self._find_primary()
+            case ["port", name, *port] if len(port) <= 1:
+                return self._find_port(self._select([name])[0], *port)
+            case ["start" | "stop" | "restart" | "crash" | "wipe" as verb, *names] if names:
+                return await self._change(verb, self._select(names))
+        raise UsageError(f"usage: {USAGES[words[0]][0]}")
+
+    def _select(self, names: Sequence[str]) -> list[ServerInfo]:
+        known = [server.name for server in self._servers]
+        selected = []
+        for name in names:
+            found = [server for server in self._servers if name.lower() in (server.name, server.group, "all")]
+            if not found:
+                raise UsageError(f"unknown server {name!r}{did_you_mean(name, known)}; choose from {', '.join(known)}")
+            selected += found
+        return list(dict.fromkeys(selected))
+
+    def _state(self, server: ServerInfo) -> str:
+        state = self._lab.view.nodes[server.node].process
+        return "up" if state == "paused" else state  # a service manager does not notice a hung process
+
+    def _format_status(self, servers: Sequence[ServerInfo]) -> str:
+        view = self._lab.view
+        roles = {node.node: node.role for node in view.traffic.counts.nodes}
+        rows = [("NAME", "STATE", "ROLE", "PID", "PORTS ON 127.0.0.1")]
+        for server in servers:
+            state = self._state(server)
+            role = roles.get(server.node) if state == "up" else ""
+            pid = "-" if state == "down" else str(view.nodes[server.node].pid)
+            ports = " ".join(f"{port.name}={port.port}" for port in server.ports)
+            rows.append((server.name, state, role or "-", pid, ports or "-"))
+        return "\n".join(align_columns(rows))
+
+    def _find_primary(self) -> str:
+        leader = find_running_leader(self._lab.view)
+        for server in self._servers:
+            if server.node == leader:
+                return server.name
+        raise UsageError("no running server is the primary")
+
+    def _find_port(self, server: ServerInfo, name: str = "") -> str:
+        ports = {port.name: port.port for port in server.ports}
+        ports |= {f"{port.name}.proxy": port.proxy_port for port in server.ports if port.proxy_port}
+        name = name or ("client" if "client" in ports else next(iter(ports), "client"))
+        if name not in ports:
+            raise UsageError(f"{server.name} has no port named {name}; its ports: {', '.join(ports) or 'none'}")
+        return str(ports[name])
+
+    async def _change(self, verb: str, servers: Sequence[ServerInfo]) -> str:
+        running = [server for server in servers if self._state(server) != "down"]
+        if verb == "wipe":
+            if running:
+                raise UsageError(f"{running[0].name} is running; stop it first")
+            return await self._submit("wipe", servers)
+        if verb != "start" and running:
+            await self._submit("crash" if verb == "crash" else "stop", running)
+            await self._lab.wait_until(lambda: all(self._state(server) == "down" for server in running), None)
+        if verb in ("start", "restart"):
+            await self._start([server for server in servers if self._state(server) == "down"])
+        return "\n".join(f"{server.name} is {self._state(server)}" for server in servers)
+
+    async def _start(self, servers: Sequence[ServerInfo]) -> None:
+        if not servers:
+            return
+        epochs = {server.node: self._lab.view.nodes[server.node].epoch for server in servers}
+
+        def have_settled() -> bool:
+            nodes = self._lab.view.nodes
+            return all(
+                nodes[node].epoch > epoch and nodes[node].process != "starting" for node, epoch in epochs.items()
+            )
+
+        await self._submit("restart", servers)
+        with suppress(TimeoutError):
+            await self._lab.wait_until(have_settled, _START_WAIT_S)
+        for server in servers:
+            if self._state(server) == "down":
+                raise UsageError(f"{server.name} exited while starting; see `logs {server.name}`")
+
+    async def _submit(self, command: str, servers: Sequence[ServerInfo] = ()) -> str:
+        result = await self._lab.execute_with_names(f"{command} {','.join(server.node for server in servers)}".strip())
+        if not result.outcome.succeeded:
+            raise UsageError(result.detail)
+        return result.detail

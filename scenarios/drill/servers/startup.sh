@@ -1,0 +1,48 @@
+# The start-up file of a drill's interactive shell, for zsh and for bash 3.2 or later.
+# It appends NUL-terminated records to $DRILL_DIR/commands: "begin PID NUMBER COMMAND" and "end PID EXIT_CODE".
+
+. "$DRILL_DIR/environment" || exit 1
+
+help() { cat "$DRILL_DIR/help"; }
+_drill_record() { printf '%s %s %s\0' "$1" $$ "$2" >>"$DRILL_DIR/commands"; }
+_drill_end() {
+    _drill_record end $?
+    cat <&9 # the drill's events since the last prompt
+}
+
+exec 9<"$DRILL_DIR/events"
+cat <&9 >/dev/null
+HISTSIZE=10000
+
+if [ -n "${ZSH_VERSION-}" ]; then
+    HISTFILE=$DRILL_DIR/zsh-history SAVEHIST=10000
+    setopt interactive_comments
+    bindkey -e
+    preexec() { _drill_record begin "$((++_drill_count)) $1"; }
+    precmd() { _drill_end; }
+    zshexit() { _drill_record end $?; }
+    PS1='drill %~ %# '
+else
+    HISTFILE=$DRILL_DIR/bash-history HISTCONTROL= HISTIGNORE=
+    shopt -s histappend
+    _drill_begin() { _drill_record begin "$(HISTTIMEFORMAT= history 1)"; }
+    _drill_note_command() {
+        local entry
+        entry=$(HISTTIMEFORMAT= history 1)
+        [ "$entry" = "${_drill_entry-$entry}" ] || _drill_begin
+        _drill_entry=$entry
+    }
+    # PS0 needs bash 4.4. The trap covers older versions, but sees a (subshell) only when it has ended. It is set at the
+    # first prompt, when the earlier history has been loaded.
+    PS0='$(_drill_begin)'
+    PROMPT_COMMAND='trap "_drill_note_command \"\$_\"" DEBUG; PROMPT_COMMAND=_drill_end'
+    trap '_drill_record end $?' EXIT
+    PS1='drill \w \$ '
+fi
+
+if [ -e "$DRILL_DIR/greeted" ]; then
+    echo "Commands are logged. Type help for a list, or exit to leave the shell."
+else
+    help
+    : >"$DRILL_DIR/greeted"
+fi

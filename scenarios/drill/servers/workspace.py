@@ -1,0 +1,114 @@
+"""Creates the files of a drill's shell: its environment, its commands and the trainee's home directory.
+
+They are in the lab's run directory, which only this user can enter, and which is removed however the lab ends.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import site
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.telemetry.servers import ServerInfo
+from cluster.text.columns import align_columns
+from scenarios.drill.servers.application import APPLICATION
+from scenarios.drill.servers.causes_file import ShellTable
+from scenarios.drill.servers.guard import FOLDER_NAME, SOCKET_NAME
+from scenarios.drill.servers.operations import USAGES
+
+_GREETING = """\
+This is a real shell on your machine, and not a sandbox. Each command is logged
+with its time and exit code, and saved with the result. Type exit to leave."""
+_LOGS_SCRIPT = """\
+names=() options=(-n 40)
+for word; do
+    case $word in [-+0-9]*) options+=("$word") ;; *) names+=("$word.log") ;; esac
+done
+cd ~/logs || exit
+for name in "${names[@]-}"; do
+    [ -f "$name" ] || { echo "logs: expected one of" $(ls | sed 's/.log$//') >&2; exit 1; }
+done
+exec tail "${options[@]}" "${names[@]}"
+"""
+_CLIENTS = ("psql", "redis-cli", "valkey-cli", "etcdctl", "patronictl")
+
+
+def list_placeholders(servers: Sequence[ServerInfo]) -> dict[str, str]:
+    """Return the values that are known once the servers run, such as `db1.client` and `db1.data`."""
+    values = {"python": sys.executable}
+    for server in servers:
+        values[f"{server.name}.data"] = server.data_dir
+        for port in server.ports:
+            values[f"{server.name}.{port.name}"] = str(port.port)
+            if port.proxy_port:
+                values[f"{server.name}.{port.name}.proxy"] = str(port.proxy_port)
+    return values
+
+
+def build_client_command(run_dir: Path, operation: str) -> str:
+    """Return shell code that runs an operation with the arguments of the script or function."""
+    client = Path(__file__).with_name("operation_client.py")
+    return shlex.join([sys.executable, "-IS", str(client), str(run_dir / SOCKET_NAME), operation]) + ' "$@"'
+
+
+def create_workspace(run_dir: Path, shell: ShellTable, servers: Sequence[ServerInfo], search_path: str) -> Path:
+    """Create the files, and return their directory."""
+    folder = run_dir / FOLDER_NAME
+    for name in ("bin", "tmp", "home/data", "home/logs"):
+        (folder / name).mkdir(parents=True)
+    for server in servers:
+        (folder / "home/data" / server.name).symlink_to(server.data_dir)
+    files = {
+        "environment": _build_environment(folder, shell, search_path),
+        ".zshrc": Path(__file__).with_name("startup.sh").read_text(encoding="utf-8"),  # bash accepts any name
+        "help": _build_help(shell),
+        "commands": "",
+        "events": "",
+        "home/.hushlogin": "",
+        **{f"home/logs/{name}.log": "" for name in (APPLICATION, *(server.name for server in servers))},
+        **{f"home/{name}": text for name, text in shell.file.items()},
+    }
+    for name, text in files.items():
+        (folder / name).write_text(text, encoding="utf-8")
+    for name, script in _list_commands(run_dir, shell).items():
+        (folder / "bin" / name).write_text(f"#!/usr/bin/env bash\n{script}\n", encoding="utf-8")
+        (folder / "bin" / name).chmod(0o700)
+    if not os.access(folder / "bin/status", os.X_OK):  # the shell would skip the wrappers, and run the bare clients
+        raise EnvironmentFailed(
+            f"programs in {run_dir.parent} cannot run (noexec); set XDG_RUNTIME_DIR to another path"
+        )
+    return folder
+
+
+def _list_commands(run_dir: Path, shell: ShellTable) -> dict[str, str]:
+    # A client that the file does not mention would connect to its default port, where the trainee may run a server.
+    commands = {
+        name: f"echo '{name}: not part of this drill, because its causes file does not set it up' >&2; exit 127"
+        for name in _CLIENTS
+        if name not in shell.programs
+    }
+    commands |= {name: f"exec {build_client_command(run_dir, name)}" for name in USAGES}
+    return commands | {"logs": _LOGS_SCRIPT} | shell.command
+
+
+def _build_environment(folder: Path, shell: ShellTable, search_path: str) -> str:
+    variables = {
+        "PATH": f"{folder / 'bin'}{os.pathsep}{search_path}",
+        "SYSTEM_PATH": search_path,
+        "TMPDIR": str(folder / "tmp"),
+        "PYTHONUSERBASE": site.getuserbase(),  # for a client from `pip install --user`, since HOME differs
+        "BASH_SILENCE_DEPRECATION_WARNING": "1",
+        "PGHOST": str(folder),  # has no socket, so that PostgreSQL's other tools reach no server by default
+        **shell.env,
+    }
+    return "".join(f"export {name}={shlex.quote(value)}\n" for name, value in variables.items()) + "cd\n"
+
+
+def _build_help(shell: ShellTable) -> str:
+    rows = [*USAGES.values(), ("data/NAME, logs/", "the data directories and the whole logs")]
+    commands = "\n".join(f"  {line}" for line in align_columns(rows))
+    return "\n\n".join(filter(None, (_GREETING, commands, shell.help.strip("\n")))) + "\n"
