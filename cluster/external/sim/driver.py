@@ -317,6 +317,9 @@ class _Run:
             self._hasher.add((now_us, node, turn.lines))
             if self._outputs is not None:
                 self._outputs += [Output(now_us, node, line) for line in turn.lines]
+        for feature in turn.unsimulated:
+            text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
+            self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
         if turn.stderr and self._listener is not None:
             lines = (traffic.StderrLine(now_us, node, text[: traffic.STDERR_CHARS_MAX]) for text in turn.stderr)
             self._listener(traffic.StderrLogged(now_us, tuple(lines)))

@@ -32,6 +32,7 @@ from cluster.external.lab.options import advise_on_typescript
 from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
+from cluster.external.sim.file_times import FileClock
 from cluster.external.sim.runtimes import SHIMS_DIR, USE_OWN, Runtime, build_environment, describe_unsupported
 from cluster.processes.exits import describe_exit, signal_name
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
@@ -48,11 +49,15 @@ _REPORT_START: Final = b'{"dest":"clock",'
 
 
 class Turn(NamedTuple):
-    """The complete lines that a node wrote before it became idle, and the time of its next timer."""
+    """The complete lines that a node wrote before it became idle, and the time of its next timer.
+
+    `unsimulated` names the features that the shim let run for real, each once per process.
+    """
 
     lines: list[bytes]
     stderr: list[str]
     wake: Micros | None
+    unsimulated: tuple[str, ...] = ()
 
 
 class NodeError(FaultlineError):
@@ -84,7 +89,7 @@ class NodeHung(NodeError):
 
 
 class _Body(msgspec.Struct):
-    type: Literal["idle", "refused"]
+    type: Literal["idle", "refused", "unsimulated"]
     wake: int = -1
     feature: str = ""
 
@@ -125,10 +130,13 @@ class NodeProcess:
         self._status: int | None = None
         self._input = bytearray()
         self._lines: list[bytes] = []
+        self._unsimulated: tuple[str, ...] = ()
+        epoch_ns = _choose_epoch_ns(seed, node)
+        self._file_clock = FileClock(data_dir, epoch_ns)
         settings = {
             "FAULTLINE_SEED": str(int.from_bytes(hashlib.sha256(f"{seed} {node} {now_us}".encode()).digest()[:8])),
             "FAULTLINE_NOW": str(now_us),
-            "FAULTLINE_EPOCH_NS": str(_choose_epoch_ns(seed, node)),
+            "FAULTLINE_EPOCH_NS": str(epoch_ns),
             "FAULTLINE_STALL_THREADS": str(int(stall_threads)),
             "FAULTLINE_DATA": data_dir,
         }
@@ -171,6 +179,8 @@ class NodeProcess:
     def tick(self, now_us: Micros, lines: Sequence[bytes]) -> Turn:
         """Advance the node's clock, deliver `lines` (without line ends), and wait until the node is idle."""
         assert self._status is None, f"{self._node} is closed"
+        if now_us >= self._file_clock.next_scan_us:
+            self._file_clock.stamp_changes(self._now_us)
         self._now_us = now_us
         tick = b'{"src":"clock","body":{"type":"tick","now":%d,"lines":%d}}' % (now_us, len(lines))
         self._input += b"\n".join((tick, *lines, b""))
@@ -183,6 +193,7 @@ class NodeProcess:
             self._status = -signal.SIGKILL
             try:
                 self._status = self._child.kill()
+                self._file_clock.stamp_changes(self._now_us)
             finally:
                 _close_all(self._stdin, self._stdout, self._stderr)
 
@@ -226,7 +237,7 @@ class NodeProcess:
             self._poll.register(self._stdin, select.POLLOUT)
 
     def _take_report(self) -> _Body | None:
-        """Move complete lines from stdout to the turn, up to the first one that is addressed to the clock."""
+        """Move complete lines from stdout to the turn, up to the report that ends the turn."""
         buffer = self._output[self._stdout]
         lines = bytes(buffer).split(b"\n")
         buffer[:] = lines.pop()
@@ -234,7 +245,10 @@ class NodeProcess:
             start = max(0, line.rfind(_REPORT_START))
             if b'"clock"' in line and (report := self._decode_report(line[start:])):
                 buffer[:0] = line[:start] + b"".join(later + b"\n" for later in lines[index + 1 :])
-                return report
+                if report.type != "unsimulated":
+                    return report
+                self._unsimulated += (report.feature,)
+                return self._take_report()
             self._lines.append(line)
         return None
 
@@ -263,7 +277,8 @@ class NodeProcess:
         end = len(buffer) if self._status is not None else buffer.rfind(b"\n") + 1
         stderr = buffer[:end].decode(errors="replace").splitlines()
         del buffer[:end]
-        return Turn(lines, stderr, wake)
+        unsimulated, self._unsimulated = self._unsimulated, ()
+        return Turn(lines, stderr, wake, unsimulated)
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()

@@ -156,6 +156,8 @@ def sweep_program(
         if not totals.seed_count:
             progress(totals)  # the repetitions take a while
             if divergence := find_divergence(program.launcher, outcome):
+                # A warning may name the cause.
+                totals.warnings = {code: SeedsWith(divergence.seed, text, 1) for code, text in outcome.warnings.items()}
                 raise _Diverged(divergence)
         totals.add(outcome)
 

@@ -16,6 +16,7 @@ const path = require('path');
 const { Readable, Writable } = require('stream');
 const timerPromises = require('timers/promises');
 const { promisify } = require('util');
+const vm = require('vm');
 const simulator = require('./simulator.cjs');
 
 const { state, readClockUs, randomBytes } = simulator;
@@ -27,6 +28,10 @@ const STDIN_PATHS = ['/dev/stdin', '/dev/fd/0', '/proc/self/fd/0'];
 const IGNORED_SIGNALS = ['SIGCHLD', 'SIGCONT', 'SIGPIPE', 'SIGURG', 'SIGWINCH', 'SIGXFSZ'];
 const REFUSED_SIGNALS = ['SIGSTOP', 'SIGTSTP', 'SIGTTIN', 'SIGTTOU', 'SIGUSR1']; // SIGUSR1 opens the debugger's port
 const IMMEDIATE_COST = 10; // in busy calls
+const REAL_WITHIN_MS = 86_400_000;
+const DATA_DIR = process.env.FAULTLINE_DATA;
+const realDateNow = Date.now;
+const realLstat = fs.lstatSync;
 const realRandomInt = crypto.randomInt;
 const realSetImmediate = setImmediate;
 const timers = []; // sorted by deadline, and then by the order of scheduling
@@ -34,6 +39,7 @@ const immediates = new Set();
 const timersById = new Map();
 const pendingReads = []; // each function completes one asynchronous read of stdin's descriptor
 const referencedPorts = new Set();
+const warnedFeatures = new Set();
 let lastTimerId = 0;
 let readsStdin = false;
 let isStdinReferenced = true;
@@ -44,12 +50,22 @@ function intercept(owner, name, replacement) {
 }
 
 function listFrames() {
-  return new Error().stack.split('\n').slice(1).filter((frame) => !frame.includes(__dirname));
+  return String(new Error().stack).split('\n').slice(1).filter((frame) => !frame.includes(__dirname));
+}
+
+function addLocation(feature) {
+  const caller = listFrames().map((frame) => /(\/[^:]*):(\d+):\d+/.exec(frame.replace(/node:.*/, ''))).find(Boolean);
+  return caller ? `${feature} (${path.basename(caller[1])}, line ${caller[2]})` : feature;
 }
 
 function refuse(feature) {
-  const caller = listFrames().map((frame) => /(\/[^:]*):(\d+):\d+/.exec(frame.replace(/node:.*/, ''))).find(Boolean);
-  simulator.refuse(caller ? `${feature} (${path.basename(caller[1])}, line ${caller[2]})` : feature);
+  simulator.refuse(addLocation(feature));
+}
+
+// Reports the first use of a feature that runs for real.
+function warn(feature) {
+  if (!warnedFeatures.has(feature)) simulator.report({ type: 'unsimulated', feature: addLocation(feature) });
+  warnedFeatures.add(feature);
 }
 
 function viewBytes(view) {
@@ -208,7 +224,10 @@ function installAtomics() {
     while (result === 'timed-out' && state.nowUs < deadlineUs) simulator.wait(deadlineUs);
     return result;
   });
-  intercept(Atomics, 'waitAsync', (wait, ...args) => (isCalledByLoader() ? wait(...args) : refuse('Atomics.waitAsync')));
+  intercept(Atomics, 'waitAsync', (wait, ...args) => {
+    if (!isCalledByLoader()) warn('Atomics.waitAsync');
+    return wait(...args);
+  });
 }
 
 // A referenced port would keep the real event loop from draining, so the shim holds the reference instead. The real
@@ -235,17 +254,47 @@ function installChannels() {
     }
   };
   globalThis.MessageChannel = workerThreads.MessageChannel;
+  workerThreads.BroadcastChannel = class BroadcastChannel extends workerThreads.BroadcastChannel {
+    constructor(...args) {
+      super(...args);
+      super.unref();
+      this.ref();
+    }
+
+    ref() {
+      referencedPorts.add(this);
+      return this;
+    }
+
+    unref() {
+      referencedPorts.delete(this);
+      return this;
+    }
+
+    postMessage(...args) {
+      setImmediate(() => {});
+      super.postMessage(...args);
+    }
+
+    close() {
+      this.unref();
+      super.close();
+    }
+  };
+  globalThis.BroadcastChannel = workerThreads.BroadcastChannel;
 }
 
-function installClocks() {
-  const RealDate = Date;
+// `realm` holds the globals of the main program or of a `vm` context.
+function installDates(realm) {
+  const RealDate = realm.Date;
   RealDate.now = () => Math.floor((EPOCH_US + readClockUs()) / 1000);
-  globalThis.Date = new Proxy(RealDate, {
+  const Date = new Proxy(RealDate, {
     construct: (target, args, subclass) => Reflect.construct(target, args.length ? args : [Date.now()], subclass),
     apply: () => new Date().toString(),
   });
   RealDate.prototype.constructor = Date;
-  const formats = Intl.DateTimeFormat.prototype;
+  Object.defineProperty(realm, 'Date', { value: Date, writable: true, configurable: true });
+  const formats = realm.Intl.DateTimeFormat.prototype;
   const bindFormat = Object.getOwnPropertyDescriptor(formats, 'format').get;
   Object.defineProperty(formats, 'format', {
     get() {
@@ -253,7 +302,60 @@ function installClocks() {
     },
   });
   intercept(formats, 'formatToParts', (format, date = Date.now()) => format(date));
+}
 
+function installContexts() {
+  const { runInContext } = vm.Script.prototype;
+  const { random } = Math;
+  const adopted = new WeakSet();
+  const adopt = (context) => {
+    if (adopted.has(context)) return context;
+    const realm = runInContext.call(new vm.Script('this'), context);
+    adopted.add(context);
+    // Globals that the program supplied are already simulated, or are its own.
+    const isBuiltIn = (name) => realm[name] instanceof realm.Object && realm[name] !== globalThis[name];
+    if (isBuiltIn('Date') && isBuiltIn('Intl')) installDates(realm);
+    if (isBuiltIn('Math')) realm.Math.random = random;
+    return context;
+  };
+  intercept(vm, 'createContext', (create, ...args) => adopt(create(...args)));
+  intercept(vm.Script.prototype, 'runInContext', (run, context, options) => run(adopt(context), options));
+}
+
+function installEventTimes() {
+  const stamp = (event) => Object.defineProperty(event, 'timeStamp', { value: (state.nowUs - STARTED_US) / 1000 });
+  // The constructor assigns this property, also for the events that Node.js itself creates.
+  const [typeKey] = Object.getOwnPropertySymbols(new Event(''));
+  Object.defineProperty(Event.prototype, typeKey, {
+    set(value) {
+      Object.defineProperty(stamp(this), typeKey, { value, writable: true, enumerable: true, configurable: true });
+    },
+  });
+}
+
+// Computation takes no virtual time, so the event loop is always idle and never late.
+function installLoopStatistics() {
+  const hooks = require('perf_hooks');
+  performance.eventLoopUtilization = (first, second) => {
+    const idle = second ? first.idle - second.idle : (state.nowUs - STARTED_US) / 1000 - (first?.idle ?? 0);
+    return { idle, active: 0, utilization: 0 };
+  };
+  hooks.eventLoopUtilization &&= performance.eventLoopUtilization;
+  hooks.monitorEventLoopDelay = ({ resolution = 10 } = {}) => {
+    const histogram = hooks.createHistogram();
+    let sampler = null;
+    const setEnabled = (isEnabled) => {
+      if (isEnabled === (sampler !== null)) return false;
+      sampler?.close();
+      sampler = isEnabled ? setInterval(() => histogram.record(resolution * 1e6), resolution).unref() : null;
+      return true;
+    };
+    const disable = () => setEnabled(false);
+    return Object.assign(histogram, { enable: () => setEnabled(true), disable, [Symbol.dispose]: disable });
+  };
+}
+
+function installClocks() {
   // These clocks belong to the machine, so they continue after a restart.
   const readMonotonicNs = () => readClockUs() * 1000 + SKEW_NS;
   process.hrtime = ([seconds, nanoseconds] = [0, 0]) => {
@@ -269,11 +371,6 @@ function installClocks() {
   process.cpuUsage = (previous) => ({ user: readUptimeUs() - (previous?.user ?? 0), system: 0 });
   performance.now = () => readUptimeUs() / 1000;
   Object.defineProperty(performance, 'timeOrigin', { value: (EPOCH_US + STARTED_US) / 1000 });
-  Object.defineProperty(Event.prototype, 'timeStamp', {
-    get() {
-      return Object.defineProperty(this, 'timeStamp', { value: performance.now() }).timeStamp; // fixed when first read
-    },
-  });
   intercept(performance, 'mark', (mark, name, options) => mark(name, { startTime: performance.now(), ...options }));
   intercept(performance, 'measure', (measure, name, start, end) => {
     const options = typeof start === 'string' ? { start, end } : { end, ...start };
@@ -429,12 +526,158 @@ function installStdinFiles() {
   refuseOnStdin(fs.promises, 'readFile');
 }
 
+function containsFile(file, stats) {
+  try {
+    const own = realLstat(file);
+    if (own.ino === Number(stats.ino) && own.dev === Number(stats.dev)) return true;
+    return own.isDirectory() && fs.readdirSync(file).some((name) => containsFile(path.join(file, name), stats));
+  } catch {
+    return false;
+  }
+}
+
+function warnOnRead(stats, name) {
+  let value = stats[name];
+  const get = () => {
+    warn('file times outside $FAULTLINE_DATA');
+    return value;
+  };
+  Object.defineProperty(stats, name, { get, set: (next) => (value = next) });
+}
+
+// Between turns, the simulator replaces the real mtimes in the data directory. It cannot set the other times, so the
+// mtime replaces them here.
+function convertFileTimes(file, stats) {
+  const isReal = (name) => Math.abs(Number(stats[`${name}Ms`]) - realDateNow()) < REAL_WITHIN_MS;
+  if (!stats) return stats;
+  const names = ['atime', 'mtime', 'ctime', 'birthtime'].filter(isReal);
+  let modifiedMs = Number(stats.mtimeMs);
+  if (isReal('mtime')) {
+    if (!DATA_DIR || !(`${file}/`.startsWith(`${DATA_DIR}/`) || containsFile(DATA_DIR, stats))) {
+      for (const name of Object.keys(stats).filter((key) => key.includes('time'))) warnOnRead(stats, name);
+      return stats;
+    }
+    modifiedMs = Math.floor((EPOCH_US + state.tickUs) / 1000);
+  }
+  const isBigInt = 'mtimeNs' in stats;
+  for (const name of names) {
+    stats[name] = new Date(modifiedMs);
+    stats[`${name}Ms`] = isBigInt ? BigInt(modifiedMs) : modifiedMs;
+    if (isBigInt) stats[`${name}Ns`] = BigInt(modifiedMs) * 1_000_000n;
+  }
+  return stats;
+}
+
+function installFileTimes() {
+  const awaitStats = async (stat, ...args) => convertFileTimes(args[0], await stat(...args));
+  for (const name of ['stat', 'lstat', 'fstat']) {
+    intercept(fs, `${name}Sync`, (stat, file, options) => convertFileTimes(file, stat(file, options)));
+    intercept(fs, name, (stat, file, ...args) => {
+      const callback = args.pop();
+      stat(file, ...args, (error, stats) => callback(error, convertFileTimes(file, stats)));
+    });
+    if (name in fs.promises) intercept(fs.promises, name, awaitStats);
+  }
+  intercept(fs.promises, 'open', async (open, ...args) => {
+    const handle = await open(...args);
+    intercept(handle, 'stat', awaitStats);
+    return handle;
+  });
+}
+
+// The names do not use the program's random numbers, because directories left by earlier runs would shift those.
+function installTemporaryNames() {
+  const { FAULTLINE_SEED } = process.env;
+  let attempts = 0;
+  const rename = (created) => {
+    if (typeof created !== 'string' || !fs.existsSync(created)) {
+      warn('mkdtemp with an encoding');
+      return created;
+    }
+    fs.rmdirSync(created);
+    for (;;) {
+      const hash = crypto.createHash('sha256').update(`${FAULTLINE_SEED} ${attempts++}`).digest('base64');
+      const seeded = created.slice(0, -6) + hash.replace(/\W/g, '').slice(0, 6);
+      try {
+        fs.mkdirSync(seeded, 0o700);
+        return seeded;
+      } catch (error) {
+        if (error.code !== 'EEXIST') throw error;
+      }
+    }
+  };
+  intercept(fs, 'mkdtempSync', (create, ...args) => rename(create(...args)));
+  intercept(fs.promises, 'mkdtemp', (create, ...args) => create(...args).then(rename));
+  intercept(fs, 'mkdtemp', (create, ...args) => {
+    const callback = args.pop();
+    create(...args, (error, created) => callback(error, created && rename(created)));
+  });
+}
+
+// `key` is the key argument of `crypto.sign`.
+function signsRandomly(key) {
+  try {
+    const type = (key.key ?? key).asymmetricKeyType ?? crypto.createPrivateKey(key).asymmetricKeyType;
+    return !/^(rsa$|ed)/.test(type) || key.padding === crypto.constants.RSA_PKCS1_PSS_PADDING;
+  } catch {
+    return true;
+  }
+}
+
+function installWarnings() {
+  const warnAll = (feature, owner, names, applies = () => true) => {
+    for (const name of names.filter((each) => each in owner)) {
+      intercept(owner, name, (call, ...args) => {
+        if (applies(...args)) warn(feature);
+        return call(...args);
+      });
+    }
+  };
+  for (const dns of [require('dns'), require('dns/promises')]) {
+    const queries = Object.keys(dns).filter((name) => /^(lookupService|resolve|reverse)/.test(name));
+    for (const owner of [dns, dns.Resolver.prototype]) warnAll('DNS', owner, queries);
+    warnAll('DNS', dns, ['lookup'], (host) => host !== 'localhost' && !net.isIP(host));
+  }
+  warnAll('memory statistics', process.memoryUsage, ['rss']);
+  warnAll('memory statistics', process, ['memoryUsage', 'availableMemory', 'resourceUsage']);
+  warnAll('memory statistics', os, ['freemem']);
+  warnAll('memory statistics', require('v8'), ['getHeapStatistics', 'getHeapSpaceStatistics', 'getHeapCodeStatistics']);
+  warnAll('os.loadavg', os, ['loadavg']);
+  warnAll('process.execve', process, ['execve']);
+  for (const owner of [fs, fs.promises]) {
+    warnAll('mkdtempDisposable', owner, ['mkdtempDisposable', 'mkdtempDisposableSync']);
+    warnAll('a file watcher', owner, ['watch', 'watchFile']);
+  }
+  // A referenced watcher would keep the real event loop from draining.
+  for (const name of ['watch', 'watchFile']) {
+    intercept(fs, name, (watch, ...args) => {
+      const watcher = watch(...args);
+      watcher.unref();
+      return Object.assign(watcher, { ref: () => watcher });
+    });
+  }
+  intercept(fs.promises, 'watch', (watch, file, options) => watch(file, { ...options, persistent: false }));
+
+  // OpenSSL's own random numbers cannot be seeded.
+  const { subtle } = crypto.webcrypto;
+  const generators = ['generateKey', 'generateKeys', 'generateKeyPair', 'generatePrime'];
+  const exchanges = [crypto.ECDH, crypto.DiffieHellman, crypto.DiffieHellmanGroup].map((each) => each.prototype);
+  for (const owner of [crypto, subtle, ...exchanges]) {
+    warnAll('key generation', owner, generators.flatMap((name) => [name, `${name}Sync`]));
+  }
+  const isRandomized = (algorithm) => /DSA|PSS|OAEP/i.test(algorithm?.name ?? algorithm);
+  warnAll('a randomized signature', crypto, ['sign'], (_algorithm, _data, key) => signsRandomly(key));
+  warnAll('a randomized signature', crypto.Sign.prototype, ['sign'], signsRandomly);
+  warnAll('a randomized signature', subtle, ['sign'], isRandomized);
+  warnAll('randomized encryption', crypto, ['publicEncrypt']);
+  warnAll('randomized encryption', subtle, ['encrypt'], isRandomized);
+}
+
 function installRefusals() {
-  // Without a `feature`, each function is refused by its own name.
   const refuseAll = (feature, owner, ...names) => {
     for (const name of names.filter((each) => each in owner)) {
       owner[name] = function () {
-        refuse(feature ?? name);
+        refuse(feature);
       };
     }
   };
@@ -442,25 +685,9 @@ function installRefusals() {
   refuseAll('a socket', net.Server.prototype, 'listen');
   refuseAll('a socket', require('dgram'), 'createSocket');
   refuseAll('a socket', globalThis, 'fetch');
-  for (const dns of [require('dns'), require('dns/promises')]) {
-    const lookups = Object.keys(dns).filter((name) => /^(lookup|resolve|reverse)/i.test(name));
-    refuseAll('DNS', dns, ...lookups);
-  }
   const spawners = ['exec', 'execFile', 'execFileSync', 'execSync', 'fork', 'spawn', 'spawnSync'];
   refuseAll('a subprocess', require('child_process'), ...spawners);
   refuseAll('a worker thread', workerThreads, 'Worker');
-  refuseAll('a file watcher', fs, 'watch', 'watchFile');
-  refuseAll('a file watcher', fs.promises, 'watch');
-  refuseAll(null, process, 'execve');
-  refuseAll(null, globalThis, 'BroadcastChannel');
-  refuseAll(null, workerThreads, 'BroadcastChannel');
-  refuseAll(null, require('perf_hooks'), 'monitorEventLoopDelay');
-  // OpenSSL's own random numbers cannot be seeded.
-  for (const name of ['generateKey', 'generateKeyPair', 'generatePrime']) refuseAll(null, crypto, name, `${name}Sync`);
-  for (const exchange of [crypto.ECDH, crypto.DiffieHellman, crypto.DiffieHellmanGroup]) {
-    refuseAll(null, exchange.prototype, 'generateKeys');
-  }
-  refuseAll(null, crypto.webcrypto.subtle, 'generateKey');
 }
 
 // Runs the next callback, first waiting for a tick if none is due.
@@ -503,12 +730,19 @@ function installEventLoop() {
 
 installTimers();
 installAtomics();
+installDates(globalThis);
 installClocks();
+installEventTimes();
+installLoopStatistics();
 installRandomness();
+installContexts();
 installProcessIds();
 installChannels();
 installStreams();
 installStdinFiles();
+installFileTimes();
+installTemporaryNames();
+installWarnings();
 installRefusals();
 installEventLoop();
 require('module').syncBuiltinESMExports();

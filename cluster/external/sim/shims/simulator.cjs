@@ -20,6 +20,7 @@ let busySleepUs = BUSY_SLEEP_MIN_US;
 
 // `input` holds the messages that the program has not read yet.
 const state = { nowUs: Number(process.env.FAULTLINE_NOW), input: Buffer.alloc(0) };
+state.tickUs = state.nowUs; // when the current turn began
 
 // Retries after EAGAIN, because a wrapper that shares the pipes may have made them non-blocking.
 function retry(operation) {
@@ -55,6 +56,7 @@ function report(body) {
 function awaitTick(wakeUs) {
   report({ type: 'idle', wake: wakeUs === Infinity ? -1 : wakeUs });
   const tick = JSON.parse(readLine()).body;
+  state.tickUs = tick.now;
   state.nowUs = Math.max(state.nowUs, tick.now);
   if (tick.lines > 0) state.input = Buffer.concat([state.input, ...Array.from({ length: tick.lines }, readLine)]);
 }
@@ -98,4 +100,4 @@ function refuse(feature) {
   process.exit(1);
 }
 
-module.exports = { EPOCH_NS, state, write, wait, countBusyCalls, readClockUs, takeInput, randomBytes, refuse };
+module.exports = { EPOCH_NS, state, write, report, wait, countBusyCalls, readClockUs, takeInput, randomBytes, refuse };

@@ -48,7 +48,7 @@ def replicate():
 def leak():
     if DEFECT == "random leak":
         with open("/dev/urandom", "rb") as file:
-            return {"nonce": file.read(8).hex()}
+            return {"nonce": file.read(8).hex(), "blocks": sys.getallocatedblocks()}
     return {}
 
 

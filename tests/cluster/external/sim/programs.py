@@ -19,6 +19,13 @@ def write_program(folder, name, source):
     return resolve_runtime([PYTHON, "-u", str(path)] if name.endswith(".py") else [str(path)])
 
 
+def list_unsimulated(runtime):
+    """Return the features that a program is warned about at startup, and its output."""
+    with NodeProcess(runtime, "n0", 0) as process:
+        turn = process.start()
+    return list(turn.unsimulated), turn.lines
+
+
 def run(runtime, inputs=(), *, seed=0, node="n0", until_us=100_000_000, **options):
     """Deliver `inputs`, a list of (time in µs, line), and return the output as a list of (time in ms, line)."""
     pending = list(inputs)

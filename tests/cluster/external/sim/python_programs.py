@@ -76,6 +76,26 @@ PROGRAMS = {
         _thread.start_new_thread(lambda: (time.sleep(0.01), done.release()), ()); print(done.acquire())
         print("~", [each.name for each in {threading.main_thread(), *(threading.Thread() for _ in range(9))}])
     """,
+    "thread-finalizers": """
+        class Connection:
+            def __del__(self): time.sleep(0.01); print("closed")
+        first, second = threading.local(), threading.local()
+        def connect(): first.connection, second.connection = Connection(), Connection()
+        for _ in range(2): spawn(connect).join(); print("joined")
+    """,
+    "file-times": """
+        with tempfile.TemporaryDirectory(dir=".") as folder, open(folder + "/lock", "wb", 0) as lock:
+            before = os.stat(lock.name); time.sleep(0.05)
+            print(0.04 < time.time() - os.path.getmtime(lock.name) < 3_600)
+            print(os.stat(lock.name).st_mtime == before.st_mtime)
+            lock.write(b"x")
+            (entry,) = os.scandir(folder)
+            for status in (os.fstat(lock.fileno()), entry.stat(), pathlib.Path(lock.name).lstat()):
+                print(before.st_mtime < status.st_mtime, abs(status.st_ctime - time.time()) < 3_600, status.st_size)
+                print("~", status[7:], status.st_mtime_ns, status.st_atime)
+            os.utime(lock.name, (5, 7)); time.sleep(0.01)
+            print(os.path.getmtime(shutil.copy2(lock.name, folder + "/copy")), shutil.rmtree.avoids_symlink_attacks)
+    """,
     "locks": """
         for module in (threading, multiprocessing):
             for lock in (module.Lock(), module.RLock(), module.BoundedSemaphore(), module.Condition()):
@@ -144,9 +164,6 @@ PROGRAMS = {
         for name in sorted(vars(uuid).keys() & {"uuid1", "uuid4", "uuid6", "uuid7", "uuid8"}):
             values = [getattr(uuid, name)() for _ in range(20)]
             print(values[0].version, len(set(values))); print("~", values[0])
-        import _sqlite3
-        if hasattr(ctypes.CDLL(getattr(_sqlite3, "__file__", None)), "sqlite3_vfs_find"):
-            print("~", sqlite3.connect(":memory:").execute("SELECT random()").fetchone())
         random.seed(1); print(random.random(), random.Random("a").random(), attempt(os.urandom, -1))
     """,
     "signals": """
@@ -159,6 +176,12 @@ PROGRAMS = {
             asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, received.set)
             signal.raise_signal(signal.SIGHUP); print(await received.wait())
         asyncio.run(main())
+        handlers = []
+        signal.signal(signal.SIGTERM, lambda *_: handlers.append(threading.current_thread().name))
+        spawn(_thread.interrupt_main, signal.SIGTERM)
+        while not handlers: time.sleep(0.01)
+        print(handlers, signal.getitimer(signal.ITIMER_PROF))
+        print(attempt(lambda: os.close(vars(os)["pidfd_open"](os.getpid(), 0))))
     """,
     "pipes": """
         def open_pipe():
@@ -201,10 +224,13 @@ PROGRAMS = {
         in_threads(40, lambda: db.executescript("SELECT CURRENT_TIMESTAMP"))
         (now,) = db.execute("SELECT strftime('%s', 'now')").fetchone()
         print(abs(int(now) - time.time()) < 86_400)
+        print("~", db.execute("SELECT random(), randomblob(4)").fetchone())
         holder = sqlite3.connect("db").execute("BEGIN EXCLUSIVE"); print(attempt(db.execute, "DELETE FROM ids"))
     """,
 }
-PROGRAMS["sqlite-without-symbols"] = "        ctypes.CDLL = lambda path: None" + PROGRAMS["sqlite"]
+# The symbols must be hidden before the import.
+PROGRAMS["sqlite-without-symbols"] = "        ctypes.CDLL = lambda path: None; import sqlite3 as sql"
+PROGRAMS["sqlite-without-symbols"] += PROGRAMS["sqlite"].replace("sqlite3.", "sql.")
 
 # Each of these copies its input to its output.
 READERS = {
@@ -248,6 +274,5 @@ REFUSED = {
     "signal.setitimer(signal.ITIMER_PROF, 1)": "a timer of CPU time",
     "signal.sigwait([signal.SIGTERM])": "signal.sigwait",
     "signal.raise_signal(signal.SIGSTOP)": "SIGSTOP",
-    "signal.signal(1, print); spawn(lambda: signal.raise_signal(1))": "a signal from another thread to a handler",
     "import uvloop": "uvloop",
 }

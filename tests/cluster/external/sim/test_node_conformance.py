@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cluster.external.sim.process import NodeExited, NodeProcess, NodeRefused
 from cluster.external.sim.runtimes import resolve_runtime
-from tests.cluster.external.sim.programs import run
+from tests.cluster.external.sim.programs import list_unsimulated, run
 from tests.programs import require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -33,9 +33,43 @@ PROGRAMS = {
         "1",
     ),
     "event time": (
-        """const before = performance.now(), event = new Event('x'), stamp = event.timeStamp;
-        log(before <= stamp, stamp <= performance.now()); await sleep(2); log(event.timeStamp === stamp);""",
-        "true true true",
+        """const stop = new AbortController(), before = performance.now(), events = [new Event('x')];
+        stop.signal.onabort = (event) => events.push(event); stop.abort();
+        const after = performance.now(); await sleep(2);
+        for (const { type, timeStamp } of events) log(type, before <= timeStamp && timeStamp <= after);""",
+        "x true abort true",
+    ),
+    "file times": (
+        """process.chdir(await promisify(fs.mkdtemp)(import.meta.dirname + '/'));
+        const lock = await open('lock', 'w'), before = await lock.stat(); await sleep(50);
+        const age = Date.now() - fs.statSync('lock').mtime;
+        log(40 < age && age < 36e5, fs.statSync('lock').mtimeMs === before.mtimeMs);
+        await lock.write('x');
+        for (const stats of [fs.fstatSync(lock.fd, { bigint: true }), await fs.promises.lstat('lock'),
+                             await promisify(fs.stat)('lock')])
+          log(before.mtimeMs < stats.mtimeMs && Math.abs(stats.ctime - Date.now()) < 36e5);
+        await lock.utimes(5, 7); await lock.close(); await sleep(1);
+        log(fs.statSync('lock').mtimeMs, fs.statSync('none', { throwIfNoEntry: false }));""",
+        "true true true true true 7000 undefined",
+    ),
+    "vm contexts": (
+        """import vm from 'node:vm';
+        const context = vm.createContext({ a: 1 }), isNow = (time) => Math.abs(time - Date.now()) < 36e5;
+        log(isNow(vm.runInContext('Date.now()', context)), isNow(vm.runInNewContext('new Date()')));
+        log(...Object.keys(context), vm.runInNewContext('Date.now()', { Date: { now: () => 5 } }));""",
+        "true true a 5",
+    ),
+    "loop statistics": (
+        """import { monitorEventLoopDelay } from 'node:perf_hooks';
+        const delays = monitorEventLoopDelay({ resolution: 5 }); log(delays.enable(), delays.enable());
+        while (delays.count < 3) await sleep(5);
+        log(delays.max > 1e6, delays.disable(), ...Object.keys(performance.eventLoopUtilization()));""",
+        "true false true true idle active utilization",
+    ),
+    "broadcast channel": (
+        """const one = new BroadcastChannel('a'), other = new BroadcastChannel('a'); await sleep(1);
+        one.postMessage('hello'); log((await once(other, 'message'))[0].data); one.close(); other.close();""",
+        "hello",
     ),
     "callback order": (
         """setTimeout(() => {
@@ -137,14 +171,24 @@ REFUSED = {
     "a socket": "import { createServer } from 'node:net'; createServer().listen(0, '127.0.0.1');",
     "a subprocess": "import { execSync } from 'node:child_process'; execSync('true');",
     "a worker thread": "import { Worker } from 'node:worker_threads'; new Worker('', { eval: true });",
-    "DNS": "import { lookup } from 'node:dns/promises'; await lookup('127.0.0.1');",
-    "a file watcher": "fs.watch(new URL(import.meta.url));",
     "a signal to another process": MOCK_KILL + "process.kill(process.ppid);",
     "the signal SIGSTOP": MOCK_KILL + "process.kill(process.pid, 'SIGSTOP');",
-    "Atomics.waitAsync": "Atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);",
-    "BroadcastChannel": "new BroadcastChannel('peers');",
-    "generateKeyPairSync": "import { generateKeyPairSync } from 'node:crypto'; generateKeyPairSync('ed25519');",
     "readFileSync on stdin": "fs.readFileSync(0, 'utf8');",
+}
+
+# Consecutive lines of one program -> the feature that a warning names, if any
+UNSIMULATED = {
+    "import dns from 'node:dns/promises'; await dns.lookup('127.0.0.1');": None,
+    "try { await dns.resolve4(null); } catch {}": "DNS",  # rejected before any query
+    "fs.watch(import.meta.filename); fs.watchFile(import.meta.filename, log);": "a file watcher",
+    "fs.promises.watch(import.meta.filename).next(); fs.statSync(import.meta.filename).size;": None,
+    "fs.statSync(import.meta.filename).mtime;": "file times outside $FAULTLINE_DATA",
+    "Atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0);": "Atomics.waitAsync",
+    "process.memoryUsage.rss(); process.memoryUsage();": "memory statistics",
+    "import { generateKeyPairSync as generate, sign } from 'node:crypto';": None,
+    "sign(null, Buffer.of(1), generate('ed25519').privateKey);": "key generation",
+    "sign('sha256', Buffer.of(1), generate('ec', { namedCurve: 'P-256' }).privateKey);": "a randomized signature",
+    "log('ran'); process.stdin.resume();": None,
 }
 
 
@@ -177,12 +221,12 @@ def simulate_until_exit(process):
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_program_has_the_same_result_natively_and_simulated(load, name):
+def test_program_has_the_same_result_natively_and_simulated(load, name, tmp_path):
     source, expected = PROGRAMS[name]
     runtime = load(source)
     with subprocess.Popen(runtime.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as native:
         assert (native.stdout.read().split(), native.wait()) == (expected.split(), 0)
-    with NodeProcess(runtime, "n0", 0) as process:
+    with NodeProcess(runtime, "n0", 0, data_dir=str(tmp_path)) as process:
         assert simulate_until_exit(process) == (expected, 0)
 
 
@@ -201,17 +245,25 @@ def test_unsupported_feature_is_refused_by_name(load, feature):
     assert error.value.turn.lines == []
 
 
+def test_unsimulated_features_run_and_are_named_once(load):
+    features = [f"{name} (node.mjs, line {line})" for line, name in enumerate(UNSIMULATED.values(), 2) if name]
+    assert list_unsimulated(load("\n".join(UNSIMULATED))) == (features, [b"ran"])
+
+
 def test_randomness_depends_only_on_the_seed(load):
     runtime = load("""
         import random, { getRandomValues, randomBytes, randomInt, randomUUID } from 'node:crypto';
+        import { runInNewContext } from 'node:vm';
+        const folder = fs.mkdtempSync(import.meta.filename); fs.rmdirSync(folder);
         process.stdin.resume();
         for (const value of [Math.random(), randomBytes(8), randomInt(1e9), randomUUID(), crypto.randomUUID(),
                              getRandomValues(new Uint32Array(2)), random.pseudoRandomBytes(8), process.pid,
-                             (random.randomUUIDv7 ?? randomUUID)()]) log(value);
+                             (random.randomUUIDv7 ?? randomUUID)(), folder, runInNewContext('Math.random()')])
+          log(value);
     """)
     first = run(runtime)
     assert first == run(runtime)
-    assert [one != other for one, other in zip(first, run(runtime, seed=1), strict=True)] == [True] * 9
+    assert [one != other for one, other in zip(first, run(runtime, seed=1), strict=True)] == [True] * 11
 
 
 def test_process_clocks_restart_and_machine_clocks_differ_between_nodes(load):

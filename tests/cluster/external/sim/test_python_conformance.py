@@ -13,7 +13,7 @@ import pytest
 from cluster.external.sim import process
 from cluster.external.sim.process import NodeExited, NodeRefused, stop_fork_servers
 from cluster.external.sim.runtimes import build_environment, resolve_runtime
-from tests.cluster.external.sim.programs import run
+from tests.cluster.external.sim.programs import list_unsimulated, run
 from tests.cluster.external.sim.python_programs import PRELUDE, PROGRAMS, READERS, REFUSED
 from tests.marks import exhaustive_except
 from tests.programs import require
@@ -57,10 +57,11 @@ def run_natively(runtime, text=""):
 def test_program_has_its_native_result(runtime, name):
     write(runtime, PROGRAMS[name], ending="print('end'); sys.stdin.read()")
     native = [line.partition("~")[0] for line in run_natively(runtime)]
-    stalled = run(runtime, stall_threads=True)
-    for output in (run(runtime), stalled):
+    data_dir = str(Path(runtime.program).parent)
+    stalled = run(runtime, stall_threads=True, data_dir=data_dir)
+    for output in (run(runtime, data_dir=data_dir), stalled):
         assert [line.partition("~")[0] for _, line in output] == native
-    assert run(runtime, stall_threads=True, fresh=True) == stalled
+    assert run(runtime, stall_threads=True, fresh=True, data_dir=data_dir) == stalled
 
 
 @pytest.mark.parametrize("name", exhaustive_except(READERS, ["dup", "streams"]))
@@ -81,6 +82,33 @@ def test_unsupported_feature_is_refused_by_name(runtime, statement):
         f"n0 uses {REFUSED[statement]} (node.py, line {line}), which cannot be simulated; "
         "run it in real time with faultline own"
     )
+
+
+@pytest.mark.parametrize(
+    ("call", "feature"),
+    [
+        ("tracemalloc.start()", "tracemalloc.start"),
+        ("os.path.getmtime(__file__)", "file times outside $FAULTLINE_DATA"),
+    ],
+)
+def test_unsimulated_feature_runs_and_is_named_once(runtime, call, feature):
+    line = write(runtime, f"traceback.format_stack()\nprint(end='a'); {call}; {call}; print('b'); input()")
+    assert list_unsimulated(runtime) == ([f"{feature} (node.py, line {line})"], [b"ab"])
+
+
+@pytest.mark.parametrize("file_count", [1, 100])
+def test_file_keeps_aging_after_a_crash(runtime, tmp_path, file_count):
+    source = f"""
+        os.chdir(os.environ["FAULTLINE_DATA"])
+        if os.path.exists("0"): print(round(time.time() - os.path.getmtime("0")))
+        for _ in range(2):
+            time.sleep(1)
+            for name in range({file_count}): pathlib.Path(str(name)).touch()
+        input()
+    """
+    write(runtime, source)
+    assert run(runtime, data_dir=str(tmp_path)) == []
+    assert run(runtime, data_dir=str(tmp_path), now_us=9_000_000) == [(9_000, "7")]
 
 
 @pytest.mark.exhaustive

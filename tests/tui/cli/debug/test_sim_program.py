@@ -108,6 +108,7 @@ def test_nondeterministic_program_exits_with_3_and_shows_both_messages(sim):
     assert (code, err) == (3, "faultline: the program is not deterministic: two runs of seed 0 differ\n")
     assert out.count('"nonce"') == 2
     assert "/dev/urandom" in out
+    assert "uses sys.getallocatedblocks (planted_node.py" in out
 
 
 def test_sweep_in_which_no_write_succeeds_is_vacuous(sim):

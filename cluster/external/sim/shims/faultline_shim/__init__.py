@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import functools
+import os
 from collections.abc import Callable
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
+
+# The file names of the standard library and of the shim start with one of these.
+LIBRARY_PATHS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<frozen")
 
 
 class _Builtin(functools.partial[Any]):

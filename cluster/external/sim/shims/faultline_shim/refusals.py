@@ -1,13 +1,14 @@
-"""Stops the node when it uses a feature that would bypass virtual time, before that feature has any effect."""
+"""Reports the features that bypass the simulation. The node stops before using one that cannot give a correct run."""
 
 from __future__ import annotations
 
 import importlib.util
 import os
 import sys
+from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import wrap
+from . import LIBRARY_PATHS, wrap
 from .scheduler import SCHEDULER
 
 # Audit event -> feature
@@ -36,35 +37,58 @@ _MODULES = {
 }
 # Module -> functions that raise no audit event
 _FUNCTIONS = {
-    "os": ("pidfd_open", "timerfd_create"),
+    "os": ("timerfd_create",),
     "select": ("epoll", "kqueue"),
-    "signal": ("sigwait", "sigwaitinfo", "sigtimedwait", "pidfd_send_signal"),
+    "signal": ("sigwait", "sigwaitinfo", "pidfd_send_signal"),
     "time": ("clock_settime", "clock_settime_ns", "pthread_getcpuclockid"),
 }
+# Module -> functions that run for real, with a warning
+_UNSIMULATED = {
+    "os": ("getloadavg",),
+    "signal": ("sigtimedwait",),
+    "sys": ("getallocatedblocks",),
+    "gc": ("get_count", "get_stats"),
+    "_tracemalloc": ("start",),
+}
+_warned: set[str] = set()
 
 
 def refuse(feature: str) -> NoReturn:
     """Report the feature and the line of the program that uses it, and exit."""
-    library_paths = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<frozen")
+    SCHEDULER.report_feature("refused", _add_location(feature))
+    os._exit(1)
+
+
+def warn(feature: str) -> None:
+    """Report the first use of a feature that runs for real."""
+    if feature not in _warned:
+        _warned.add(feature)
+        SCHEDULER.report_feature("unsimulated", _add_location(feature))
+
+
+def _add_location(feature: str) -> str:
     frame = sys._getframe()
-    while frame.f_back is not None and frame.f_code.co_filename.startswith(library_paths):
+    while frame.f_back is not None and frame.f_code.co_filename.startswith(LIBRARY_PATHS):
         frame = frame.f_back
-    SCHEDULER.refuse(f"{feature} ({os.path.basename(frame.f_code.co_filename)}, line {frame.f_lineno})")
+    return f"{feature} ({os.path.basename(frame.f_code.co_filename)}, line {frame.f_lineno})"
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:
-    if event in _EVENTS:
+    if event in _EVENTS and not (event == "os.killpg" and args[1] == 0):  # signal 0 only tests for existence
         refuse(_EVENTS[event])
     # A program may try to import an optional package that is not installed.
     if event == "import" and args[0] in _MODULES and importlib.util.find_spec(args[0]) is not None:
         refuse(_MODULES[args[0]])
     # Few programs use SQLite, so its shim is loaded on first use.
-    if event == "sqlite3.connect" and f"{__package__}.sqlite" not in sys.modules:
+    uses_sqlite = event == "sqlite3.connect" or (event == "import" and args[0] == "sqlite3.dbapi2")
+    if uses_sqlite and f"{__package__}.sqlite" not in sys.modules:
         try:
             from . import sqlite
         except ImportError:
-            refuse("sqlite3 in a Python without ctypes")
-        sqlite.install()
+            if event != "import":
+                warn("sqlite3 in a Python without ctypes")
+        else:
+            sqlite.install()
 
 
 def _refuse_calls(module_name: str, name: str, feature: str) -> None:
@@ -72,7 +96,17 @@ def _refuse_calls(module_name: str, name: str, feature: str) -> None:
         wrap(importlib.import_module(module_name), (name,), lambda _: lambda *_, **__: refuse(feature))
 
 
+def _with_warning(function: Callable[..., object]) -> Callable[..., object]:
+    def warn_and_call(*args: object) -> object:
+        warn(f"{function.__module__.lstrip('_')}.{function.__name__}")
+        return function(*args)
+
+    return warn_and_call
+
+
 def install() -> None:
+    for module, names in _UNSIMULATED.items():
+        wrap(importlib.import_module(module), names, _with_warning)
     for module, names in _FUNCTIONS.items():
         for name in names:
             _refuse_calls(module, name, f"{module}.{name}")

@@ -21,7 +21,7 @@ from collections import deque
 from collections.abc import Sequence
 from select import select
 from signal import SIGALRM, raise_signal
-from typing import Any, BinaryIO, NoReturn
+from typing import Any, BinaryIO
 
 _STALL_CHANCE = 0.05
 _STALL_MAX_S = 0.005
@@ -45,7 +45,7 @@ class Task:
         self.gate.acquire()
         self.wakeups = 0  # a timer or a place in a queue is stale once this has changed
         self.timed_out = False
-        self.interruptions = 0  # how many of its waits an alarm has ended
+        self.interruptions = 0  # how many of its waits a signal has ended
         self.cpu_ns = 0
         self.reset_activity()
 
@@ -62,12 +62,14 @@ class Scheduler:
 
     def __init__(self) -> None:
         self.now_us = 0
+        self.tick_us = 0  # when the current turn began
         self.epoch_ns = 0  # the wall-clock time at which `now_us` is 0
         self.skew_ns = 0  # so that two nodes do not read the same nanosecond
         self.cpu_ns = 0
         self.current = self._main = Task(1)
         self.alarm_us: int | None = None  # when SIGALRM is due
         self.alarm_interval_us = 0
+        self.pending_signals: deque[int] = deque()  # their handlers run in the main thread
         self.stalls_threads = False
         self.outputs: Sequence[os.stat_result] = ()  # the pipes that the simulator reads
         self._seed = 0
@@ -88,7 +90,7 @@ class Scheduler:
         self.current.reset_activity()  # a forked process and a fresh one have made different calls so far
         self._seed = seed
         self._rng.seed(seed)
-        self.now_us = now_us
+        self.now_us = self.tick_us = now_us
         self.epoch_ns = epoch_ns
         seconds, node_offset_ns = divmod(epoch_ns, 10**9)  # the seconds differ between runs
         self.skew_ns = node_offset_ns + seconds % 1_000
@@ -114,7 +116,7 @@ class Scheduler:
         self.current.cpu_ns += duration_ns
 
     def wait(self, timeout_s: float | None = None) -> bool:
-        """Block the current thread until `wake` or an alarm ends the wait. Return False if the timeout expired."""
+        """Block the current thread until `wake` or a signal ends the wait. Return False if the timeout expired."""
         self.current.reset_activity()
         return self._suspend(timeout_s)
 
@@ -169,10 +171,8 @@ class Scheduler:
     def exit_thread(self) -> None:
         self._choose_next().gate.release()
 
-    def refuse(self, feature: str) -> NoReturn:
-        """Report that the program uses a feature that cannot be simulated, and exit."""
-        self._report(json.dumps({"type": "refused", "feature": feature}).encode())
-        os._exit(1)
+    def report_feature(self, kind: str, feature: str) -> None:
+        self._report(json.dumps({"type": kind, "feature": feature}).encode())
 
     def _suspend(self, timeout_s: float | None) -> bool:
         task = self.current
@@ -183,7 +183,7 @@ class Scheduler:
         self._choose_next().gate.release()
         self.park(task)
         if task.interruptions != interruptions:
-            raise_signal(SIGALRM)  # runs the handler, which may itself wait
+            raise_signal(self.pending_signals.popleft())  # runs the handler, which may itself wait
             return True
         return not task.timed_out
 
@@ -191,7 +191,11 @@ class Scheduler:
         self._is_switching = True
         while not self._ready:
             if self.alarm_us is not None and self.alarm_us <= self.now_us:
-                self._wake_for_alarm()
+                self.alarm_us = self.now_us + self.alarm_interval_us if self.alarm_interval_us else None
+                self.pending_signals.append(SIGALRM)
+            if self.pending_signals:
+                self._main.interruptions += 1
+                self.wake(self._main)
                 break
             self._wake_for_io()
             self._wake_for_timers()
@@ -201,11 +205,6 @@ class Scheduler:
             self._ready.rotate(self._rng.randrange(len(self._ready)))
         self.current = self._ready.popleft()
         return self.current
-
-    def _wake_for_alarm(self) -> None:
-        self.alarm_us = self.now_us + self.alarm_interval_us if self.alarm_interval_us else None
-        self._main.interruptions += 1
-        self.wake(self._main)
 
     def _wake_for_io(self) -> None:
         if self._unread_input:
@@ -241,7 +240,8 @@ class Scheduler:
         if not line:
             os._exit(0)
         tick = json.loads(line.decode())["body"]
-        self.now_us = max(self.now_us, tick["now"])
+        self.tick_us = tick["now"]
+        self.now_us = max(self.now_us, self.tick_us)
         if self.stalls_threads:
             self._rng.seed(self._seed + tick["now"])
         for _ in range(tick["lines"]):

@@ -31,7 +31,8 @@ def _raise_signal(number: int) -> None:
     if callable(handler):
         # The handler would run in the main thread, out of turn.
         if threading.current_thread() is not threading.main_thread():
-            refuse("a signal from another thread to a handler")
+            SCHEDULER.pending_signals.append(number)
+            return
     elif handler != signal.SIG_IGN:
         if number in _STOP_SIGNALS:
             refuse(signal.Signals(number).name)
@@ -61,14 +62,14 @@ def _interrupt_main(number: int = signal.SIGINT) -> None:
 
 
 def _get_timer(which: int) -> tuple[float, float]:
-    if which != signal.ITIMER_REAL:
-        refuse("a timer of CPU time")
-    if SCHEDULER.alarm_us is None:
+    if which != signal.ITIMER_REAL or SCHEDULER.alarm_us is None:
         return 0.0, 0.0
     return max(1, SCHEDULER.alarm_us - SCHEDULER.now_us) / 1e6, SCHEDULER.alarm_interval_us / 1e6
 
 
 def _set_timer(which: int, seconds: float, interval: float = 0.0) -> tuple[float, float]:
+    if which != signal.ITIMER_REAL:
+        refuse("a timer of CPU time")
     previous = _get_timer(which)
     if seconds < 0 or interval < 0:
         raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
@@ -85,11 +86,13 @@ def _pause() -> None:
     SCHEDULER.wait()
 
 
-def _accept_own_pid(function: Callable[..., object]) -> Callable[..., object]:
-    return lambda pid, *args: function(0 if pid == os.getpid() else pid, *args)
+def _accept_own_pid(function: Callable[..., object], real_pid: int = 0) -> Callable[..., object]:
+    return lambda pid, *args: function(real_pid if pid == os.getpid() else pid, *args)
 
 
 def install(process_number: int) -> None:
+    real_pid = os.getpid()
+    wrap(os, ("pidfd_open",), lambda open_pid: _accept_own_pid(open_pid, real_pid))  # asyncio probes for it
     patch(os, getpid=lambda: _PARENT_PID + process_number, getppid=lambda: _PARENT_PID, kill=_kill)
     wrap(os, ("getpgid", "getsid", "sched_getaffinity", "sched_setaffinity"), _accept_own_pid)
     patch(signal, raise_signal=_raise_signal, pthread_kill=_kill_thread)

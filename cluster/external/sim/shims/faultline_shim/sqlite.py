@@ -14,6 +14,7 @@ from contextlib import closing
 from ctypes import CFUNCTYPE, POINTER, c_int, c_int64, c_void_p
 from typing import Any
 
+from . import wrap
 from .scheduler import SCHEDULER
 
 _UNIX_EPOCH_JULIAN_MS = 210_866_760_000_000
@@ -54,19 +55,26 @@ class _Vfs(ctypes.Structure):
     )
 
 
-def _find_default_vfs() -> Any:
-    library = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
-    if hasattr(library, "sqlite3_vfs_find"):
-        library.sqlite3_vfs_find.restype = POINTER(_Vfs)
-        return library.sqlite3_vfs_find(None).contents
-    # A static build can hide SQLite's symbols. A connection's first field is its `sqlite3`, whose first is the VFS.
-    # Opening it may already seed SQL's `random()`, which the determinism check then reports.
-    with closing(_sqlite3.connect(":memory:")) as connection:
-        return POINTER(POINTER(_Vfs)).from_address(id(connection) + object.__basicsize__).contents.contents
+def _with_seeded_functions(connect: Callable[..., Any]) -> Callable[..., Any]:
+    def connect_and_seed(*args: Any, **options: Any) -> Any:
+        connection = connect(*args, **options)
+        connection.create_function("random", 0, lambda: _rng.randrange(1 - 2**63, 2**63))
+        connection.create_function("randomblob", 1, lambda size: _rng.randbytes(max(1, int(size or 0))))
+        return connection
+
+    return connect_and_seed
 
 
 def install() -> None:
-    vfs = _find_default_vfs()
+    library = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
+    if hasattr(library, "sqlite3_vfs_find"):
+        library.sqlite3_vfs_find.restype = POINTER(_Vfs)
+        vfs = library.sqlite3_vfs_find(None).contents
+    else:
+        # A static build can hide SQLite's symbols. A connection's first field is its `sqlite3`, whose first is the VFS.
+        with closing(_sqlite3.connect(":memory:")) as connection:
+            vfs = POINTER(POINTER(_Vfs)).from_address(id(connection) + object.__basicsize__).contents.contents
+        wrap(_sqlite3, ("connect",), _with_seeded_functions)  # that connection may have seeded SQLite's own generator
     vfs.xRandomness = _fill_random
     vfs.xSleep = _sleep
     vfs.xCurrentTimeInt64 = _read_clock

@@ -13,7 +13,7 @@ import os
 import signal
 import socket
 
-from . import clocks, process_locks, refusals, signals, streams, threads
+from . import clocks, files, process_locks, refusals, signals, streams, threads
 from .scheduler import SCHEDULER
 
 _PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
@@ -22,6 +22,7 @@ _REQUEST_BYTES_MAX = 16 * 1024
 
 def start() -> None:
     clocks.install()
+    files.install()
     threads.install()
     streams.install()
     process_locks.install()

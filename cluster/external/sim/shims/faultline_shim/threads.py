@@ -17,15 +17,16 @@ from collections.abc import Callable
 from types import FrameType, SimpleNamespace
 from typing import Any
 
-from . import patch, wrap
+from . import LIBRARY_PATHS, patch, wrap
 from .scheduler import SCHEDULER, Task
 
 _threading: Any = threading  # for its private names
 _importer = importlib.import_module("importlib._bootstrap")
 _import_locks = _importer._module_locks
-_LIBRARY_PATHS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<frozen")
 _SQLITE_SHIM_PATH = os.path.join(os.path.dirname(__file__), "sqlite.py")
 _idents = itertools.count(2)
+_first_local = threading.local()
+_last_local = threading.local()
 
 
 class Lock:
@@ -111,8 +112,18 @@ def _choose_context(thread: Any) -> contextvars.Context:
     return contextvars.copy_context() if getattr(sys.flags, "thread_inherit_context", 0) else contextvars.Context()
 
 
+class _ThreadExit:
+    """Ends the current thread when it is finalized. The thread's other finalizers must run before the next thread."""
+
+    def __del__(self) -> None:
+        _threading._active[SCHEDULER.current.ident]._faultline_running.release()
+        del _threading._active[SCHEDULER.current.ident]
+        SCHEDULER.exit_thread()
+
+
 def _run(task: Task, context: contextvars.Context) -> None:
     SCHEDULER.park(task)
+    _first_local.exit = []
     thread = _threading._active[task.ident]
     _enable_stalls()
     if _threading._trace_hook:
@@ -124,9 +135,9 @@ def _run(task: Task, context: contextvars.Context) -> None:
     except BaseException:  # noqa: BLE001 - reported as `threading` reports it
         thread._invoke_excepthook(thread)
     sys.setprofile(None)
-    thread._faultline_running.release()
-    del _threading._active[task.ident], thread  # finalizers must run before the next thread does
-    SCHEDULER.exit_thread()
+    # Depending on its version, CPython frees thread-local values in the order of their first use, or in reverse.
+    _last_local.exit = _first_local.exit
+    _last_local.exit.append(_ThreadExit())
 
 
 def _join(thread: Any, timeout: float | None = None) -> None:
@@ -176,9 +187,9 @@ def _stall_at_call(frame: FrameType, event: str, _argument: object) -> None:
     """
     if event != "call" and event != "c_return":
         return
-    if frame.f_code.co_filename.startswith(_LIBRARY_PATHS):
+    if frame.f_code.co_filename.startswith(LIBRARY_PATHS):
         caller = frame.f_back if event == "call" else None  # the frame of a C function's event is its caller's
-        if caller is None or caller.f_code.co_filename.startswith(_LIBRARY_PATHS):
+        if caller is None or caller.f_code.co_filename.startswith(LIBRARY_PATHS):
             return
     # Imports and SQLite hold real locks, on which a second thread would block the whole process.
     if len(_threading._active) > 1 and not _import_locks and frame.f_code.co_filename != _SQLITE_SHIM_PATH:
