@@ -27,6 +27,7 @@ from scenarios.spec.settings import resolve_settings
 
 RANDOM_CAUSE = "random"  # the value of `--cause` that lets the seed choose
 CAUSES_MAX = 8  # every cause is on the menu of diagnoses, which has the letters A to H
+_SHARED_INNOCENT_KEY = "drill.all_causes.innocent"
 
 
 def cause_names(spec: IncidentSpec) -> tuple[str, ...]:
@@ -58,6 +59,21 @@ def spec_for_cause(spec: IncidentSpec, name: str) -> IncidentSpec:
 def parse_assignments(assignments: Iterable[str]) -> dict[str, str]:
     """Convert valid `SETTING=VALUE` strings to a dict."""
     return dict(assignment.split("=", 1) for assignment in assignments)
+
+
+def list_shared_innocent(spec: IncidentSpec, cause: Cause) -> tuple[str, ...]:
+    """Return the entries of `[drill.all_causes] innocent` that a drill with `cause` can release.
+
+    That excludes the settings that are part of the cause, and the values that conflict with its other settings.
+    """
+    involved = parse_assignments((*cause.fix, *cause.previous))
+    current = spec.variant_settings("broken") if spec.drill.cause_name else _cause_settings(spec, cause)
+    return tuple(
+        f"{name}={value}"
+        for name, value in parse_assignments(spec.drill.all_causes.innocent).items()
+        if name not in involved
+        and not any(conflict.settings.items() <= (current | {name: value}).items() for conflict in spec.conflicts)
+    )
 
 
 def _cause_settings(spec: IncidentSpec, cause: Cause) -> dict[str, str]:
@@ -103,7 +119,9 @@ def _derive_diagnoses(drill: DrillSpec, active: Cause, key_evidence: str) -> Ite
         why_not = f"with that cause, {cause.key_evidence or drill.key_evidence}; here, {key_evidence}"
         is_right = cause is active
         text = cause.diagnosis or texts[cause.name]
-        yield Diagnosis(id=cause.name, text=text, right=is_right, why_not="" if is_right else why_not)
+        yield Diagnosis(
+            id=cause.name, text=text, right=is_right, why_not="" if is_right else why_not, formerly=cause.formerly
+        )
     omitted = {*(cause.name for cause in drill.causes), *drill.all_causes.omitted_diagnoses}
     is_broken_variant = active.base == "broken" and not active.settings  # which is what the spec's `why_not` describes
     for diagnosis in drill.diagnoses:
@@ -133,6 +151,9 @@ def cause_errors(spec: IncidentSpec, processes: tuple[str, ...]) -> Iterator[str
         yield f"drill.cause[{CAUSES_MAX}]: expected at most {CAUSES_MAX} causes, not {len(drill.causes)}"
     yield from duplicate_errors("drill.cause", (cause.name for cause in drill.causes))
     yield from shared_table_errors(drill, processes, spec.assignments)
+    if unknown := list(_assignment_errors(_SHARED_INNOCENT_KEY, drill.all_causes.innocent, spec)):
+        yield from unknown
+        return
     seen: list[dict[str, str]] = []
     for i, cause in enumerate(drill.causes):
         key = f"drill.cause[{i}]"
@@ -188,17 +209,23 @@ def _record_errors(key: str, cause: Cause, drill: DrillSpec, processes: tuple[st
 
 
 def _unknown_setting_errors(key: str, cause: Cause, spec: IncidentSpec) -> Iterator[str]:
-    hidden = {setting.name for setting in spec.settings if setting.configures_failure}
     lists = {"settings": cause.settings, "fix": cause.fix, "previous": cause.previous, "innocent": cause.innocent}
     for field, assignments in lists.items():
-        names = [assignment.partition("=")[0] for assignment in assignments]
-        for name, assignment in zip(names, assignments, strict=True):
-            if assignment not in spec.assignments:
-                yield unknown_setting_error(f"{key}.{field}", assignment, spec.assignments)
-            elif names.count(name) > 1:
-                yield f"{key}.{field}: {name} has more than one value"
-            elif name in hidden and field != "settings":
-                yield f"{key}.{field}: {name} configures the failure, so neither a release nor a trainee can change it"
+        yield from _assignment_errors(f"{key}.{field}", assignments, spec, may_configure_failure=field == "settings")
+
+
+def _assignment_errors(
+    key: str, assignments: tuple[str, ...], spec: IncidentSpec, *, may_configure_failure: bool = False
+) -> Iterator[str]:
+    hidden = {setting.name for setting in spec.settings if setting.configures_failure}
+    names = [assignment.partition("=")[0] for assignment in assignments]
+    for name, assignment in zip(names, assignments, strict=True):
+        if assignment not in spec.assignments:
+            yield unknown_setting_error(key, assignment, spec.assignments)
+        elif names.count(name) > 1:
+            yield f"{key}: {name} has more than one value"
+        elif name in hidden and not may_configure_failure:
+            yield f"{key}: {name} configures the failure, so neither a release nor a trainee can change it"
 
 
 def _setting_errors(key: str, cause: Cause, spec: IncidentSpec) -> Iterator[str]:
@@ -213,13 +240,17 @@ def _setting_errors(key: str, cause: Cause, spec: IncidentSpec) -> Iterator[str]
     for name in parse_assignments(cause.innocent):
         if name in parse_assignments((*cause.fix, *cause.previous)):
             yield f"{key}.innocent: {name} is part of the cause, because `fix` or `previous` changes it"
+    shared = list_shared_innocent(spec, cause)
+    for assignment in (assignment for assignment in shared if assignment in current):
+        yield f"{_SHARED_INNOCENT_KEY}: {cause.name} already has {assignment}; give a different value"
     # Innocent releases are sampled, so each must be valid alone as well as with all the others.
-    combinations = [("settings", ()), ("fix", cause.fix), ("previous", cause.previous)]
-    for innocent in (cause.innocent, *((assignment,) for assignment in cause.innocent)):
-        combinations += [("innocent", innocent), ("innocent", (*cause.previous, *innocent))]
-    for field, changes in combinations:
+    combinations = [(f"{key}.settings", ()), (f"{key}.fix", cause.fix), (f"{key}.previous", cause.previous)]
+    for path, releases in ((f"{key}.innocent", cause.innocent), (_SHARED_INNOCENT_KEY, shared)):
+        for innocent in (releases, *((assignment,) for assignment in releases)):
+            combinations += [(path, innocent), (path, (*cause.previous, *innocent))]
+    for path, changes in combinations:
         try:
             resolve_settings(spec, "broken", (*current, *changes))
         except UsageError as error:
-            yield f"{key}.{field}: {error}"
+            yield f"{path}: {error}"
             return

@@ -84,6 +84,9 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
         distinct: Count several violations about the same item, such as one order, as one. The item is the first entry
             of a violation's `subjects`, or with "text" the first word of its text. An item that is affected in several
             batches counts once. A metric names no items, so its total is that of the worst batch.
+        per_batch: Each batch has new items, even if it reuses their IDs, so the `distinct` counts add up.
+        dated_by: Which of a violation's records gives the time of its impact. The last is right for a second charge,
+            and the first for a write that a later audit finds lost. Use "batch" if only an audit shows the impact.
         seconds: The count is a time in seconds at time scale 1, and is converted to real seconds.
         oracle_metric: The name of a number that the oracle reports, to use as the impact.
         expression: A metric expression to use as the impact.
@@ -93,6 +96,8 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
     many: str
     rule: str = ""
     distinct: bool | Literal["text"] = False
+    per_batch: bool = False
+    dated_by: Literal["last_record", "first_record", "batch"] = "last_record"
     seconds: bool = False
     oracle_metric: str = ""
     expression: str = msgspec.field(default="", name="is")
@@ -132,11 +137,13 @@ class Cause(SpecTable, frozen=True, kw_only=True):
     Attributes:
         name: The value of `--cause`, and the id of the cause's diagnosis.
         diagnosis: The text of that diagnosis; by default, the text of the `[[drill.diagnosis]]` with the same id.
+        formerly: Earlier texts of the diagnosis, which keep old scripts working.
         base, settings: The variant to start from, and the changes to it that make the service fail in this way.
         fix: The smallest set of changes that fixes the cause.
         previous: The values before the releases that introduce the cause. Without them, the cause is *latent*: it is
             present from the start, and the spec's faults expose it.
-        innocent: The values before releases that neither cause nor fix the incident. A drill deploys some of them.
+        innocent: The cause's own innocent releases, which can identify it. `AllCauses.innocent` replaces them, except
+            in a script with `rollback`. Editing this list changes what such a script rolls back.
         evidence_rules (key `evidence`): The records that show this cause. The original cause adds those of `[drill]`.
         detail: How to find the answer to the detail question, if that differs for this cause.
         impact: How to count the impact, if that differs for this cause. The trainee sees its unit.
@@ -146,6 +153,7 @@ class Cause(SpecTable, frozen=True, kw_only=True):
 
     name: str
     diagnosis: str = ""
+    formerly: tuple[str, ...] = ()
     base: Literal["broken", "fixed"] = "broken"
     settings: tuple[str, ...] = ()
     fix: tuple[str, ...]
@@ -170,6 +178,7 @@ class AllCauses(SpecTable, frozen=True, kw_only=True):
         action_items (key `action_item`): The follow-up work besides a cause's `remedy`; by default, the items of
             `[drill]` that have no `settings`.
         omitted_diagnoses: The ids of wrong diagnoses that are too close to one of the causes to be offered.
+        innocent: The values before releases that neither cause nor fix the incident. The seed selects some of them.
     """
 
     alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
@@ -177,6 +186,7 @@ class AllCauses(SpecTable, frozen=True, kw_only=True):
     detail: DetailQuestion | None = None
     action_items: tuple[ActionItem, ...] = msgspec.field(default=(), name="action_item")
     omitted_diagnoses: tuple[str, ...] = ()
+    innocent: tuple[str, ...] = ()
 
 
 class DrillSpec(SpecTable, frozen=True, kw_only=True):
@@ -366,5 +376,7 @@ def impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> I
     yield from empty_text_errors(f"{key}.many", impact.many)
     if impact.expression:
         yield from expression_errors(f"{key}.is", impact.expression, processes)
+    if impact.per_batch and not impact.distinct:
+        yield f"{key}.per_batch: applies only with `distinct`; add that key or remove this one"
     if sum(map(bool, (impact.rule, impact.oracle_metric, impact.expression))) > 1:
         yield f"{key}: choose one way to count: `rule`, `oracle_metric`, or `expression`"

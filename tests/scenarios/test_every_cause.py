@@ -17,7 +17,7 @@ from scenarios.drill.engine.incident_driver import spec_sections_omitted_in_base
 from scenarios.drill.scoring.ground_truth import matches_detail
 from scenarios.drill.scoring.truth_resolver import TruthResolver, find_ground_truth
 from scenarios.records import Records
-from scenarios.spec.causes import cause_names, parse_assignments, spec_for_cause
+from scenarios.spec.causes import cause_names, list_shared_innocent, parse_assignments, spec_for_cause
 from scenarios.verdict.metrics import replay_alerts
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
@@ -49,6 +49,13 @@ def run(real_runs, spec, changes=(), without=()):
     return real_runs.outcome(spec.slug, variant, tuple(f"{key}={value}" for key, value in overrides.items()), without)
 
 
+def list_innocent_sets(spec):
+    """Return the cause's own innocent releases, and the shared ones unless they are among those."""
+    cause = spec.drill.active_cause
+    shared = list_shared_innocent(spec, cause)
+    return [cause.innocent] if {*shared} <= {*cause.innocent} else [cause.innocent, shared]
+
+
 def has_no_violations(outcome):
     return outcome.verdict == "PASS" or (outcome.verdict == "VACUOUS" and not outcome.violations.count)
 
@@ -76,6 +83,7 @@ def test_cause_fails_with_evidence_impact_and_details(card, name, real_runs):
     assert outcome.verdict == "FAIL"
     truth = find_ground_truth(spec, outcome)
     assert truth.impact
+    assert (truth.impact_span_s is None) == (spec.drill.impact.dated_by == "batch")
     assert truth.examples
     assert bool(truth.details) == (spec.drill.detail.answer_kind != "release")
     assert all(matches_detail(detail, truth.details) for detail in truth.details)
@@ -116,11 +124,13 @@ def test_fix_serves_enough_requests_for_a_clean_batch(card, name, real_runs):
 def test_service_is_healthy_before_the_releases(card, name, real_runs):
     spec = spec_for_cause(card, name)
     cause = spec.drill.active_cause
-    outcome = run(real_runs, spec, (*cause.previous, *cause.innocent), spec_sections_omitted_in_baseline(spec))
-    assert has_no_violations(outcome), outcome.violations.by_rule
+    for innocent in list_innocent_sets(spec):
+        outcome = run(real_runs, spec, (*cause.previous, *innocent), spec_sections_omitted_in_baseline(spec))
+        assert has_no_violations(outcome), outcome.violations.by_rule
 
 
 @each_cause
 def test_rolling_back_the_innocent_releases_does_not_help(card, name, real_runs):
     spec = spec_for_cause(card, name)
-    assert run(real_runs, spec, spec.drill.active_cause.innocent).verdict == "FAIL"
+    for innocent in list_innocent_sets(spec):
+        assert run(real_runs, spec, innocent).verdict == "FAIL"

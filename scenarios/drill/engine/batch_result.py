@@ -23,6 +23,7 @@ class BatchResult(msgspec.Struct, frozen=True):
         truth: The facts that the trainee's answers are scored against. They stay hidden until the drill ends.
         host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
         scale: The time scale of the run; 0 if an earlier release saved the drill.
+        began_ns: `began_s` on the clock of the run's records, the first of which can be seconds later; 0 if unknown.
     """
 
     number: int
@@ -38,6 +39,7 @@ class BatchResult(msgspec.Struct, frozen=True):
     host_overloaded: bool = msgspec.field(default=False, name="busy")
     truth: GroundTruth = GroundTruth()
     scale: float = 0.0
+    began_ns: int = 0
 
     @property
     def clean(self) -> bool:

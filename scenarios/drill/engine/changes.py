@@ -62,6 +62,13 @@ def list_changes(
     return tuple(sorted(changes, key=lambda change: change.at_s))
 
 
+def hide_unlisted_releases(changes: Sequence[Change], settings: Sequence[str]) -> tuple[Change, ...]:
+    """Drop the releases of `settings`."""
+    return tuple(
+        change for change in changes if change.author != "release" or setting_name(change.text) not in settings
+    )
+
+
 def hide_original_values(changes: Sequence[Change]) -> Iterator[Change]:
     """Drop the old value from the trainee's first change of a setting, unless a release has already shown it.
 

@@ -12,6 +12,8 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.effects import is_measured_fix, read_shipped
@@ -33,7 +35,7 @@ from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.servers.definition import ServerDrill, plan_server_drill
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.trainee.actions import SERVER_FAMILY, DrillAction, is_v1_script
+from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb, is_v1_script
 from scenarios.drill.trainee.console import Console
 from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
 from scenarios.spec.model import IncidentSpec
@@ -64,6 +66,22 @@ def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> P
     helpful = measured.helpful_changes if measured is not None else ()
     others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
     return plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
+
+
+def adapt_plan_to_script(spec: IncidentSpec, plan: Plan, script: tuple[DrillAction, ...]) -> Plan:
+    """Return the plan with the releases that the script's `rollback` commands refer to.
+
+    Earlier versions of faultline listed every trigger, and the cause's own innocent releases. A script keeps those,
+    unless it names a release that is not among them.
+    """
+    named = {action.argument for action in script if action.verb == Verb.ROLLBACK}
+    if not named or not spec.drill.all_causes.innocent or not plan.cause:
+        return plan
+    former = plan_incident_drill(spec, (), plan.seed, plan.level, share_decoys=False)
+    known = {LATEST_RELEASE, *former.trigger_release_ids, *(plan.release_id(decoy.change) for decoy in former.decoys)}
+    if not named <= known:
+        return plan
+    return replace(plan, decoys=former.decoys, unlisted_settings=())
 
 
 def create_session(

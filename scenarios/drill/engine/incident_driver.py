@@ -90,6 +90,7 @@ class IncidentDriver:
         self._session: RunSession | None = None
         self._observer = RunObserver(spec)
         self._run_dir = ""  # of the latest run
+        self._batch_began_ns = 0
         self._now_ns = 0  # the latest clock reading that a run reported
         self._is_workload_running = False
         self._awaiting_restart = set[str]()
@@ -128,10 +129,12 @@ class IncidentDriver:
         return self._monitor.states
 
     def observe(self, *, is_running: bool = False) -> BatchObservation:
-        return self._observer.snapshot(self._now_ns if is_running else 0)
+        return replace(self._observer.snapshot(self._now_ns if is_running else 0), setup_ns=self._batch_began_ns)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
-        return replace(observe_run(Path(batch.run_dir), self._spec), setup_s=batch.began_s, scale=batch.scale)
+        observation = observe_run(Path(batch.run_dir), self._spec)
+        setup_ns = batch.began_ns or observation.setup_ns
+        return replace(observation, setup_ns=setup_ns, setup_s=batch.began_s, scale=batch.scale)
 
     # ---- settings
 
@@ -175,6 +178,7 @@ class IncidentDriver:
             self._evidence_files(outcome),
             share,
             truth=truth,
+            began_ns=self._batch_began_ns,
         )
 
     def _announce_problems(self, batch: Batch, problems: Iterable[str]) -> None:
@@ -196,7 +200,7 @@ class IncidentDriver:
 
     def _find_ground_truth(self, outcome: Outcome) -> GroundTruth:
         """Return the facts against which an affected batch is scored."""
-        truth = find_ground_truth(self._spec, outcome)
+        truth = find_ground_truth(self._spec, outcome, self._batch_began_ns)
         detail = self._spec.drill.detail
         if detail is not None and detail.answer_kind == "release":
             # The trainee is asked which release (setting change) caused the incident. Only the plan has that answer.
@@ -256,6 +260,7 @@ class IncidentDriver:
     async def _run_incident(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
         """Run the incident once. If `monitored` is false, the trainee sees none of its records or alerts."""
         self._journal.batch_began_monotonic_s = time.monotonic()
+        self._batch_began_ns = time.monotonic_ns()
         self._monitor.reset()
         self._observer = RunObserver(self._spec)
         self._awaiting_restart.clear()

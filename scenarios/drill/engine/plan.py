@@ -16,7 +16,13 @@ import msgspec
 from msgspec.structs import force_setattr, replace
 
 from scenarios.drill.engine.choices import Choice, pick_cause_choices, pick_incident_choices
-from scenarios.drill.engine.releases import Decoy, list_trigger_settings, plan_cause_decoys, plan_decoys
+from scenarios.drill.engine.releases import (
+    Decoy,
+    list_trigger_settings,
+    plan_cause_decoys,
+    plan_decoys,
+    plan_shared_releases,
+)
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.spec.model import IncidentSpec, SettingSpec
 
@@ -62,6 +68,7 @@ class Plan(msgspec.Struct, frozen=True):
             keep the drill scripts of those versions working.
         trigger_release_ids: The ids of the triggers; empty if an injected fault causes the incident.
         cause: The name of the cause (see `scenarios.spec.causes`); empty if the drill does not vary its cause.
+        unlisted_settings: The names of the settings whose triggers the change log omits.
     """
 
     slug: str
@@ -76,6 +83,7 @@ class Plan(msgspec.Struct, frozen=True):
     former_choices: tuple[Choice, ...] = ()
     trigger_release_ids: tuple[str, ...] = msgspec.field(default=(), name="trigger_releases")
     cause: str = ""
+    unlisted_settings: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if not self.choices:  # saved before root causes had ids: the stored text serves as the id
@@ -107,6 +115,8 @@ def plan_incident_drill(
     batches: int = 0,
     harmless: Sequence[SettingChange] = (),
     helpful: Sequence[SettingChange] = (),
+    *,
+    share_decoys: bool = True,
 ) -> Plan:
     """Plan a drill of the incident `spec`.
 
@@ -116,18 +126,24 @@ def plan_incident_drill(
         harmless: The setting changes that may serve as decoys.
         helpful: The setting changes that were measured to reduce the impact. A release is a trigger if rolling it back
             is one of these changes.
+        share_decoys: Whether to prefer the innocent releases of all causes to the cause's own.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)
     difficulty = LEVELS[level]
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
+    decoys: Iterable[Decoy]
+    unlisted: tuple[str, ...] = ()
     if (cause := spec.drill.active_cause) is None:
         choices, former_choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
         decoys = plan_decoys(spec, harmless, baseline_batches, difficulty.max_decoys, rng)
     else:
         choices, former_choices = pick_cause_choices(spec, others, difficulty.choice_count, rng)
-        decoys = plan_cause_decoys(spec, cause, baseline_batches, difficulty.max_decoys, rng)
+        if share_decoys and spec.drill.all_causes.innocent:
+            decoys, unlisted = plan_shared_releases(spec, cause, baseline_batches, difficulty.max_decoys, rng)
+        else:
+            decoys = plan_cause_decoys(spec, cause, baseline_batches, difficulty.max_decoys, rng)
     root_cause = spec.drill.root_cause
     plan = Plan(
         spec.slug,
@@ -141,5 +157,6 @@ def plan_incident_drill(
         root_cause.id,
         former_choices,
         cause=spec.drill.cause_name,
+        unlisted_settings=unlisted,
     )
     return replace(plan, trigger_release_ids=tuple(map(plan.release_id, list_trigger_settings(spec, helpful))))

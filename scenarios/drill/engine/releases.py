@@ -3,7 +3,7 @@
 There are two kinds of release:
 
 - A *trigger* causes the incident. It changes a setting to its broken value. If an injected fault exposes a latent
-  cause, there is no trigger.
+  cause, there is no trigger. An *unlisted* trigger bypassed the release process, so the change log omits it.
 - A *decoy* is a change that is known from measurements to be harmless. Decoys teach the trainee that a recent change
   is not necessarily the cause.
 """
@@ -17,13 +17,16 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
-from scenarios.spec.causes import parse_assignments
+from scenarios.spec.causes import list_shared_innocent, parse_assignments
 from scenarios.spec.drill import Cause
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 
 _STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
 _DECOY_AT_ONSET_PROBABILITY = 0.75  # how often a cause's decoy starts in the same batch as the incident
+# How often a drill lists a release of a setting that is part of one of the service's causes. The values of such a
+# release tell the trainee something about the cause, so it must often be missing.
+_SUSPECT_RELEASE_PROBABILITY = 0.3
 
 
 class Decoy(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -86,19 +89,47 @@ def plan_decoys(
             yield Decoy(rng.randint(first, baseline_batch_count + 1), change)
 
 
+def plan_shared_releases(
+    spec: IncidentSpec, cause: Cause, baseline_batch_count: int, count: int, rng: random.Random
+) -> tuple[list[Decoy], tuple[str, ...]]:
+    """Return decoys from the innocent releases that all causes share, and the settings of the unlisted triggers.
+
+    `rng` selects the settings in the change log and their batches, whatever the cause. A *suspect* setting is part of
+    some cause, so its release can be that cause's trigger, and a similar decoy under the siblings. Up to `count + 1`
+    other settings are released too.
+    """
+    onset = baseline_batch_count + 1
+    suspects = sorted({setting_name(change) for one in spec.drill.causes for change in (*one.fix, *one.previous)})
+    listed = {name: onset for name in suspects if rng.random() < _SUSPECT_RELEASE_PROBABILITY}
+    others = [name for name in parse_assignments(spec.drill.all_causes.innocent) if name not in suspects]
+    listed.update(_schedule_sample(others, onset, count, rng))
+
+    current = spec.variant_settings("broken")
+    innocent = parse_assignments(list_shared_innocent(spec, cause))
+    decoys = [Decoy(listed[name], f"{name}={current[name]}", innocent[name]) for name in innocent if name in listed]
+    if spec.drill.detail is not None and spec.drill.detail.answer_kind == "release":
+        return decoys, ()  # the trainee must be able to name the trigger
+    return decoys, tuple(name for name in parse_assignments(cause.previous) if name not in listed)
+
+
 def plan_cause_decoys(
     spec: IncidentSpec, cause: Cause, baseline_batch_count: int, count: int, rng: random.Random
 ) -> Iterator[Decoy]:
-    """Yield `count` or one more of the cause's innocent releases, or all of them if it has fewer; at least one.
+    """Yield decoys from the cause's own innocent releases."""
+    current = spec.variant_settings("broken")
+    previous = parse_assignments(cause.innocent)
+    for name, batch in _schedule_sample(list(previous), baseline_batch_count + 1, count, rng):
+        yield Decoy(batch, f"{name}={current[name]}", previous[name])
+
+
+def _schedule_sample(names: Sequence[str], onset: int, count: int, rng: random.Random) -> Iterator[tuple[str, int]]:
+    """Pick `count` or one more of the settings, and at least one. Yield each with the batch in which it is released.
 
     Most of them start with the incident, like a trigger, so the time of a release does not show whether it is one.
     """
-    current = spec.variant_settings("broken")
-    onset = baseline_batch_count + 1
-    sample_size = min(max(1, count + rng.randint(0, 1)), len(cause.innocent))
-    for name, previous in parse_assignments(rng.sample(cause.innocent, sample_size)).items():
-        batch = onset if rng.random() < _DECOY_AT_ONSET_PROBABILITY else rng.randint(2, onset - 1)
-        yield Decoy(batch, f"{name}={current[name]}", previous)
+    sample_size = min(max(1, count + rng.randint(0, 1)), len(names))
+    for name in rng.sample(names, sample_size):
+        yield name, onset if rng.random() < _DECOY_AT_ONSET_PROBABILITY else rng.randint(2, onset - 1)
 
 
 def are_compatible(spec: IncidentSpec, changes: Iterable[SettingChange]) -> bool:

@@ -478,9 +478,10 @@ class DrillSession:
         if not self._plan.cause:
             return settings
         journal = self._journal
+        changed = {name for batch in journal.batches for name in settings if batch.settings[name] != settings[name]}
+        changed -= {*self._plan.unlisted_settings}
         mitigations = (record.action for record in journal.actions if record.action.verb == Verb.MITIGATE)
-        changed = {setting_name(action.argument) for action in mitigations}
-        changed |= {name for batch in journal.batches for name in settings if batch.settings[name] != settings[name]}
+        changed |= {setting_name(action.argument) for action in mitigations}
         return {name: value if name in changed else "" for name, value in settings.items()}
 
     @property

@@ -25,7 +25,7 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 5  # the latest version of the file format; see `format_for`
+FORMAT = 5  # the version of the file format in which every drill is saved
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -103,11 +103,6 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
 class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
-
-
-def format_for(log: DrillLog) -> int:
-    """Return the version in which to save a drill. Only a server drill needs 5, which older releases cannot score."""
-    return 4 if log.servers is None else FORMAT
 
 
 def write(path: Path, drill: SavedDrill) -> None:

@@ -87,6 +87,8 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
         details: The correct answers to the drill's question, such as node names or release ids.
         impact: The customer impact in the incident's own unit, such as orders charged twice; None if it has no unit.
         impact_items: The distinct items that `impact` counts, such as order IDs, up to `IMPACT_ITEMS_MAX`.
+        impact_span_s: The times of the first and the last record of the impact, in seconds since the batch started;
+            None if the records do not date the impact.
     """
 
     evidence: dict[str, tuple[int, ...]] = {}
@@ -96,6 +98,7 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     examples: tuple[EvidenceExample, ...] = ()
     side_effects: tuple[SideEffect, ...] = ()
     impact_items: tuple[str, ...] = ()
+    impact_span_s: tuple[float, float] | None = None
 
     @property
     def side_effect_count(self) -> int:

@@ -80,7 +80,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         )
         if unit is not None and all(batch.truth.impact is not None for batch in batches if batch.violations):
             source = ImpactSource.MEASURED if unit.expression or unit.oracle_metric else ImpactSource.DERIVED
-            return cls(unit.one, unit.many, source, work, bool(unit.distinct))
+            return cls(unit.one, unit.many, source, work, bool(unit.distinct) and not unit.per_batch)
         if slug == LAB:
             return cls("second with an alert firing", "seconds with an alert firing")
         return cls(work_noun=work)

@@ -37,15 +37,16 @@ from scenarios.verdict.term_evaluators import SourceRecord, matches_source, wrap
 LinePosition = tuple[str, int]  # a log file such as "ledger/payd", and a line number
 
 
-def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
+def find_ground_truth(spec: IncidentSpec, outcome: Outcome, began_ns: int = 0) -> GroundTruth:
     """Return the ground truth of a finished run. It is empty if the verdict is ERROR or the records are damaged.
 
-    This reads all of the run's records, so call it in a thread.
+    This reads all of the run's records, so call it in a thread. Times count from `began_ns`, the start of the batch,
+    or else from the run's first record.
     """
     if outcome.verdict == "ERROR":
         return GroundTruth()
     try:
-        return TruthResolver(spec, outcome).resolve()
+        return TruthResolver(spec, outcome, began_ns).resolve()
     except RecordsDamaged:
         return GroundTruth()
 
@@ -53,11 +54,12 @@ def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
 class TruthResolver:
     """Computes the ground truth of one run."""
 
-    def __init__(self, spec: IncidentSpec, outcome: Outcome) -> None:
+    def __init__(self, spec: IncidentSpec, outcome: Outcome, began_ns: int = 0) -> None:
         self._spec = spec
         self._outcome = outcome
         self._records = Records(Path(outcome.run_dir))
         self._observation = observe_run(Path(outcome.run_dir), spec)
+        self._began_ns = began_ns or self._observation.setup_ns
         self._lines = self._read_visible_lines()
         self._violations = self._read_all_violations()
         self._periods = read_fault_periods(spec.faults, self._records)
@@ -96,8 +98,9 @@ class TruthResolver:
             evidence=_group_by_file(evidence),
             details=() if drill.detail is None else self._add_raft_node_ids(self._answer_detail_question(drill.detail)),
             impact=None if drill.impact is None else self._count_impact(drill.impact),
-            impact_items=() if drill.impact is None else self._list_impact_items(drill.impact)[:IMPACT_ITEMS_MAX],
-            faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
+            impact_items=self._list_recurring_items(),
+            impact_span_s=self._find_impact_span_s(),
+            faults=tuple(describe_faults(self._periods, self._records, self._began_ns)),
             examples=distinct_examples(
                 self._choose_example(rule, lines) for rule, lines in selected if lines and rule.shows
             ),
@@ -257,6 +260,32 @@ class TruthResolver:
             return round(factor * value)
         counted = self._list_impact_items(unit) if unit.distinct else self._violations_of_kind(unit.rule)
         return round(factor * len(counted))
+
+    def _find_impact_span_s(self) -> tuple[float, float] | None:
+        times_s = [round((at_ns - self._began_ns) / 1e9, 3) for at_ns in self._list_impact_times_ns()]
+        return (min(times_s), max(times_s)) if times_s else None
+
+    def _list_impact_times_ns(self) -> list[int]:
+        """Return the times of the records that the impact unit counts, or else those of the violations."""
+        unit = self._spec.drill.impact or ImpactUnit(one="violation", many="violations")
+        if unit.dated_by == "batch":
+            return []
+        terms = parse_terms(unit.expression) if unit.expression else ()
+        if len(terms) == 1 and terms[0].function == "count":
+            source = terms[0].source
+            if counted := [record.at_ns for record in self._lines.values() if matches_source(source, record)]:
+                return counted
+        violations = self._violations_of_kind(unit.rule) or self._violations
+        cited_times = (
+            [self._lines[line].at_ns for line in _parse_citations([violation]) if line in self._lines]
+            for violation in violations
+        )
+        return [min(times) if unit.dated_by == "first_record" else max(times) for times in cited_times if times]
+
+    def _list_recurring_items(self) -> tuple[str, ...]:
+        """Return the affected items that another batch can affect too."""
+        unit = self._spec.drill.impact
+        return () if unit is None or unit.per_batch else self._list_impact_items(unit)[:IMPACT_ITEMS_MAX]
 
     def _list_impact_items(self, unit: ImpactUnit) -> tuple[str, ...]:
         if not unit.distinct or unit.expression or unit.oracle_metric:

@@ -18,7 +18,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, current_pins, last_action
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.changes import hide_original_values, list_changes
+from scenarios.drill.engine.changes import hide_original_values, hide_unlisted_releases, list_changes
 from scenarios.drill.engine.driver import DeferredEffect, Driver, Servers
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Plan
@@ -91,6 +91,7 @@ class Console:
         if journal.is_batch_running and journal.batch_began_monotonic_s:
             running = round(journal.batch_offset_s, 3), self._driver.settings
         changes = list_changes(journal.batches, journal.actions, running)
+        changes = hide_unlisted_releases(changes, self._plan.unlisted_settings)
         return tuple(hide_original_values(changes)) if self._plan.cause else changes
 
     @property

@@ -145,7 +145,7 @@ def test_resumed_drill_finds_the_baseline_of_a_renamed_alert(slug, released_name
 
 def test_spec_with_right_and_wrong_keys_is_playable():
     spec = spec_of(SLUG)
-    del spec["drill"]["diagnosis"], spec["drill"]["cause"]
+    del spec["drill"]["diagnosis"], spec["drill"]["cause"], spec["drill"]["all_causes"]
     spec["drill"] |= {
         "right": "a paused holder",
         "wrong": ["a retry (one worker)", "a failover: no change of role", "bad luck"],

@@ -14,7 +14,7 @@ WRONG = {"id": "retry", "text": "Client retry", "why_not": "there are two worker
 
 def card_with(**drill):
     spec = spec_of("stale-lock-holder")
-    del spec["drill"]["cause"]  # the causes refer to the diagnoses that are replaced here
+    del spec["drill"]["cause"], spec["drill"]["all_causes"]  # they refer to the diagnoses that are replaced here
     spec["drill"] |= drill
     return card_from(spec)
 

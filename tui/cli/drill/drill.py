@@ -91,19 +91,19 @@ A service processes a batch of requests every 20 s (30 s at level 1, 15 s at lev
 and set the baseline. The incident then affects every batch until you mitigate it.
 
 In a terminal you respond from the on-call console (or a text prompt, with --lines). To automate the response, use
---script:
+--script. This example is for the incident that `faultline new` creates:
 
 \b
-  at 6 ack                        acknowledge, 6 s after the page
-  at 10 severity 2                set the severity, from 1 (highest) to 3
-  at 15 update Investigating      post a status update
-  at 18 answer 10                 answer a stakeholder (levels 2, 3)
-  at 19 rollback latest           roll back a release
-  at 20 pin ledger/payd charged   pin the latest line with this phrase
-  at 25 diagnose expired_lock     root cause: ID, letter or unique phrase
-  at 26 detail w1                 answer the detail question (levels 2, 3)
-  at 30 mitigate fencing on       change a setting
-  batch 9 resolve                 resolve when batch 9 starts
+  at 6 ack                            acknowledge, 6 s after the page
+  at 10 severity 2                    set the severity: 1 (highest) to 3
+  at 15 update Investigating          post a status update
+  at 18 answer 8                      answer a stakeholder (levels 2, 3)
+  at 19 rollback latest               roll back a release, if there is one
+  at 20 pin trace/checkout retry      pin the latest line with this phrase
+  at 25 diagnose retry_after_timeout  root cause: ID, letter or phrase
+  at 26 detail cart-6204              give the detail (levels 2, 3)
+  at 30 mitigate idempotency_keys on  change a setting
+  batch 9 resolve                     resolve when batch 9 starts
 
 With --json, the console still opens on your terminal, and standard output receives only the result.
 
@@ -183,7 +183,7 @@ def command(
     that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
     incident's name or number, or the path of its directory.
     """
-    from scenarios.drill.engine.factory import plan_drill
+    from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
     from scenarios.drill.servers.definition import build_spec
     from scenarios.run.runner import choose_seed
@@ -239,6 +239,8 @@ def command(
     runs_path = ensure_runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
     actions = _read_actions(script, spec, plan) if script else ()
+    if resumed is None:
+        plan = adapt_plan_to_script(spec, plan, actions)
     urls: dict[str, tuple[str, ...]] = {}
     if slug:
         urls, scale = probe_backends(backends, spec, map(spec.variant_settings, ("broken", "canonical")), scale)

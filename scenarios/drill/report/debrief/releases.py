@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from scenarios.drill.engine.changes import list_changes
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.engine.plan import Plan
+from scenarios.drill.engine.setting_change import SettingChange, setting_name
 from scenarios.drill.trainee.observations import Change
 
 
@@ -62,12 +63,24 @@ def format_release(log: DrillLog, release: ReleaseEvent) -> str:
     if log.rules_version == 1:
         # Drills under version 1 of the scoring rules have no release IDs.
         return f"release: {', '.join(release.settings)}"
-    names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
+    names = ", ".join(_label_release(log.plan, setting) for setting in release.settings)
     # From version 3 on, the console shows when a release was deployed, which is before the event.
     verb = " took effect" if log.rules_version >= 3 else ""
     return f"{'release' if len(release.settings) == 1 else 'releases'} {names}{verb}"
 
 
+def _label_release(plan: Plan, change: SettingChange) -> str:
+    note = " (not listed in CHANGES)" if setting_name(change) in plan.unlisted_settings else ""
+    return f"{plan.release_id(change)}: {change}{note}"
+
+
 def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
     """Format the event like `format_release`, and add its role in the incident."""
+    earlier = [
+        f"{setting_name(decoy.change)}={decoy.previous}"
+        for decoy in log.plan.decoys
+        if decoy.previous and decoy.change in release.settings
+    ]
+    if earlier:  # such a release can look guilty, for example by disabling a check
+        return f"{format_release(log, release)} (not the cause: the service also fails with {', '.join(earlier)})"
     return format_release(log, release) + _ROLE_NOTES[release.role]

@@ -12,6 +12,7 @@ from functools import partial
 from cluster.text.escaping import escape_markdown, markdown_code
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord, current_pins, last_action, last_diagnosis
+from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
 from scenarios.drill.report.debrief.observed_effects import group_changes
@@ -20,7 +21,7 @@ from scenarios.drill.report.debrief.score_breakdown import explain_incomparabili
 from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales, list_distinct_alerts
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
-from scenarios.drill.report.postmortem.facts import IncidentFacts
+from scenarios.drill.report.postmortem.facts import IncidentFacts, recorded_impact_s
 from scenarios.drill.report.postmortem.phrases import as_sentence, capitalize, format_batches
 from scenarios.drill.report.postmortem.timeline import describe_alert, describe_change, list_events
 from scenarios.drill.report.saved_drill import SavedDrill
@@ -162,7 +163,7 @@ def _summarize_impact(facts: IncidentFacts) -> str:
         if facts.clean_batches_with_impact:
             return f"The service {facts.meter.describe_clean(facts.clean_batches_with_impact)}."
         return "No customer impact was measured."
-    period = format_duration(facts.impact_duration_s)
+    period = _format_period(facts.impact_duration_s)
     text = f"Impact: {facts.meter.describe(facts.impacted_batches)}, within a period of {period}."
     return f"{text} This excludes {runs} without a valid result." if facts.unmeasured_batches else text
 
@@ -198,14 +199,10 @@ def _format_time_from_page(facts: IncidentFacts, at_s: float) -> str:
 def _impact_section(facts: IncidentFacts) -> Iterator[str]:
     items = []
     if impacted := facts.impacted_batches:
-        began = facts.format_time(impacted[0].began_s)
-        ended = facts.format_time(impacted[-1].ended_s)
         measured = format_count(len(facts.log.valid_affected_batches), "scored batch", "scored batches")
-        ongoing = ", and still ongoing when the drill ended" if facts.is_ongoing else ""
-        at_least = "at least " if facts.unmeasured_batches else ""
         items += [
             f"Total: {facts.meter.describe(impacted)}",
-            f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
+            f"Duration: {_describe_impact_duration(facts)}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
         if (summed := sum(facts.meter.count([batch]) for batch in impacted)) > facts.meter.count(impacted):
@@ -233,6 +230,19 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
     if facts.spec.report.goal:
         items.append(f"Service objective: {facts.spec.report.goal}")
     yield _format_bullets(map(escape_markdown, items))
+
+
+def _describe_impact_duration(facts: IncidentFacts) -> str:
+    began, ended = map(facts.format_time, facts.impact_period_s)
+    duration_s = facts.impact_duration_s
+    duration = f"at least {format_duration(duration_s)}" if facts.unmeasured_batches else _format_period(duration_s)
+    basis = "first to last record of the impact" if facts.is_impact_period_recorded else "measured in whole batches"
+    ongoing = ", and still ongoing when the drill ended" if facts.is_ongoing else ""
+    return f"{duration}, from {began} to {ended} ({basis}){ongoing}"
+
+
+def _format_period(whole_seconds: int) -> str:
+    return format_duration(whole_seconds) if whole_seconds else "less than 1 s"
 
 
 def _trigger_section(facts: IncidentFacts) -> Iterator[str]:
@@ -306,14 +316,25 @@ def _detection_section(facts: IncidentFacts) -> Iterator[str]:
         return
     first, *later = list_distinct_alerts(facts.log)
     items = [describe_alert(facts.log, first)]
-    for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
-        delay_s = -facts.seconds_from_page(onset.began_s)
-        delay = f"{format_duration(abs(delay_s))} {'after' if delay_s >= 0 else 'before'}"
-        which = "an affected batch with no valid result" if onset.invalid else "the first batch with customer impact"
-        items.append(f"Time to detect: {delay} the start of {which} (batch {onset.number})")
+    onset = next((batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)), None)
+    if onset is not None:
+        items.append(f"Time to detect: {_describe_detection_delay(facts, onset)} (batch {onset.number})")
     if others := dict.fromkeys(alert.name for alert in later if alert.name != first.name):
         items.append(f"Further alerts: {', '.join(others)}")
     yield _format_bullets(map(escape_markdown, items))
+
+
+def _describe_detection_delay(facts: IncidentFacts, onset: BatchResult) -> str:
+    """Describe when the first alert fired, relative to the impact in the batch `onset`."""
+    if recorded := recorded_impact_s(onset):
+        began_s, _ = recorded
+        event = "the first record of customer impact" + (", in a run with no valid result" if onset.invalid else "")
+    else:
+        began_s = onset.began_s
+        which = "an affected batch with no valid result" if onset.invalid else "the first batch with customer impact"
+        event = f"the start of {which}"
+    delay_s = -facts.seconds_from_page(began_s)
+    return f"{_format_period(abs(delay_s))} {'after' if delay_s >= 0 else 'before'} {event}"
 
 
 # ---- the response

@@ -30,6 +30,14 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 
 
+def recorded_impact_s(batch: BatchResult) -> tuple[float, float] | None:
+    """Return when a batch's impact began and ended on the drill's clock, or None if its records do not say."""
+    if batch.truth.impact_span_s is None:
+        return None
+    first_s, last_s = batch.truth.impact_span_s
+    return batch.began_s + first_s, batch.began_s + last_s
+
+
 class IncidentFacts:
     """The facts of one saved drill. Times are seconds since the drill started.
 
@@ -91,11 +99,24 @@ class IncidentFacts:
         return next((record for record in self.log.actions if record.action.verb == verb), None)
 
     @property
+    def impact_period_s(self) -> tuple[float, float]:
+        """When the impact began and ended. Requires some impact."""
+        first = self.impacted_batches[0]
+        last = self.impacted_batches[-1]
+        began_s, _ = recorded_impact_s(first) or (first.began_s, first.ended_s)
+        _, ended_s = recorded_impact_s(last) or (last.began_s, last.ended_s)
+        return began_s, ended_s
+
+    @property
+    def is_impact_period_recorded(self) -> bool:
+        """Whether both ends of `impact_period_s` are the times of records, and not the boundaries of batches."""
+        return all(map(recorded_impact_s, (self.impacted_batches[0], self.impacted_batches[-1])))
+
+    @property
     def impact_duration_s(self) -> int:
-        """The time from the start of the first impacted batch to the end of the last. Requires some impact."""
-        return self.seconds_from_page(self.impacted_batches[-1].ended_s) - self.seconds_from_page(
-            self.impacted_batches[0].began_s
-        )
+        """The length of `impact_period_s`, rounded so that it agrees with the formatted times."""
+        began_s, ended_s = self.impact_period_s
+        return self.seconds_from_page(ended_s) - self.seconds_from_page(began_s)
 
     @property
     def clean_batches_with_impact(self) -> list[BatchResult]:

@@ -54,6 +54,9 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     """Return the events in time order. Pins and the responder's summary are included only with `complete`."""
     log = facts.log
     events = [Event(*entry) for entry in (*_release_events(facts), *_batch_events(facts), *_fault_events(facts))]
+    if facts.impacted_batches and facts.is_impact_period_recorded:
+        began_s, ended_s = facts.impact_period_s
+        events += [Event(began_s, "First record of customer impact"), Event(ended_s, "Last record of customer impact")]
     events += [Event(alert.at_s, describe_alert(log, alert)) for alert in list_distinct_alerts(log)]
     events += [Event(at_s, capitalize(text)) for at_s, text in list_scale_changes(log)]
     events += [event for record in log.actions for event in _action_events(facts, record, complete=complete)]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from itertools import combinations
 from types import SimpleNamespace
 
 import pytest
@@ -10,12 +11,14 @@ import pytest
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import create_session, load_drill_spec
+from scenarios.drill.engine.factory import adapt_plan_to_script, create_session, load_drill_spec
 from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
 from scenarios.drill.engine.plan import plan_incident_drill
 from scenarios.drill.engine.releases import planned_settings
 from scenarios.drill.engine.selection import find_seed, pick_cause
+from scenarios.drill.trainee.actions import DrillAction, Verb, select_choice
 from scenarios.spec.causes import cause_names, parse_assignments, spec_for_cause
+from tests.scenarios.drill.evaluation.strategies import list_releases
 from tests.scenarios.drill.test_shipped_drills import TEXT_CHARS_MAX
 from tui.cli.drill.choice import choose_incident
 from tui.cli.drill.join import find_invited_cause
@@ -78,7 +81,7 @@ def test_releases_lead_from_the_previous_values_to_the_cause(spec):
         )
         assert last == derived.variant_settings("broken")
         old = {f"{name}={value}" for name, value in first.items() if value != last[name]}
-        assert {*cause.previous} <= old <= {*cause.previous, *cause.innocent}
+        assert {*cause.previous} <= old <= {*cause.previous, *spec.drill.all_causes.innocent}
         assert len(old) == len(cause.previous) + len(planned.decoys)
         assert planned.trigger_release_ids == tuple(map(planned.release_id, parse_assignments(cause.previous)))
 
@@ -89,9 +92,60 @@ def test_most_releases_at_the_start_of_an_incident_are_innocent():
         for seed in range(5):
             planned = plan(derived, seed)
             onset = next(batch.number for batch in planned.batches if batch.affected)
-            guilty += len(planned.trigger_release_ids)
+            guilty += len(planned.trigger_release_ids) - len(planned.unlisted_settings)
             innocent += sum(decoy.batch == onset for decoy in planned.decoys)
     assert innocent > 2 * guilty > 0
+
+
+@each_spec
+def test_siblings_have_the_same_innocent_releases(spec):
+    for pair in combinations(derive_all(spec), 2):
+        causes = [derived.drill.active_cause for derived in pair]
+        involved = {*parse_assignments(change for cause in causes for change in (*cause.fix, *cause.previous))}
+        if spec.slug == "ot-divergence":
+            involved.add("save")  # its earlier value needs the server topology
+        for seed in range(5):
+            first, second = (plan(derived, seed).decoys for derived in pair)
+            assert parse_assignments(decoy.change for decoy in {*first} ^ {*second}).keys() <= involved
+
+
+def test_same_release_is_guilty_under_one_cause_and_innocent_under_another():
+    guilty, innocent = (
+        load_drill_spec("2pc-in-doubt", 0, name) for name in ("standby_without_log", "in_doubt_transactions")
+    )
+    listed = [list_releases(guilty, plan(guilty, seed)) for seed in range(20)]
+    assert listed == [list_releases(innocent, plan(innocent, seed)) for seed in range(20)]
+    assert {("coord_log", "replicated", "local") in releases for releases in listed} == {True, False}
+
+
+def test_trigger_is_listed_if_the_detail_question_asks_for_it():
+    spec = load_drill_spec("bloom-skips-urls", 0, "filter_cannot_grow")
+    assert not any(plan(spec, seed).unlisted_settings for seed in range(10))
+
+
+@pytest.mark.parametrize("release", ["latest", "rel-40579", "rel-81993"])
+def test_script_with_a_rollback_keeps_the_releases_of_earlier_versions(release):
+    spec = load_drill_spec("one-quorum-stale", 0, "single_replica_reads")
+    current = plan(spec, 26353, 3)
+    adapted = adapt_plan_to_script(spec, current, (DrillAction(Verb.ROLLBACK, release),))
+    assert adapted != current
+    assert [(decoy.batch, decoy.change) for decoy in adapted.decoys] == [(5, "read_repair=off"), (4, "hints=memory")]
+    assert (adapted.trigger_release_ids, adapted.unlisted_settings) == (("rel-40579",), ())
+
+
+def test_script_can_roll_back_any_release_that_the_console_lists():
+    spec = load_drill_spec("stale-lock-holder", 0, "expired_lock")
+    for planned in (plan(spec, seed) for seed in range(10)):
+        assert adapt_plan_to_script(spec, planned, (DrillAction(Verb.ACKNOWLEDGE, ""),)) == planned
+        for decoy in planned.decoys:
+            script = (DrillAction(Verb.ROLLBACK, planned.release_id(decoy.change)),)
+            assert decoy.change in [one.change for one in adapt_plan_to_script(spec, planned, script).decoys]
+
+
+def test_reworded_cause_is_selected_by_its_former_text():
+    planned = plan(load_drill_spec("stale-lock-holder", 0, "expired_lock"), 26353, 3)
+    assert "recheck" not in planned.root_cause
+    assert select_choice("no renewal or recheck", planned.choices, (), scripted=True).id == "expired_lock"
 
 
 def test_seed_picks_each_cause_about_equally_often():

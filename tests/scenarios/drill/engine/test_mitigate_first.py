@@ -10,9 +10,11 @@ from scenarios.catalog import load_incident
 from scenarios.drill.engine.action_records import ActionOutcome
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.questions import Topic
-from scenarios.drill.engine.releases import planned_settings
+from scenarios.drill.engine.releases import Decoy, planned_settings
 from scenarios.drill.engine.selection import SEEDED_SLUGS
+from scenarios.drill.report.debrief.releases import describe_release, list_release_events
 from scenarios.drill.trainee.actions import parse_action, parse_drill_script
 from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
@@ -22,10 +24,10 @@ from tests.scenarios.drill.fakes import FakeSession
 SPEC = load_incident("stale-lock-holder").spec
 
 
-def session_at_onset(slug, cause=""):
+def session_at_onset(slug, cause="", **plan_fields):
     """Return a session whose batches up to the incident's first have run, 20 s apart, and its text prompt."""
     spec = load_drill_spec(slug, 3, cause)
-    plan = plan_drill(spec, 3, 3)
+    plan = replace(plan_drill(spec, 3, 3), **plan_fields)
     session = FakeSession(spec, plan)
     for batch in plan.batches:
         settings = planned_settings(spec, plan.decoys, batch.number, is_affected=batch.affected)
@@ -57,6 +59,21 @@ def test_every_release_can_be_rolled_back(slug):
             prompt.execute(f"rollback {release}")
             assert session.settings[name] == session.batches[0].settings[name]
             assert session.actions[0].description.startswith(f"rollback {release}: {name}=")
+
+
+def test_unlisted_trigger_is_revealed_only_after_the_drill():
+    fields = {"unlisted_settings": ("key",), "decoys": (Decoy(2, "store=same_txn", "separate"),)}
+    session, prompt = session_at_onset("double-refund", "key_per_attempt", **fields)
+    assert [change.text for change in session.releases.values()] == ["store=same_txn"]
+    assert session.visible_settings["key"] == ""
+    prompt.execute("mitigate key order")
+    assert session.visible_settings["key"] == "order"
+    assert "per_attempt" not in "".join(prompt.execute("changes"))
+
+    log = DrillLog(session._plan, tuple(session.batches), (), (), 0, rules_version=3)
+    decoy, trigger = (describe_release(log, release) for release in list_release_events(log))
+    assert decoy.endswith("(not the cause: the service also fails with store=separate)")
+    assert trigger.endswith("key=per_attempt (not listed in CHANGES) took effect (started the incident)")
 
 
 def test_repeated_rollback_goes_further_back_until_no_release_is_left():

@@ -19,7 +19,7 @@ from cluster.core.errors import UsageError
 from scenarios.drill.effects import Measurement, read_shipped
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, answers_to, current_pins, last_diagnosis
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.changes import list_changes
+from scenarios.drill.engine.changes import hide_unlisted_releases, list_changes
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
@@ -115,7 +115,8 @@ class SimulatedTrainee(Trainee):
 
     def _undo_latest_release(self) -> DrillAction:
         current = self.settings
-        for change in reversed(list_changes(self._batches, self._actions)):
+        changes = list_changes(self._batches, self._actions)
+        for change in reversed(hide_unlisted_releases(changes, self.plan.unlisted_settings)):
             name = setting_name(change.text)
             if change.author == "release" and current[name] != change.previous:
                 return DrillAction(Verb.MITIGATE, f"{name}={change.previous}")

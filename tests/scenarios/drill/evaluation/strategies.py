@@ -11,13 +11,17 @@ reveals. The *lazy* strategies know the service and its causes, but not which ca
 from __future__ import annotations
 
 import random
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import cache
 
 from scenarios.catalog import load_incident
 from scenarios.drill.effects import changes_to_fixed_variant, load_minimal_fix
 from scenarios.drill.engine.factory import load_drill_spec
+from scenarios.drill.engine.plan import Plan, plan_incident_drill
 from scenarios.drill.engine.questions import Topic
+from scenarios.drill.engine.releases import planned_settings
 from scenarios.drill.lab.faults import NODES, pick_fault
 from scenarios.drill.trainee.actions import LineId, visible_processes
 from scenarios.spec.causes import cause_names
@@ -26,11 +30,13 @@ from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
 
 Strategy = Callable[[Trainee], Awaitable[None]]
+Releases = frozenset[tuple[str, str, str]]  # each has a setting, its old value and its new value
 
 CHOICE_LETTERS = "ABCDEFGH"
 INVESTIGATION_S = 120
 REPAIR_WAIT_S = 11
 PINNED_LINES_PER_FILE = 20
+EARLIER_SEEDS = range(1_000, 1_100)
 
 
 async def play(strategy: Strategy, trainee: Trainee) -> None:
@@ -122,6 +128,20 @@ async def apply_fixed_variant(trainee: Trainee) -> None:
     _guess(trainee, _pick(trainee, *cause_names(trainee.spec)))
 
 
+async def match_changes(trainee: Trainee) -> None:
+    """Diagnose the cause that most often has this drill's releases. Try the fixes of the causes in that order."""
+    releases = list_releases(trainee.spec, trainee.plan)
+    slug = trainee.spec.slug
+    ranked = sorted(
+        cause_names(trainee.spec), key=lambda name: -_count_releases(slug, name, trainee.plan.level)[releases]
+    )
+    _guess(trainee, ranked[0])
+    for name in ranked:
+        trainee.enter(*(f"mitigate {setting}" for setting in _minimal_fix(load_drill_spec(slug, 0, name))))
+        if await _observe(trainee):
+            return
+
+
 BLIND_STRATEGIES: dict[str, Strategy] = {
     "everything-on": everything_on,
     "top-down": top_down,
@@ -133,12 +153,31 @@ LAZY_STRATEGIES: dict[str, Strategy] = {
     "repeat-debrief": repeat_debrief,
     "roll-back-latest": roll_back_latest,
     "fixed-variant": apply_fixed_variant,
+    "match-changes": match_changes,
 }
 STRATEGIES: dict[str, Strategy] = {**BLIND_STRATEGIES, "investigation": investigation}
 
 
 def _minimal_fix(spec: IncidentSpec) -> tuple[str, ...]:
     return changes_to_fixed_variant(spec) if spec.drill.cause_name else load_minimal_fix(spec.slug)
+
+
+def list_releases(spec: IncidentSpec, plan: Plan) -> Releases:
+    """Return the releases that CHANGES lists at the time of the page."""
+    old, new = (
+        planned_settings(spec, plan.decoys, batch.number, is_affected=batch.affected)
+        for batch in (plan.batches[0], plan.batches[-1])
+    )
+    return frozenset(
+        (name, old[name], new[name]) for name in new if old[name] != new[name] and name not in plan.unlisted_settings
+    )
+
+
+@cache
+def _count_releases(slug: str, cause: str, level: int) -> Counter[Releases]:
+    """Count the lists of releases in earlier drills of a cause."""
+    spec = load_drill_spec(slug, 0, cause)
+    return Counter(list_releases(spec, plan_incident_drill(spec, (), seed, level, 1)) for seed in EARLIER_SEEDS)
 
 
 def _pick(trainee: Trainee, *names: str) -> str:

@@ -39,7 +39,7 @@ def test_blind_strategy_scores_poorly_with_each_seed(name: str, seed: int) -> No
         assert fmean(score_drill(log, spec.drill).total for log, spec in logs) <= mean_max
 
 
-@pytest.mark.parametrize("seeds", slow_except([range(1, 2), range(2, 6)], [range(1, 2)]), ids=str)
+@pytest.mark.parametrize("seeds", slow_except([range(1, 3), range(3, 11)], [range(1, 3)]), ids=str)
 @pytest.mark.parametrize("name", LAZY_STRATEGIES)
 def test_lazy_strategy_averages_at_most_60_on_services_with_several_causes(name: str, seeds: range) -> None:
     assert fmean(map(fmean, score_causes(LAZY_STRATEGIES[name], seeds).values())) <= 60

@@ -56,7 +56,8 @@ RUNS = st.builds(
 
 
 def write_scaled_run(root: Path, run: Run):
-    ledger = [charge(order, "w2", 5) for order in ORDERS] + [charge(order, "w1", 9) for order in sorted(run.duplicated)]
+    ledger = [charge(order, "w2", 5) for order in ORDERS]
+    ledger += [charge(order, "w1", at_s) for at_s, order in enumerate(sorted(run.duplicated), 8)]
     outcome = write_run(
         root, ledger, [fault_line(0, "landed", 4, who=["w1"]), fault_line(0, "ended", 4 + 2 * run.scale)]
     )
@@ -97,9 +98,18 @@ def read_lines(batch: BatchResult, file: str) -> list[dict]:
     return [json.loads(line) for line in Path(batch.run_dir, file).read_text().splitlines()]
 
 
-def charged_twice(*batches: BatchResult) -> set[str]:
+def charged_twice(*batches: BatchResult) -> list[str]:
     charged = ([line["order"] for line in read_lines(batch, "ledger/payd.jsonl")] for batch in batches)
-    return {order for orders in charged for order in orders if orders.count(order) > 1}
+    return [order for orders in charged for order in set(orders) if orders.count(order) > 1]
+
+
+def duplicate_times_s(*batches: BatchResult) -> list[float]:
+    return [
+        batch.began_s + (line["mono_ns"] - read_lines(batch, "phases.jsonl")[0]["mono_ns"]) / S
+        for batch in batches
+        for line in read_lines(batch, "ledger/payd.jsonl")
+        if line["caller"] == "w1"
+    ]
 
 
 def numbers(pattern: str, text: str) -> set[float]:
@@ -139,7 +149,10 @@ def test_figures_agree_with_the_records(tmp_path_factory, runs: list[Run], chang
     assert numbers(r"Not counted: (\d+) runs? without", found["Impact"]) == {len(affected) - len(scored)} - {0}
     if impacted:
         began, until = re.search(r"Duration: .* from (\S+) to (\S+)", found["Impact"]).groups()
-        assert (drill_time_s(began), drill_time_s(until)) == (impacted[0].began_s, impacted[-1].ended_s)
+        times_s = duplicate_times_s(*impacted)
+        assert (drill_time_s(began), drill_time_s(until)) == (times_s[0], times_s[-1])
+        if affected[0] in impacted:
+            assert f"Time to detect: {PAGE_S - times_s[0]:.0f} s after the first record" in found["Detection"]
         assert f"Extent: {len(impacted)} of {len(scored)} scored batch" in found["Impact"]
     is_ongoing = affected[-1] in impacted and changed_s <= affected[-1].began_s
     for claim in ("**Status:** ongoing", "had not recovered", "still ongoing"):
@@ -167,6 +180,20 @@ def test_impact_in_seconds_is_real_time(tmp_path: Path) -> None:
     outcome = replace(write_scaled_run(tmp_path, Run(frozenset(ORDERS), False, 3)), metrics={"outage_s": 10})
     spec = replace(SPEC, drill=replace(SPEC.drill, impact=load_incident("seed-bootstrap").spec.drill.impact))
     assert find_ground_truth(spec, outcome).impact == 30
+
+
+@pytest.mark.parametrize(
+    ("fields", "span_s"),
+    [
+        ({}, (7.5, 9.5)),
+        ({"dated_by": "first_record"}, (4.5, 5.5)),
+        ({"dated_by": "batch"}, None),
+        ({"expression": "count trace:lock.lost"}, (7.5, 8.5)),
+    ],
+)
+def test_impact_is_dated_from_the_start_of_the_batch(tmp_path: Path, fields: dict, span_s: tuple | None) -> None:
+    spec = replace(SPEC, drill=replace(SPEC.drill, impact=ImpactUnit(one="", many="", **fields)))
+    assert find_ground_truth(spec, write_run(tmp_path), began_ns=S // 2).impact_span_s == span_s
 
 
 def test_item_can_be_the_first_word_of_a_violation(tmp_path: Path) -> None:

@@ -56,7 +56,10 @@ def with_spec(drill: SavedDrill, **fields: object) -> SavedDrill:
 def test_resolved_incident_has_its_impact_trigger_detection_and_times() -> None:
     found = sections(build_drill("..✖✖✓✓", *GOOD_RESPONSE, trainee="Ann"))
     assert "**Responder:** Ann\n- **Status:** resolved" in found[""]
-    assert "- Total: 30 orders charged twice\n- Duration: 25 s, from T−0:03 to T+0:22\n" in found["Impact"]
+    assert (
+        "- Total: 30 orders charged twice\n- Duration: 25 s, from T−0:03 to T+0:22 (measured in whole"
+        in found["Impact"]
+    )
     assert f"- T−0:02: {FAULT}\n- The same faults recurred in batches 4–6" in found["Trigger"]
     assert "CustomerErrors fired: errors: 15\n- Time to detect: 3 s after" in found["Detection"]
     assert [result.removesuffix(" after the page") for _, result in rows(found["Response times"])] == [
