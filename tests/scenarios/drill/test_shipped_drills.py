@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import json
 import re
+from pathlib import Path
 
 import pytest
 
 from scenarios.catalog import incident_file, load_incident, load_specs
 from scenarios.drill.engine.factory import plan_drill
+from tui.cli.drill.drill import EPILOG
 
 SPECS = load_specs()
 TEXT_CHARS_MAX = 66  # what the diagnosis dialog shows on one line of an 80-column terminal
@@ -100,3 +102,11 @@ def test_harmful_setting_is_recommended_only_as_part_of_a_fix(spec):
     }
     for item in spec.drill.action_items:
         assert harmful.isdisjoint(item.settings) or set(effects["cure"]) <= set(item.settings)
+
+
+def test_help_and_manual_diagnose_only_the_example_incident():
+    root = Path(__file__).parents[3]
+    template = (root / "scenarios/template/incident.toml").read_text()
+    for text in (EPILOG, (root / "docs/drills.md").read_text()):
+        (diagnosis,) = re.findall(r"at \d+ diagnose (\w+)", text)
+        assert f'id = "{diagnosis}"' in template
