@@ -109,13 +109,13 @@ def test_siblings_have_the_same_innocent_releases(spec):
             assert parse_assignments(decoy.change for decoy in {*first} ^ {*second}).keys() <= involved
 
 
-def test_same_release_is_guilty_under_one_cause_and_innocent_under_another():
-    guilty, innocent = (
-        load_drill_spec("2pc-in-doubt", 0, name) for name in ("standby_without_log", "in_doubt_transactions")
-    )
-    listed = [list_releases(guilty, plan(guilty, seed)) for seed in range(20)]
-    assert listed == [list_releases(innocent, plan(innocent, seed)) for seed in range(20)]
-    assert {("coord_log", "replicated", "local") in releases for releases in listed} == {True, False}
+def test_siblings_release_a_setting_whenever_its_guilty_release_is_listed():
+    def seeds_that_release_the_key(spec):
+        return [seed for seed in range(20) for name, _, _ in list_releases(spec, plan(spec, seed)) if name == "key"]
+
+    guilty = seeds_that_release_the_key(spec_for_cause(REFUND, "key_per_attempt"))
+    assert 0 < len(guilty) < 20
+    assert all(seeds_that_release_the_key(sibling) == guilty for sibling in derive_all(REFUND))
 
 
 def test_trigger_is_listed_if_the_detail_question_asks_for_it():
