@@ -96,6 +96,7 @@ PROGRAMS = {
     "redis-server": Program("apt-get install redis-server", "brew install redis"),
     "setpriv": Program("apt-get install util-linux", "not available"),
     "tmux": Program("apt-get install tmux", "brew install tmux"),
+    "zsh": Program("apt-get install zsh", "brew install zsh"),
 }
 
 

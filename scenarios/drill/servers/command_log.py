@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+import signal
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from cluster.runtime.platform.processes import read_process
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.trainee.actions import DrillAction, Verb
 
 COMMAND_CHARS_MAX = 2_000
-_RECORD = re.compile(r"(begin|end) ([0-9]+) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
+_RECORD = re.compile(r"(begin|end) ([0-9]{1,9}) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
+_LIBEDIT_HEADER = "_HiStOrY_V2_\n"
 _LEAVING = ("exit", "logout")
 
 
@@ -27,7 +29,8 @@ class CommandLog:
         self._folder = folder
         self._journal = journal
         self._on_end = on_end
-        self._offsets = Counter[Path]()
+        self._offset = 0
+        self._histories: dict[Path, list[str]] = {}
         self._polled_s = journal.now_s()
         self._running: dict[str, int] = {}  # the index of each shell's command in the journal, by PID
         self._last_numbers: dict[str, str] = {}
@@ -63,7 +66,8 @@ class CommandLog:
     def poll(self) -> None:
         """Read the new records. A command's recorded period includes its true one, however late this is called."""
         since_s, self._polled_s = self._polled_s, self._journal.now_s()
-        for record in self._read_new(self._folder / "commands", b"\0"):
+        killed = [shell for shell in self._running if read_process(int(shell)) is None]
+        for record in (*self._read_records(), *(f"end {shell} {128 + signal.SIGKILL}" for shell in killed)):
             if (found := _RECORD.fullmatch(record)) is None:
                 continue
             kind, shell, number, command = found.groups()
@@ -73,22 +77,29 @@ class CommandLog:
                 self._last_numbers[shell] = number  # bash reports a command twice
                 self._running[shell] = self.begin(command, since_s)
 
-    def _read_client_input(self) -> str:
-        """Return what clients such as psql and redis-cli have added to their history files."""
-        paths = sorted((self._folder / "home").glob(".*_history"))
-        lines = [line for path in paths for line in self._read_new(path, b"\n")]
-        # libedit begins with a header, and escapes spaces. psql stores a line break as \x01.
-        return " ▸ ".join(re.sub(r"\\040|\x01", " ", line) for line in lines if line != "_HiStOrY_V2_")
-
-    def _read_new(self, path: Path, terminator: bytes) -> list[str]:
+    def _read_records(self) -> list[str]:
         try:
-            with path.open("rb") as file:
-                file.seek(self._offsets[path])
-                *records, _ = file.read().split(terminator)
+            with (self._folder / "commands").open("rb") as file:
+                file.seek(self._offset)
+                *records, _ = file.read().split(b"\0")
         except OSError:  # the trainee has deleted it
             return []
-        self._offsets[path] += sum(len(record) + 1 for record in records)
+        self._offset += sum(len(record) + 1 for record in records)
         return [record.decode(errors="replace") for record in records]
+
+    def _read_client_input(self) -> str:
+        """Return what clients such as psql and redis-cli have added to their history files."""
+        added = []
+        for path in sorted((self._folder / "home").glob(".*_history")):
+            with suppress(OSError):
+                lines = path.read_text(encoding="utf-8", errors="replace").removeprefix(_LIBEDIT_HEADER).splitlines()
+                known = self._histories.get(path, [])
+                while known != lines[: len(known)]:  # a full history drops its oldest lines
+                    known = known[1:]
+                added += lines[len(known) :]
+                self._histories[path] = lines
+        # libedit escapes spaces, and psql stores a line break as \x01.
+        return " ▸ ".join(re.sub(r"\\040|\x01", " ", line) for line in added)
 
 
 def _shorten(command: str) -> str:

@@ -54,7 +54,7 @@ def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed
     examples = []
     for line in observation.lines:
         if line.process == APPLICATION:
-            shows = "" if line.is_periodic else "a failed request"
+            shows = "a failed request" if line.level in ("WARN", "ERROR") else ""
         else:
             shows = "a sign of the root cause" if cause.evidence and re.search(cause.evidence, line.text) else ""
         if shows:

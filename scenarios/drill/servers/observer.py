@@ -54,7 +54,7 @@ class ServerObserver:
     def add_request(self, request: Request) -> None:
         self.requests.append(request)
         self._meter.add_response(round(request.answered_s * NS), 1000 * request.latency_s, is_error=bool(request.error))
-        level: Level = "DEBUG"
+        level: Level = "INFO" if request.operation == "write" else "DEBUG"
         outcome = "ok"
         if request.has_failed:
             level, outcome = ("ERROR", "failed") if request.error else ("WARN", "slow")

@@ -10,7 +10,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.servers.application import APPLICATION
-from scenarios.drill.servers.definition import ServerDrill
+from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.driver import ServerDriver
 
 BATCH_S = 4.0
@@ -55,11 +55,14 @@ class _Trial:
         return result
 
     def _last_error(self) -> str:
-        lines = self._driver.observe().search_lines()
-        return next((line.text for line in reversed(lines) if line.process == APPLICATION), "none")
+        lines = self._driver.observe().search_lines(process=APPLICATION)
+        return next((line.text for line in reversed(lines) if line.level in ("WARN", "ERROR")), "none")
 
     async def _prove_incident(self) -> None:
-        if not (await self._run_batch(is_affected=False)).clean:
+        for _ in range(BASELINE_BATCHES):  # as in a drill, a stall of the host may spoil one
+            if (await self._run_batch(is_affected=False)).clean:
+                break
+        else:
             raise EnvironmentFailed(f"requests fail before the injection: {self._last_error()}")
         for _ in range(1 + UNREPAIRED_BATCHES):
             if (await self._run_batch()).clean:

@@ -24,10 +24,11 @@ _GREETING = """\
 This is a real shell on your machine, and not a sandbox. Each command is logged
 with its time and exit code, and saved with the result. Type exit to leave."""
 _LOGS_SCRIPT = """\
-names=() options=(-n 40)
+names=() options=()
 for word; do
     case $word in [-+0-9]*) options+=("$word") ;; *) names+=("$word.log") ;; esac
 done
+case ${options[*]} in *[0-9]*) ;; *) options+=(-n 40) ;; esac
 cd ~/logs || exit
 for name in "${names[@]-}"; do
     [ -f "$name" ] || { echo "logs: expected one of" $(ls | sed 's/.log$//') >&2; exit 1; }
@@ -105,7 +106,8 @@ def _build_environment(folder: Path, shell: ShellTable, search_path: str) -> str
         "PGHOST": str(folder),  # has no socket, so that PostgreSQL's other tools reach no server by default
         **shell.env,
     }
-    return "".join(f"export {name}={shlex.quote(value)}\n" for name, value in variables.items()) + "cd\n"
+    exports = "".join(f"export {name}={shlex.quote(value)}\n" for name, value in variables.items())
+    return f"unset PGHOSTADDR PGSERVICE\n{exports}cd\n"  # /etc/bash.bashrc and /etc/zshenv run before this file
 
 
 def _build_help(shell: ShellTable) -> str:

@@ -26,8 +26,8 @@ EXAMPLES_DIR = Path(cluster.__file__).parent / "examples"
 class Example(NamedTuple):
     """An example file.
 
-    `options` holds the options with which `faultline own` runs the file. It is None if the file is a library that other
-    examples import.
+    `options` holds the options with which `faultline own` runs the file. It is None for a library or a drill's
+    file.
     """
 
     name: str
@@ -52,6 +52,11 @@ EXAMPLES = (
     Example("patroni.toml", "Server file for PostgreSQL under Patroni (needs Patroni and etcd)", ""),
     Example("postgres.toml", "Server file for a single PostgreSQL server (needs PostgreSQL)", ""),
     Example("postgres_adapter.py", "Workload client for the PostgreSQL files (needs psycopg)"),
+    *(
+        Example(f"{system}-drill{suffix}", f"{contents} of `drill --servers {system}`")
+        for system in ("postgres", "redis", "etcd", "patroni")
+        for suffix, contents in ((".toml", "Servers"), (".causes.toml", "Causes and answers"))
+    ),
 )
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from math import inf
 
@@ -13,6 +14,7 @@ from scenarios.drill.scoring.impact_units import format_duration
 from scenarios.drill.trainee.actions import Verb
 
 _SUSPECTS_SHOWN_MAX = 6
+_HARMLESS_COMMAND = re.compile(r"(status|logs|primary|port|help)( [\w .-]*)?")
 
 
 def list_commands(log: DrillLog) -> list[ActionRecord]:
@@ -21,7 +23,8 @@ def list_commands(log: DrillLog) -> list[ActionRecord]:
 
 def find_suspects(log: DrillLog, loss: DataLoss) -> list[ActionRecord]:
     """Return the commands that ran while the writes can have disappeared, or else the last one before."""
-    earlier = [record for record in list_commands(log) if record.at_s <= loss.before_s]
+    commands = (record for record in list_commands(log) if not _HARMLESS_COMMAND.fullmatch(record.action.argument))
+    earlier = [record for record in commands if record.at_s <= loss.before_s]
     return [record for record in earlier if (record.ended_s or inf) >= loss.after_s] or earlier[-1:]
 
 

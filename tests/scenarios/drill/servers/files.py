@@ -1,0 +1,29 @@
+"""A small drill on a single Redis server, which starts quickly."""
+
+SERVERS = r"""
+[server.cache]
+ports = ["client"]
+command = ["redis-server", "{data}/redis.conf"]
+file."redis.conf" = "port {client}\nbind 127.0.0.1\ndir {data}\nappendonly yes\n"
+ready = { tcp = "127.0.0.1:{client}", send = "PING\r\n", expect = "PONG" }
+client = "redis://127.0.0.1:{client}"
+"""
+UNBLOCK = "redis-cli config set min-replicas-to-write 0"
+CAUSES = f"""
+vary.count = ["1", "2", "3"]
+shell.command.redis-cli = 'PATH=$SYSTEM_PATH exec redis-cli -p {{cache.client}} "$@"'
+
+[cause.no_replicas]
+diagnosis = "The primary requires {{count}} replicas"
+inject = "redis-cli config set min-replicas-to-write {{count}}; redis-cli config rewrite"
+hide = "CONFIG REWRITE"
+check = "! grep 'min-replicas-to-write [1-9]' data/cache/redis.conf"
+repair = ["{UNBLOCK}", "redis-cli config rewrite"]
+detail = ["cache"]
+"""
+
+
+def write_drill(folder, causes=CAUSES, servers=SERVERS):
+    (folder / "shop.causes.toml").write_text(causes)
+    (folder / "shop.toml").write_text(servers)
+    return str(folder / "shop.toml")

@@ -1,0 +1,73 @@
+"""Runs a server drill as a trainee who follows the procedure and knows the cause, and then types given commands."""
+
+import asyncio
+from pathlib import Path
+
+from scenarios.drill.engine.factory import create_session, plan_drill
+from scenarios.drill.engine.questions import Topic
+from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.report.history import score_and_save
+from scenarios.drill.servers.definition import build_spec
+from scenarios.drill.trainee.actions import parse_action
+
+
+class Responder:
+    def __init__(self, drill, scale=0.25, batches=0):
+        self.drill = drill
+        self.spec = build_spec(drill)
+        self.plan = plan_drill(self.spec, drill.seed, 2, batches)
+        self.events = []
+        self._changed = asyncio.Event()
+        self.session = create_session(self.spec, self.plan, (), Path(), scale, {}, self._add_event, servers=drill)
+        self.session.interactive = True
+
+    def _add_event(self, text):
+        print(text)  # noqa: T201 - pytest shows it after a failure
+        self.events.append(text)
+        self._changed.set()
+
+    async def run(self, commands, idle_batches=1):
+        """Return the saved drill. The commands run after `idle_batches` affected batches."""
+        async with asyncio.TaskGroup() as tasks:
+            response = tasks.create_task(self._respond(commands, idle_batches))
+            log = await self.session.run()
+            response.cancel()
+        return score_and_save(log, self.spec, None, blind=False)
+
+    @property
+    def _affected(self):
+        return [batch for batch in self.session.batches if batch.affected]
+
+    def _do(self, line):
+        self.session.perform(parse_action(line, self.spec, self.plan.choices))
+
+    async def _until(self, condition):
+        while True:
+            for question in self.session.open_questions:
+                answers = {
+                    Topic.AFFECTED: sum(batch.violations for batch in self._affected),
+                    Topic.SINCE: f"batch {self._affected[0].number}",
+                    Topic.ONGOING: "no" if self._affected[-1].clean else "yes",
+                }
+                self._do(f"answer {answers[question.topic]}")
+            if condition():
+                return
+            self._changed.clear()
+            await self._changed.wait()
+
+    async def _respond(self, commands, idle_batches):
+        cause = self.drill.cause
+        await self._until(lambda: self.session.alerts)
+        for line in ("ack", f"severity {cause.severity}", "update Investigating"):
+            self._do(line)
+        await self._until(lambda: len(self._affected) >= idle_batches)
+        failures = [line for line in self.session.observations[-1].search_lines(process="app") if line.level == "ERROR"]
+        for line in failures[:2]:
+            self._do(f"pin {self._affected[-1].number}:{line.file}:{line.number}")
+        for line in (f"diagnose {self.drill.cause_name}", f"detail {cause.detail[0]}", "update Repairing"):
+            self._do(line)
+        for command in commands:
+            self._do(f"shell {command}")
+        await self.session.servers.wait_for_commands()
+        await self._until(lambda: clean_streak_start_s(self._affected))
+        self._do("resolve")

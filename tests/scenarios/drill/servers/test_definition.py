@@ -1,0 +1,64 @@
+"""Loading a server drill: its errors, and the choice of the cause."""
+
+import re
+
+import pytest
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.servers.definition import build_spec, load_server_drill
+from scenarios.drill.trainee.actions import parse_drill_script
+from tests.e2e.cli_process import faultline
+from tests.programs import needs
+from tests.scenarios.drill.servers.files import CAUSES, write_drill
+
+
+@pytest.mark.parametrize(
+    ("correct", "planted", "message"),
+    [
+        ("hide =", "hidde =", "hidde"),
+        ('"CONFIG REWRITE"', '"("', "cause.no_replicas.hide: invalid regular expression"),
+        ("requires {count}", "requires {cuont}", "diagnosis: unknown placeholder {cuont}"),
+        ("vary.count", 'vary."count a b c"', "at least one value for each name"),
+        ("shell.command.redis-cli", 'shell.command."../x"', "not a valid name"),
+        ("shell.command.redis-cli", "shell.command.stop", "stop is built in"),
+        ("detail =", "wrong_repair =", "set both"),
+        ("vary.count", 'roles.cahce = "x"\nvary.count', "roles.cahce: no such server"),
+    ],
+)
+def test_invalid_causes_file_names_the_key(tmp_path, correct, planted, message):
+    with pytest.raises(UsageError, match=re.escape(message)):
+        load_server_drill(write_drill(tmp_path, CAUSES.replace(correct, planted)), 1)
+
+
+def test_running_server_is_refused(tmp_path, refused_port):
+    address = f"127.0.0.1:{refused_port}"
+    with pytest.raises(UsageError, match="faultline did not start"):
+        load_server_drill(write_drill(tmp_path, servers=f'server.cache.address = "{address}"'), 1)
+    with pytest.raises(UsageError, match="only on servers that faultline starts"):
+        load_server_drill(address, 1)
+
+
+def test_missing_program_says_what_to_install(tmp_path):
+    with pytest.raises(EnvironmentFailed, match=r"^shop-drill needs shopctl; to install it: brew install shop$"):
+        load_server_drill(write_drill(tmp_path, f'shell.programs.shopctl = "brew install shop"\n{CAUSES}'), 1)
+
+
+@needs("redis-server", "redis-cli")
+def test_recent_causes_are_not_repeated():
+    past = []
+    for _ in range(4):
+        past.append(plan_drill(build_spec(load_server_drill("Redis", 1, past=past)), 1, 2))
+    assert len({plan.cause for plan in past}) == 4
+
+
+def test_only_a_server_drill_accepts_shell_commands():
+    with pytest.raises(UsageError, match="only a drill with --servers"):
+        parse_drill_script("at 1 shell true", "script", load_drill_spec("stale-lock-holder", 1), ())
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+def test_server_drill_cannot_be_shared(tmp_path):
+    done = faultline(tmp_path, "drill", "--servers", "redis", "--share")
+    assert (done.returncode, done.stderr) == (2, "faultline: --servers cannot be combined with --share\n")

@@ -1,0 +1,75 @@
+"""Lost orders, outages and alerts, from planted requests."""
+
+import pytest
+
+from scenarios.drill.engine.server_outcome import Outage
+from scenarios.drill.servers.alerts import ServerAlertMonitor
+from scenarios.drill.servers.application import Request
+from scenarios.drill.servers.causes_file import ServerCause
+from scenarios.drill.servers.ledger import Ledger, LostOrders
+from scenarios.drill.servers.measurements import attribute_loss, find_outages
+
+
+def test_separate_deletions_are_dated_separately():
+    ledger = Ledger()
+    for order, at_s in ((1, 1), (2, 2), (3, 20), (4, 21)):
+        ledger.record_write(order, at_s, at_s + 0.5)
+    for order, at_s, is_present in ((1, 9, True), (1, 11, False), (3, 30, False), (2, 40, False), (4, 40, True)):
+        ledger.record_read(order, at_s, at_s + 0.5, is_present=is_present)
+    assert ledger.group_losses() == [LostOrders([1.5, 2.5], 9, 11.5), LostOrders([20.5], 20, 30.5)]
+    assert (ledger.count_unread_since(39), ledger.count_unread_since(41)) == (0, 1)
+
+
+def test_restored_order_is_not_lost():
+    ledger = Ledger()
+    ledger.record_write(1, 1, 2)
+    ledger.record_read(1, 3, 4, is_present=False)
+    assert ledger.lost_count == 1
+    ledger.record_read(1, 5, 6, is_present=True)
+    assert (ledger.lost_count, ledger.group_losses()) == (0, [])
+
+
+@pytest.mark.parametrize(
+    ("lost", "loses_writes_s", "is_from_cause"),
+    [
+        (LostOrders([39.5, 41], 41, 90), 1, True),
+        (LostOrders([39.5, 41], 41, 90), 0, False),
+        (LostOrders([5, 41], 41, 90), 1, False),
+        (LostOrders([80], 80, 90), 1, False),
+        (LostOrders([5], 39, 41), 0, True),
+    ],
+)
+def test_cause_explains_only_its_own_losses(lost, loses_writes_s, is_from_cause):
+    cause = ServerCause(diagnosis="", inject="", check="", repair=(), loses_writes_s=loses_writes_s)
+    assert attribute_loss(lost, cause, (40, 42)).is_from_cause == is_from_cause
+
+
+def build_requests(pattern):
+    """Return ten requests per second: `.` succeeds, `x` fails, and `s` is slow."""
+    return [
+        Request("write", index, index / 10 - (0.8 if kind == "s" else 0.01), index / 10, "refused" * (kind == "x"))
+        for index, kind in enumerate(pattern)
+    ]
+
+
+def test_outage_spans_its_failures_and_ends_at_a_long_pause():
+    assert find_outages(build_requests("..x.s.x" + "." * 40 + "x.")) == (Outage(0.2, 0.6, 3, 5), Outage(4.7, 4.7, 1, 1))
+
+
+@pytest.mark.parametrize(
+    ("pattern", "pages"),
+    [
+        ("xxss", []),
+        ("x." * 50, ["HighErrorRate"]),
+        ("s." * 50, ["HighLatency"]),
+        ("x" * 10 + "." * 40 + "x" * 10, ["HighErrorRate"] * 2),
+    ],
+)
+def test_alert_pages_once_per_outage_and_clears(pattern, pages):
+    monitor = ServerAlertMonitor()
+    fired = []
+    for request in build_requests("." * 40 + pattern + "." * 40):
+        monitor.add(request)
+        fired += [alert.name for alert in monitor.evaluate(0)]
+    assert fired == pages
+    assert not any(state.is_firing for state in monitor.states)

@@ -1,0 +1,88 @@
+"""Repairs of a real Redis are scored by their outcome, and `validate` catches planted mistakes in a cause."""
+
+import json
+
+import pytest
+
+from scenarios.drill.report.debrief.repairs import find_suspects
+from scenarios.drill.report.postmortem import render_postmortem
+from scenarios.drill.report.saved_drill import read, write
+from scenarios.drill.scoring.score import Reason
+from scenarios.drill.scoring.scorer import score_drill
+from scenarios.drill.servers import proof
+from scenarios.drill.servers.definition import load_server_drill
+from tests.e2e.cli_process import faultline
+from tests.programs import needs
+from tests.scenarios.drill.servers.files import CAUSES, UNBLOCK, write_drill
+from tests.scenarios.drill.servers.responder import Responder
+
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.exhaustive,
+    pytest.mark.timeout(300),
+    needs("redis-server", "redis-cli"),
+]
+
+
+async def test_lost_writes_are_counted_and_cap_the_score(tmp_path):
+    drill = load_server_drill(write_drill(tmp_path), 1)
+    responder = Responder(drill, scale=0.1)
+    # No write succeeds before this command, so the application's log lists exactly the orders that it deletes.
+    flush = "grep -cE 'write (ok|slow)' logs/app.log; "
+    flush += r"printf 'config set min-replicas-to-write 0\r\nflushall\r\n' | redis-cli --pipe"
+    saved = await responder.run([flush, "redis-cli config rewrite"])
+    written = int(next(text for text in responder.events if text.startswith("| "))[2:])
+    (loss,) = saved.log.servers.losses
+    assert (loss.count, saved.score.total, saved.score.recovered, saved.succeeded) == (written, 40, True, False)
+    assert find_suspects(saved.log, loss)[0].action.argument == flush
+    assert sum(outage.failed for outage in saved.log.servers.outages) == sum(b.violations for b in saved.log.batches)
+    write(tmp_path / "saved.json", saved)
+    loaded = read(tmp_path / "saved.json")
+    assert (loaded.format, score_drill(loaded.log, loaded.spec.drill)) == (5, saved.score)
+    assert f"{written} acknowledged writes lost after" in render_postmortem(loaded, loaded.spec)
+
+
+def test_scripted_mitigation_leaves_the_cause_and_its_result_runs_nothing(tmp_path):
+    marker = tmp_path / "marker"
+    script = f"""
+        at 0 diagnose no_replicas
+        at 0 detail cache
+        at 1 shell echo "a #b $REDISCLI_AUTH$PGSERVICE" > {marker}  # a comment
+        at 2 shell grep REWRITE logs/cache.log
+        at 3 shell psql
+        at 4 shell wipe cache
+        at 5 restart cache
+        at 6 shell {UNBLOCK}
+    """
+    variables = {"XDG_STATE_HOME": str(tmp_path), "REDISCLI_AUTH": "secret", "PGSERVICE": "production"}
+    options = ("--servers", write_drill(tmp_path), "--scale", "0.1", "--script", "-", "--json")
+    done = faultline(tmp_path, "drill", *options, stdin=script.encode(), within_s=250, **variables)
+    result = json.loads(done.stdout)
+    assert [action["exit_code"] for action in result["log"]["deeds"][2:]] == [0, 1, 127, 1, 0, 0], done.stderr
+    assert (done.returncode, result["score"]["recovered"], result["log"]["servers"]["losses"]) == (1, True, [])
+    assert Reason.CAUSE_REMAINS in [deduction["code"] for deduction in result["score"]["deductions"]]
+    assert marker.read_text() == "a #b \n"
+    marker.unlink()
+    assert UNBLOCK in faultline(tmp_path, "drills", "--postmortem", **variables).stdout
+    assert "shop-drill" in json.loads(faultline(tmp_path, "drills", "--json", **variables).stdout)["due"]
+    assert not marker.exists()
+
+
+@pytest.mark.parametrize(
+    ("correct", "planted", "finding"),
+    [
+        ('inject = "', 'inject = "exit 7; ', "inject failed: exit 7"),
+        ('check = "', 'check = "exit 0; ', "check succeeds while the cause is present"),
+        (', "redis-cli config rewrite"]', "]", "check still fails"),
+        ('rewrite"]', 'rewrite", "redis-cli flushall"]', "the audit missed"),
+        pytest.param(f'["{UNBLOCK}", ', "[", "did not recover", marks=pytest.mark.slow),
+        pytest.param('inject = "', 'inject = "exit 0; ', "caused no page", marks=pytest.mark.slow),
+    ],
+)
+async def test_validation_finds_a_planted_mistake(tmp_path, monkeypatch, correct, planted, finding):
+    monkeypatch.setattr(proof, "UNREPAIRED_BATCHES", 0)
+    monkeypatch.setattr(proof, "BATCH_S", 2.0)
+    drill = load_server_drill(write_drill(tmp_path, CAUSES.replace(correct, planted)), 1)
+    is_valid, text = await proof.prove_cause(drill, print)
+    assert not is_valid
+    assert finding in text

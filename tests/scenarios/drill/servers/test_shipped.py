@@ -1,0 +1,72 @@
+"""The shipped causes, on their real servers."""
+
+from pathlib import Path
+
+import pytest
+
+import cluster
+from scenarios.drill.servers.causes_file import read_causes_file
+from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
+from scenarios.drill.servers.proof import prove_cause
+from tests.programs import needs
+from tests.scenarios.drill.servers.responder import Responder
+
+PROGRAMS = {
+    "postgres": ("postgres",),
+    "redis": ("redis-server", "redis-cli"),
+    "etcd": ("etcd", "etcdctl"),
+    "patroni": ("postgres", "etcd", "etcdctl", "patroni"),
+}
+IDLE_BATCHES = 3
+
+
+def read_shipped(system, seed=0):
+    return read_causes_file(str(Path(cluster.__file__).parent / "examples" / f"{system}-drill.causes.toml"), seed)
+
+
+def list_runs(*seeds):
+    """List every cause with each seed. Only the first cause of a system, with seed 1, is not slow."""
+    return [
+        pytest.param(
+            system,
+            name,
+            seed,
+            marks=[needs(*PROGRAMS[system]), pytest.mark.exhaustive if (index, seed) == (0, 1) else pytest.mark.slow],
+        )
+        for seed in seeds
+        for system in SYSTEMS
+        for index, name in enumerate(read_shipped(system).cause)
+    ]
+
+
+@pytest.mark.parametrize("system", SYSTEMS)
+def test_each_cause_is_complete_and_varies_by_seed(system):
+    files = [read_shipped(system, seed) for seed in range(8)]
+    assert len(files[0].cause) >= 4
+    for name, cause in files[0].cause.items():
+        assert all((cause.wrong_repair, cause.detail, cause.hints, cause.lesson, cause.action_items)), name
+        assert len({file.cause[name] for file in files}) > 1, name
+        assert len({file.cause[name].diagnosis for file in files}) == 1, name
+
+
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("system", "cause", "seed"), list_runs(1, 2, 3))
+async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
+    drill = load_server_drill(system, seed, cause)
+    saved = await Responder(drill).run(drill.cause.repair, IDLE_BATCHES)
+    baseline = {batch.number: batch.clean for batch in saved.log.batches if not batch.affected}
+    assert baseline == {1: True, 2: True}
+    assert not any(batch.clean for batch in saved.log.valid_affected_batches[:IDLE_BATCHES])
+    assert [record.description for record in saved.log.actions if record.exit_code] == []
+    assert saved.succeeded, saved.log.servers
+    assert saved.log.servers.unverified == 0
+    assert saved.score.total >= 90, saved.score.deductions
+
+
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("system", "cause", "seed"), list_runs(4))
+async def test_wrong_repair_fails(system, cause, seed):
+    has_failed, text = await prove_cause(load_server_drill(system, seed, cause), print, uses_wrong_repair=True)
+    assert has_failed, text
