@@ -60,9 +60,11 @@ def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed
         if shows:
             evidence.setdefault(line.file, []).append(line.number)
             examples.append(EvidenceExample(line.file, line.number, shows))
+    failed_s = [round(request.answered_s - observation.setup_s, 3) for request in failed]
     return GroundTruth(
         evidence={file: tuple(numbers) for file, numbers in evidence.items()},
         details=cause.detail,
         impact=len(failed),
+        impact_span_s=(failed_s[0], failed_s[-1]) if failed else None,
         examples=distinct_examples(examples),
     )

@@ -5,6 +5,7 @@ An incident becomes *due* some time after the user last practised it. See `scena
 
 from __future__ import annotations
 
+import shlex
 import time
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
@@ -15,7 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, USAGE, print_error
-from tui.cli.incident.options import JSON_OPTION, print_result
+from tui.cli.incident.options import JSON_OPTION, print_progress, print_result
 from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
 
@@ -199,6 +200,11 @@ def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     print_result(
         document, lambda: _format_history(due_drills, due) if due_drills else _describe_next_due(when), as_json=as_json
     )
+    for drill in () if as_json else due_drills:
+        if drill.log.servers is not None:
+            print_progress(
+                f"to repeat {drill.log.plan.slug}: faultline drill --servers {shlex.quote(drill.log.servers.source)}"
+            )
 
 
 def _describe_next_due(due_s_by_slug: dict[str, float]) -> str:

@@ -18,6 +18,8 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from cluster.text.phrases import format_count
+from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
 from scenarios.drill.report.debrief.change_notes import look_up_rating, was_clean_with
 from scenarios.drill.report.debrief.releases import ReleaseRole, list_release_events
@@ -51,6 +53,8 @@ def list_action_items(facts: IncidentFacts) -> list[PostmortemItem]:
     covered = {change for item in items for change in item.settings}
     if facts.is_lab:
         items.insert(0, _item_for_lab_fault(facts))
+    elif facts.log.servers is not None:
+        items += _items_for_servers(facts, facts.log.servers)
     else:
         items += _items_for_changes(facts, [change for change in changed if change not in covered], in_effect)
         items += _items_for_missing_fix(facts, covered | in_effect)
@@ -243,6 +247,13 @@ def _item_for_lab_fault(facts: IncidentFacts) -> PostmortemItem:
             "mitigate", f"Check whether the fault persists, because it was not repaired during the incident: {fault}"
         )
     return PostmortemItem("mitigate", f"Repair the fault: {fault}", facts.is_repaired)
+
+
+def _items_for_servers(facts: IncidentFacts, outcome: ServerOutcome) -> Iterator[PostmortemItem]:
+    cause = as_sentence(facts.log.plan.root_cause)
+    yield PostmortemItem("mitigate", f"Remove the root cause: {cause}", bool(outcome.is_cause_gone))
+    if lost := sum(loss.count for loss in outcome.losses):
+        yield PostmortemItem("remediate", f"Restore {format_count(lost, 'lost order')}, or notify the customers.")
 
 
 def _join_changes(changes: Iterable[SettingChange]) -> str:

@@ -17,6 +17,7 @@ from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
 from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.releases import ReleaseRole, format_release, list_release_events
+from scenarios.drill.report.debrief.repairs import describe_cause_state, describe_data, list_commands
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales, list_distinct_alerts
 from scenarios.drill.report.participants import format_actor, list_participants
@@ -47,7 +48,7 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
         "Response times": _response_times_section,
         "Timeline": _timeline_section,
         "Evidence": _evidence_section,
-        "What was tried": _changes_section,
+        "What was tried": _changes_section if drill.log.servers is None else _commands_section,
         "Action items": _action_items_section,
         "Lessons learned": _lessons_section,
         "Drill score": _score_section,
@@ -141,6 +142,9 @@ def _summary_section(facts: IncidentFacts) -> Iterator[str]:
     else:
         cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
+    if facts.log.servers is not None:
+        findings = (f"Data: {describe_data(facts.log)}", f"Cause: {describe_cause_state(facts.log)}")
+        yield _format_bullets(map(escape_markdown, findings))
     if note := last_note(facts.log):
         yield escape_markdown(
             f"{capitalize(facts.responder_noun)}'s summary{format_actor(last_action(facts.log.actions, Verb.NOTE))}:"
@@ -179,7 +183,8 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
         if facts.is_ongoing:
             return "The service had not recovered when the drill ended."
         return f"Whether the service recovered after {format_batches(facts.impacted_batches[-1:])} is unknown."
-    if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
+    changes = (*filter(is_change, facts.log.actions), *list_commands(facts.log))
+    if not any(record.at_s <= facts.mitigated_s for record in changes):
         return f"The service recovered without any change by the {facts.responder_noun}."
     if facts.page_s is None:
         return f"The {facts.responder_noun} mitigated the incident, although no alert fired."
@@ -428,6 +433,22 @@ def _changes_section(facts: IncidentFacts) -> Iterator[str]:
             for at_s, change, effect, assessment in sorted(rows, key=lambda row: row[0])
         ),
     )
+
+
+def _commands_section(facts: IncidentFacts) -> Iterator[str]:
+    servers = facts.log.servers
+    assert servers is not None
+    commands = (
+        f"{facts.format_time(record.at_s)}: {markdown_code(record.action.argument)} ({escape_markdown(record.result)})"
+        for record in list_commands(facts.log)
+    )
+    yield _format_bullets(commands) or "The responder ran no commands."
+    yield "The reference repair:"
+    yield _format_bullets(map(markdown_code, servers.repair))
+    if servers.wrong_repair:
+        yield "A tempting repair to avoid:"
+        yield _format_bullets(map(markdown_code, servers.wrong_repair))
+        yield escape_markdown(servers.why_wrong)
 
 
 # ---- follow-up

@@ -16,6 +16,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES
 from scenarios.drill.report.debrief.releases import describe_release, list_release_events
+from scenarios.drill.report.debrief.repairs import list_availability_events
 from scenarios.drill.report.debrief.timeline import list_distinct_alerts, list_scale_changes, qualify_alert
 from scenarios.drill.report.postmortem.facts import IncidentFacts
 from scenarios.drill.report.postmortem.phrases import capitalize, format_batches
@@ -54,7 +55,9 @@ def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
     """Return the events in time order. Pins and the responder's summary are included only with `complete`."""
     log = facts.log
     events = [Event(*entry) for entry in (*_release_events(facts), *_batch_events(facts), *_fault_events(facts))]
-    if facts.impacted_batches and facts.is_impact_period_recorded:
+    if log.servers is not None:
+        events += [Event(at_s, capitalize(text)) for at_s, text in list_availability_events(log)]
+    elif facts.impacted_batches and facts.is_impact_period_recorded:
         began_s, ended_s = facts.impact_period_s
         events += [Event(began_s, "First record of customer impact"), Event(ended_s, "Last record of customer impact")]
     events += [Event(alert.at_s, describe_alert(log, alert)) for alert in list_distinct_alerts(log)]
@@ -143,6 +146,8 @@ def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bo
         label = describe_change(facts, record)
         has_result = record.result and not record.delayed_until_s and not facts.is_lab
         return f"{label} ({record.result})" if has_result else label
+    if verb == Verb.SHELL:
+        return record.description
     if verb == Verb.DIAGNOSE:
         return f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
     if verb == Verb.DETAIL:
