@@ -267,7 +267,7 @@ class DrillSession:
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         """Run a batch while sampling the load on the host. Mark the result invalid if the load may have changed it."""
         if self.servers is not None:  # their timeouts are long, and the load may come from the trainee's commands
-            return await self._driver.run_batch(batch)
+            return replace(await self._driver.run_batch(batch), scale=self.scale)
         samples = self._load_samples = LoadSamples()
         has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
         expects_clean = has_fix or not batch.affected

@@ -202,9 +202,8 @@ def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     )
     for drill in () if as_json else due_drills:
         if drill.log.servers is not None:
-            print_progress(
-                f"to repeat {drill.log.plan.slug}: faultline drill --servers {shlex.quote(drill.log.servers.source)}"
-            )
+            command = f"faultline drill --servers {shlex.quote(drill.log.servers.source)}"
+            print_progress(mask_controls(f"to repeat {drill.log.plan.slug}: {command}"))
 
 
 def _describe_next_due(due_s_by_slug: dict[str, float]) -> str:

@@ -78,8 +78,8 @@ def test_team_size_is_bounded() -> None:
 @pytest.mark.parametrize(
     ("member", "forbidden"),
     [
-        (ANN, set()),
-        (BOB, {Verb.SEVERITY, Verb.UPDATE, Verb.ANSWER, Verb.RESOLVE}),
+        (ANN, {Verb.SHELL}),
+        (BOB, {Verb.SEVERITY, Verb.UPDATE, Verb.ANSWER, Verb.RESOLVE, Verb.SHELL}),
         (IDA, set(Verb) - {Verb.STATUS}),
         (OTTO, set(Verb) - {Verb.STATUS}),
         (Member("Bob", Role.COMMANDER), set(Verb)),

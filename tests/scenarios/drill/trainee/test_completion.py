@@ -33,8 +33,8 @@ def test_next_words_are_offered(text: str, offered: tuple[str, ...]) -> None:
 
 
 def test_every_action_is_offered_and_explained() -> None:
-    assert {*map(to_display_name, VERBS)} <= {*complete_line("", CARD, PLAN, (), ())}
-    for verb in VERBS:
+    assert {*map(to_display_name, VERBS)} - {*complete_line("", CARD, PLAN, (), ())} == {"shell"}
+    for verb in {*VERBS} - {"shell"}:
         assert explain_line(verb, CARD, PLAN)[0].startswith(to_display_name(verb))
 
 

@@ -210,7 +210,7 @@ def test_alias_prints_the_same_as_its_command(alias: str, command: str, batch: B
 
 def test_help_lists_every_command_within_80_columns() -> None:
     lines = prompt_after()[0].execute("help")
-    assert {line.split()[0] for line in lines if line.startswith("  ")} == {*USAGES, "end", "quit"}
+    assert {line.split()[0] for line in lines if line.startswith("  ")} == {*USAGES, "end", "quit"} - {"shell"}
     assert max(map(len, lines)) < 80
 
 
