@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+import tui.modes.drill.run  # noqa: F401 - imported during a test, it would keep the fake `create_session`
 from scenarios.drill.engine import host_load
 from scenarios.run import time_scale
 from tests.scenarios.drill.fakes import LoadSampledSession
@@ -26,7 +27,7 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.engine.factory.create_session",
-        lambda card, plan, script, _runs, scale, _urls, tell, _blind: LoadSampledSession(
+        lambda card, plan, script, _runs, scale, _urls, tell, _blind, _servers: LoadSampledSession(
             card, plan, script, scale, tell
         ),
     )

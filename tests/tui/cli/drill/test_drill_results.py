@@ -11,6 +11,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+import tui.modes.drill.run  # noqa: F401 - imported during a test, it would keep the fake `create_session`
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.engine.log import Remark
 from scenarios.drill.report.history import load_all
