@@ -20,7 +20,6 @@ class Outage(msgspec.Struct, frozen=True):
     began_s: float
     ended_s: float
     failed: int
-    requests: int
 
 
 class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
@@ -43,6 +42,9 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     repair: tuple[str, ...] = ()
     wrong_repair: tuple[str, ...] = ()
     why_wrong: str = ""
+
+    def is_in_outage(self, at_s: float) -> bool:
+        return any(outage.began_s <= at_s <= outage.ended_s for outage in self.outages)
 
     @property
     def lost_by_trainee(self) -> int:

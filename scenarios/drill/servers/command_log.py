@@ -17,6 +17,7 @@ from scenarios.drill.engine.journal import Journal
 from scenarios.drill.trainee.actions import DrillAction, Verb
 
 COMMAND_CHARS_MAX = 2_000
+_EVENT_CHARS_MAX = 150
 _RECORD = re.compile(r"(begin|end) ([0-9]{1,9}) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
 _LIBEDIT_HEADER = "_HiStOrY_V2_\n"
 _LEAVING = ("exit", "logout")
@@ -41,7 +42,7 @@ class CommandLog:
         """Let the shells print an event at their next prompt, since the trainee may not see the console."""
         if not self._is_announcing:
             with suppress(OSError), (self._folder / "events").open("a", encoding="utf-8") as file:
-                file.write(f"[drill] {escape_line(text)}\n")
+                file.write(f"[drill] {_shorten(text, _EVENT_CHARS_MAX)}\n")
 
     def begin(self, command: str, at_s: float) -> int:
         """Record that a command has started, and return its index in the journal."""
@@ -102,6 +103,6 @@ class CommandLog:
         return " ▸ ".join(re.sub(r"\\040|\x01", " ", line) for line in added)
 
 
-def _shorten(command: str) -> str:
-    text = escape_line(command.strip())
-    return text if len(text) <= COMMAND_CHARS_MAX else f"{text[:COMMAND_CHARS_MAX]}…"
+def _shorten(text: str, chars_max: int = COMMAND_CHARS_MAX) -> str:
+    line = escape_line(text.strip())
+    return line if len(line) <= chars_max else f"{line[:chars_max]}…"

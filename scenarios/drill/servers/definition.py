@@ -165,7 +165,7 @@ def build_spec(drill: ServerDrill) -> IncidentSpec:
             service=_describe_service(drill),
             trigger=cause.trigger,
             severity=cause.severity,
-            impact=ImpactUnit(one="failed request", many="failed requests"),
+            impact=ImpactUnit(one="failed or slow request", many="failed or slow requests"),
             detail=DetailQuestion(question=drill.file.question) if cause.detail else None,
             action_items=tuple(ActionItem(text=text) for text in cause.action_items),
         ).with_both_diagnosis_forms(),

@@ -144,7 +144,7 @@ class ServerDriver:
                 self._journal.page(alert)
 
     def finish(self) -> None:
-        self._is_running = False
+        self._is_running = self._journal.is_batch_running = False
         self._traffic.cancel()
 
     async def conclude(self) -> None:
@@ -223,7 +223,7 @@ class ServerDriver:
         requests = self._observer.requests
         self._requests += requests
         self._between_batches = self._observations[began_s] = observation = self.observe()
-        self._observer.begin_batch(ended_s)
+        self._observer.begin_batch(round(ended_s + 0.001, 3))  # so that scoring finds each moment in only one batch
         failed = [request for request in requests if request.has_failed]
         truth = GroundTruth(impact=len(failed))
         if batch.affected:
@@ -258,8 +258,11 @@ class ServerDriver:
         return "FAIL" if ends_outage or len(failed) > FAILED_SHARE_MAX * len(requests) else "PASS"
 
     async def measure_unmitigated_violations(self) -> int:
-        """Return the failures of the worse of the first two affected batches. The first may have begun healthy."""
-        return max((batch.violations for batch in self._journal.valid_affected_batches[:2]), default=0)
+        """Return the failures of a batch at the incident's initial rate. The trainee may raise the later rate."""
+        for onset in self._journal.valid_affected_batches[:1]:
+            first_failure_s, _ = onset.truth.impact_span_s or (0.0, 0.0)
+            return round(onset.violations * self._batch_s / max(1.0, onset.ended_s - onset.began_s - first_failure_s))
+        return 0
 
     @property
     def alert_states(self) -> tuple[AlertState, ...]:

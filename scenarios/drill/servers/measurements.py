@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
-from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth, distinct_examples
+from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.servers.application import APPLICATION, Request
 from scenarios.drill.servers.causes_file import ServerCause
 from scenarios.drill.servers.ledger import LostOrders
@@ -16,22 +16,12 @@ OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
 
 
 def find_outages(requests: Sequence[Request]) -> tuple[Outage, ...]:
-    """Group the failures among `requests`, which are in the order of their responses."""
-    spans: list[list[int]] = []
-    for index, request in enumerate(requests):
-        if request.has_failed:
-            if not spans or request.answered_s - requests[spans[-1][-1]].answered_s > OUTAGE_GAP_S:
-                spans.append([])
-            spans[-1].append(index)
-    return tuple(
-        Outage(
-            began_s=round(requests[span[0]].answered_s, 3),
-            ended_s=round(requests[span[-1]].answered_s, 3),
-            failed=len(span),
-            requests=span[-1] - span[0] + 1,
-        )
-        for span in spans
-    )
+    spans: list[list[float]] = []
+    for at_s in sorted(round(request.answered_s, 3) for request in requests if request.has_failed):
+        if not spans or at_s - spans[-1][-1] > OUTAGE_GAP_S:
+            spans.append([])
+        spans[-1].append(at_s)
+    return tuple(Outage(span[0], span[-1], len(span)) for span in spans)
 
 
 def attribute_loss(lost: LostOrders, cause: ServerCause, injection_s: tuple[float, float]) -> DataLoss:
@@ -51,20 +41,20 @@ def attribute_loss(lost: LostOrders, cause: ServerCause, injection_s: tuple[floa
 def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed: Sequence[Request]) -> GroundTruth:
     """Return the facts of an affected batch. The application's failures are evidence of every cause."""
     evidence: dict[str, list[int]] = {}
-    examples = []
+    examples: dict[str, EvidenceExample] = {}
     for line in observation.lines:
         if line.process == APPLICATION:
-            shows = "a failed request" if line.level in ("WARN", "ERROR") else ""
+            is_evidence = line.level in ("WARN", "ERROR")
         else:
-            shows = "a sign of the root cause" if cause.evidence and re.search(cause.evidence, line.text) else ""
-        if shows:
+            is_evidence = bool(cause.evidence and re.search(cause.evidence, line.text))
+        if is_evidence:
             evidence.setdefault(line.file, []).append(line.number)
-            examples.append(EvidenceExample(line.file, line.number, shows))
+            examples.setdefault(line.file, EvidenceExample(line.file, line.number, line.text))
     failed_s = [round(request.answered_s - observation.setup_s, 3) for request in failed]
     return GroundTruth(
         evidence={file: tuple(numbers) for file, numbers in evidence.items()},
         details=cause.detail,
         impact=len(failed),
-        impact_span_s=(failed_s[0], failed_s[-1]) if failed else None,
-        examples=distinct_examples(examples),
+        impact_span_s=(min(failed_s), max(failed_s)) if failed else None,
+        examples=tuple(examples.values()),
     )

@@ -25,8 +25,8 @@ _LEVEL_PATTERNS: dict[Level, re.Pattern[str]] = {
 # The console has columns for the time and the level, so it omits them from the lines of PostgreSQL, Redis and etcd.
 _PREFIX = re.compile(
     r"^(?:[0-9]{4}-[0-9-]{5}[ T][0-9:.,]{8,}Z?(?: [A-Z]{3,4}(?= \[))? "
-    r"|[0-9]+:[A-Z] .{24} [#*.-] "
-    r'|\{"level":"[a-z]+","ts":[^,]+,(?:"(?:logger|caller)":"[^"]*",)*"msg":)'
+    r"|[0-9]+:[A-Z] .{24} [#*.-] )"
+    r'|(?<=^\{)"level":"[a-z]+","ts":[^,]+,(?:"(?:logger|caller)":"[^"]*",)*'
 )
 
 

@@ -10,7 +10,6 @@ from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.server_outcome import DataLoss
-from scenarios.drill.scoring.impact_units import format_duration
 from scenarios.drill.trainee.actions import Verb
 
 _SUSPECTS_SHOWN_MAX = 6
@@ -60,11 +59,10 @@ def list_availability_events(log: DrillLog) -> Iterator[tuple[float, str]]:
         return
     for outage in log.servers.outages:
         if outage.failed == 1:
-            yield outage.began_s, "one request failed"
+            yield outage.began_s, "one request failed or was slow"
             continue
-        duration = format_duration(outage.ended_s - outage.began_s)
         yield outage.began_s, "requests began to fail"
-        yield outage.ended_s, f"last failed request: {outage.failed:,} of {outage.requests:,} failed in {duration}"
+        yield outage.ended_s, f"last failure of an outage with {outage.failed:,} failed or slow requests"
     for loss in log.servers.losses:
         yield loss.before_s, f"data loss: {describe_loss(log, loss)}"
 

@@ -195,7 +195,8 @@ def _format_time_from_page(facts: IncidentFacts, at_s: float) -> str:
     assert facts.page_s is not None
     if at_s < facts.page_s:
         return f"{format_duration(facts.page_s - at_s)} before the page"
-    return f"{format_duration(facts.log.elapsed_s(facts.page_s, at_s))} after the page"
+    elapsed_s = round(facts.log.elapsed_s(facts.page_s, at_s), 1)  # as in the score, so that both round alike
+    return f"{format_duration(elapsed_s)} after the page"
 
 
 # ---- the incident

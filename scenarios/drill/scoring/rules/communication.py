@@ -102,6 +102,9 @@ def _last_completed_batch(log: DrillLog, at_s: float) -> BatchResult | None:
 
 def _may_be_over(log: DrillLog, at_s: float) -> bool:
     """Return whether the last completed batch was clean, or had only the side effects of a stopgap."""
+    is_measured = any(at_s <= batch.ended_s for batch in log.batches)
+    if log.servers is not None and is_measured and not log.servers.is_in_outage(at_s):
+        return True  # the console of a server drill shows each request at once
     last = _last_completed_batch(log, at_s)
     return last is not None and (last.clean or 0 < last.violations == last.truth.side_effect_count)
 
@@ -138,7 +141,8 @@ def _find_correction(log: DrillLog, question: Question, answer: Answer, at_s: fl
         case Topic.ONGOING if answer.value:
             return "" if _may_be_ongoing(log, at_s) else "the last batch was clean"
         case Topic.ONGOING:
-            return "" if _may_be_over(log, at_s) else "the last batch had customer impact"
+            ongoing = "the last batch had customer impact" if log.servers is None else "requests were still failing"
+            return "" if _may_be_over(log, at_s) else ongoing
         case Topic.AFFECTED:
             # The trainee may count distinct items, or add up the counts that the console shows for each batch.
             when_asked = total_impact([batch.truth for batch in _impacted_batches(log, question.at_s)])

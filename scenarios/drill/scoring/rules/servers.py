@@ -13,6 +13,7 @@ DATA_LOSS_SCORE_MAX = 40
 
 def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
     """Add the penalties for a cause that is still present, and for lost writes."""
+    score = replace(score, correct_details=score.correct_details[:1])  # the others are alternative wordings
     if score.recovered and outcome.is_cause_gone is False:
         earned = score.parts[IMPACT_PART] + score.parts[RECOVERY_PART]
         if any(penalty.code == Reason.UNEXPLAINED_FIX for penalty in score.penalties):

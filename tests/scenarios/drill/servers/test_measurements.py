@@ -53,7 +53,7 @@ def build_requests(pattern):
 
 
 def test_outage_spans_its_failures_and_ends_at_a_long_pause():
-    assert find_outages(build_requests("..x.s.x" + "." * 40 + "x.")) == (Outage(0.2, 0.6, 3, 5), Outage(4.7, 4.7, 1, 1))
+    assert find_outages(build_requests("..x.s.x" + "." * 40 + "x.")) == (Outage(0.2, 0.6, 3), Outage(4.7, 4.7, 1))
 
 
 @pytest.mark.parametrize(

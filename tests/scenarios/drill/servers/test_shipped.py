@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 import cluster
+from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.causes_file import read_causes_file
 from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
 from scenarios.drill.servers.proof import prove_cause
@@ -25,13 +26,13 @@ def read_shipped(system, seed=0):
 
 
 def list_runs(*seeds):
-    """List every cause with each seed. Only the first cause of a system, with seed 1, is not slow."""
+    """List every cause with each seed. Only the first cause of a system, with seed 2, is not slow."""
     return [
         pytest.param(
             system,
             name,
             seed,
-            marks=[needs(*PROGRAMS[system]), pytest.mark.exhaustive if (index, seed) == (0, 1) else pytest.mark.slow],
+            marks=[needs(*PROGRAMS[system]), pytest.mark.exhaustive if (index, seed) == (0, 2) else pytest.mark.slow],
         )
         for seed in seeds
         for system in SYSTEMS
@@ -62,6 +63,7 @@ async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
     assert saved.succeeded, saved.log.servers
     assert saved.log.servers.unverified == 0
     assert saved.score.total >= 90, saved.score.deductions
+    assert Reason.WRONG_ANSWER not in [deduction.code for deduction in saved.score.deductions]
 
 
 @pytest.mark.processes

@@ -48,6 +48,8 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
         return "Press esc to go back.", "text"
     if state.dialog:
         return _DIALOG_ADVICE[state.dialog], "text"
+    if view.has_shell and view.batches and not (view.is_batch_running or view.is_paused):
+        return "Checking the cause and every acknowledged order. The debrief opens next.", "text"
     if not view.pages:
         return _suggest_before_page(view)
     if view.acknowledged_s is None:

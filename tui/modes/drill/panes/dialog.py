@@ -181,4 +181,4 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     for label, value, keys in checklist:
         text = value or f"none (press esc, then {keys})"
         lines += wrap_to_rows(text, width - 2, "text" if value else "warn", f" {label:<16}", lines_max=2)
-    return [*lines, (), *wrap_to_rows(explanation, width - 2, "text", " ")]
+    return [*lines, (), *wrap_to_rows(explanation, width - 2, "text", " ", lines_max=5)]

@@ -64,6 +64,8 @@ def _batch_table_rows(debrief: Debrief, width: int) -> list[Row]:
     )
     first = max(0, min(first_affected - 1, len(debrief.batches) - max_columns))
     shown = debrief.batches[first : first + max_columns]
+    if debrief.servers is not None and len(shown) > 3:  # an investigation takes many batches; show how it ended
+        shown = (*shown[:2], *debrief.batches[2 - len(shown) :])
     faults = dict.fromkeys(fault for batch in shown for fault in batch.faults)
     heading = "batch" if len(shown) == len(debrief.batches) else f"batch ({len(shown)} of {len(debrief.batches)})"
     lines = {

@@ -1,0 +1,55 @@
+"""The score and the report of a server drill, from planted outcomes."""
+
+import pytest
+
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.server_outcome import DataLoss, Outage, ServerOutcome
+from scenarios.drill.report.debrief.repairs import describe_data
+from scenarios.drill.scoring.score import Reason
+from scenarios.drill.trainee.actions import DrillAction, Verb
+from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, PAGE_S, build_drill, with_log
+
+
+def build(*commands, **outcome):
+    """Return a drill whose outage ends 19 s after the page, in the middle of a batch."""
+    servers = ServerOutcome(source="redis", outages=(Outage(41, PAGE_S + 19, 30),), **outcome)
+    return with_log(build_drill("..✖✖✓✓", *GOOD_RESPONSE, *commands), servers=servers)
+
+
+@pytest.mark.parametrize(
+    ("is_cause_gone", "losses", "total"),
+    [
+        (True, (), 100),
+        (False, (), 75),
+        (True, (DataLoss(1, 50, 51),), 40),
+        (False, (DataLoss(1, 50, 51),), 40),
+        (True, (DataLoss(9, 40, 51, is_from_cause=True),), 100),
+    ],
+)
+def test_score_follows_the_outcome(is_cause_gone, losses, total):
+    drill = build(is_cause_gone=is_cause_gone, losses=losses)
+    assert (drill.score.total, drill.succeeded, drill.score.times.recover_s) == (total, total == 100, 19)
+
+
+@pytest.mark.parametrize(("after_s", "is_false"), [(18, True), (21, False)])
+def test_all_clear_is_true_as_soon_as_the_outage_ends(after_s, is_false):
+    score = build((after_s, Verb.UPDATE, "All clear")).score
+    assert (Reason.FALSE_UPDATE in [deduction.code for deduction in score.deductions]) == is_false
+
+
+@pytest.mark.parametrize(
+    ("after_s", "before_s", "text"),
+    [
+        (20.2, 20.4, "after “b”"),
+        (25, 26, "after “b”"),
+        (15, 40, "after one of 2 commands: “b”, “c”"),
+        (1, 2, "before any logged command"),
+    ],
+)
+def test_loss_names_the_commands_that_can_have_caused_it(after_s, before_s, text):
+    periods = {"logs db1 -f": (0, 99), "a": (10, 11), "b": (20, 21), "c": (30, 31)}
+    actions = [
+        ActionRecord(at_s, DrillAction(Verb.SHELL, line), ended_s=end_s) for line, (at_s, end_s) in periods.items()
+    ]
+    drill = with_log(build(losses=(DataLoss(7, after_s, before_s),)), actions=tuple(actions))
+    assert describe_data(drill.log) == f"7 acknowledged writes lost {text}"
