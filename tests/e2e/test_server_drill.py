@@ -61,15 +61,20 @@ def test_commands_in_bash_and_zsh_reach_the_result(runtime):
     assert os.listdir(runtime / "faultline") == []
 
 
-def test_killed_drill_leaves_no_server_shell_daemon_or_file(runtime):
+@pytest.mark.parametrize("ending", ["SIGKILL at the text prompt", "SIGTERM", "hangup"])
+def test_drill_that_ends_during_a_shell_leaves_no_process_or_file(runtime, ending):
+    is_killed = ending.startswith("SIGKILL")
     with closing(Terminal(runtime, 120, 36)) as terminal:
-        start_drill(terminal, runtime, "--lines")
-        terminal.type_line("shell")
+        start_drill(terminal, runtime, *["--lines"] * is_killed)
+        terminal.type_line("shell" if is_killed else ":shell")
         terminal.until("drill ~")
         pid_file = runtime / "daemon.pid"
         terminal.type_line(f"redis-server --port 0 --unixsocket s --daemonize yes --pidfile {pid_file}; sleep 600")
         terminal.wait_for(lambda: pid_file.exists() and pid_file.read_text())
         with closing(ProcessWatcher([int(pid_file.read_text()), *descendants(terminal.shell)])) as family:
-            os.kill(parent_of(terminal.supervisor()), signal.SIGKILL)
+            if ending == "hangup":
+                terminal.hang_up()
+            else:
+                os.kill(parent_of(terminal.supervisor()), signal.SIGKILL if is_killed else signal.SIGTERM)
             assert family.still_there() == []
         assert os.listdir(runtime / "faultline") == []

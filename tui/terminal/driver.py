@@ -92,10 +92,24 @@ class TerminalOutputDriver(LinuxDriver):
             self._title.activate()
         self._on_start(self.write)
 
+    @property
+    def _is_terminal_lent(self) -> bool:
+        """Whether another program has the terminal, while the app keeps running."""
+        return self._writer_thread is not None and not self._writer_thread.is_alive()
+
     def write(self, data: str) -> None:
-        # While another program has the terminal, the writer thread is stopped, and its full queue would block the app.
-        if self._writer_thread is None or self._writer_thread.is_alive():
+        if not self._is_terminal_lent:  # the stopped writer's queue would fill up and block the app
             super().write(data)
+
+    def disable_input(self) -> None:
+        if not self._is_terminal_lent:  # flushing the input from the background would stop this process
+            super().disable_input()
+
+    def resume_application_mode(self) -> None:
+        if self._app._exit or not os.isatty(self.fileno):  # nothing would stop a new input thread
+            self._app.exit()
+        else:
+            super().resume_application_mode()
 
     def stop_application_mode(self) -> None:
         if not self._has_terminal:

@@ -73,7 +73,8 @@ class CommandLog:
                 continue
             kind, shell, number, command = found.groups()
             if kind == "end" and shell in self._running:
-                self.end(self._running.pop(shell), int(number), self._read_client_input())
+                index = self._running.pop(shell)
+                self.end(index, int(number), self._read_client_input(self._journal.actions[index].action.argument))
             elif kind == "begin" and self._last_numbers.get(shell) != number and command.strip() not in _LEAVING:
                 self._last_numbers[shell] = number  # bash reports a command twice
                 self._running[shell] = self.begin(command, since_s)
@@ -88,10 +89,12 @@ class CommandLog:
         self._offset += sum(len(record) + 1 for record in records)
         return [record.decode(errors="replace") for record in records]
 
-    def _read_client_input(self) -> str:
-        """Return what clients such as psql and redis-cli have added to their history files."""
+    def _read_client_input(self, command: str) -> str:
+        """Return what the clients in a command, such as psql and redis-cli, have added to their history files."""
         added = []
         for path in sorted((self._folder / "home").glob(".*_history")):
+            if path.name[1:].removesuffix("_history") not in command.replace("-", ""):
+                continue  # another command may be writing to it
             with suppress(OSError):
                 lines = path.read_text(encoding="utf-8", errors="replace").removeprefix(_LIBEDIT_HEADER).splitlines()
                 known = self._histories.get(path, [])
