@@ -19,6 +19,7 @@ PROGRAMS = {
     "patroni": ("postgres", "etcd", "etcdctl", "patroni"),
 }
 IDLE_BATCHES = 3
+SEEDS = (1, 2, 3)
 
 
 def read_shipped(system, seed=0):
@@ -52,7 +53,7 @@ def test_each_cause_is_complete_and_varies_by_seed(system):
 
 @pytest.mark.processes
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize(("system", "cause", "seed"), list_runs(1, 2, 3))
+@pytest.mark.parametrize(("system", "cause", "seed"), list_runs(*SEEDS))
 async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
     drill = load_server_drill(system, seed, cause)
     saved = await Responder(drill).run(drill.cause.repair, IDLE_BATCHES)
