@@ -33,8 +33,9 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 5: the gossip rate, tuning and workload.
 # 6: `Setup.keep_going`. A run without it is still saved as version 5, which earlier releases can replay.
 # 7: a run of a user's program (see `cluster.external.sim.repro`). The built-in cluster never uses this version.
-VERSION: Final = 7
-PROGRAM_VERSION: Final = 7
+# 8: more kinds of input in a program's setup, runs with an unknown verdict, and the causes of a failure.
+VERSION: Final = 8
+PROGRAM_VERSIONS: Final = (7, 8)
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
@@ -114,7 +115,7 @@ def decode_repro(data: bytes, name: str) -> Repro:
 
     Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
     """
-    if read_version(data, name) == PROGRAM_VERSION:
+    if read_version(data, name) in PROGRAM_VERSIONS:
         raise UsageError(f"{name} is the repro of a program: use `faultline sim --repro {quote_path(name)} PROGRAM`")
     try:
         repro = _decode(decode_text(data))

@@ -1,6 +1,8 @@
 """Writes and reads the repro file of a user's program: a setup, what it found, and a recording of the run.
 
-Invariant: nothing in a repro is ever executed. The user names the program for every replay.
+Invariants:
+- Nothing in a repro is ever executed. The user names the program for every replay.
+- A field that an older format lacks has a default that leaves the older run unchanged.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.external.sim.driver import Finding, ProgramOutcome
@@ -20,13 +23,14 @@ from cluster.external.sim.runtimes import Runtime
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
-from cluster.sim.repro import PROGRAM_VERSION, read_version
+from cluster.sim.repro import PROGRAM_VERSIONS, read_version
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import MessagesLogged, StderrLogged
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import decode_text
 
+_FORMAT = f"faultline repro {PROGRAM_VERSIONS[-1]}"
 _ITEMS_PER_FRAME = 64
 
 
@@ -48,7 +52,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
         recording: The frames of the run's recording, compressed.
     """
 
-    format: str = f"faultline repro {PROGRAM_VERSION}"
+    format: str = _FORMAT
     program: ProgramIdentity
     finding: Finding
     trace_hash: str
@@ -126,12 +130,13 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 
 
 def encode_program_repro(repro: ProgramRepro) -> bytes:
-    return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
+    """Encode a repro in the newest format, even if it was read from an older one."""
+    return msgspec.json.format(msgspec.json.encode(replace(repro, format=_FORMAT)), indent=2) + b"\n"
 
 
 def decode_program_repro(data: bytes, name: str) -> ProgramRepro | None:
     """Decode a repro, or return None if it is one of the built-in cluster. Raise `UsageError` if it is invalid."""
-    if read_version(data, name) != PROGRAM_VERSION:
+    if read_version(data, name) not in PROGRAM_VERSIONS:
         return None
     try:
         repro = decode_json(decode_text(data), ProgramRepro)
