@@ -87,6 +87,18 @@ class Show(msgspec.Struct, frozen=True):
     part: str = ""
 
 
+class ShowMessage(msgspec.Struct, frozen=True):
+    """Show a message's outcome and its whole content."""
+
+    message_id: int
+
+
+class Experiment(msgspec.Struct, frozen=True):
+    """Repeat the experiment for one of the causes in a program's repro. They are numbered from 1."""
+
+    number: int
+
+
 class Drop(msgspec.Struct, frozen=True):
     """Drop a message. A `message_id` of 0 means the next message to be delivered."""
 
@@ -169,6 +181,8 @@ DebuggerCommand = (
     | Find
     | Why
     | Show
+    | ShowMessage
+    | Experiment
     | Drop
     | DelayMessage
     | LabCommand
@@ -318,7 +332,9 @@ def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
     return Why(pattern=read_pattern(line, protocols))
 
 
-def _read_show(line: WordReader, protocols: ProtocolSet) -> Show:
+def _read_show(line: WordReader, protocols: ProtocolSet) -> Show | ShowMessage:
+    if _MESSAGE_ID.match(line.next_word):
+        return ShowMessage(_read_message_id(line))
     all_nodes = line.accept("all") or line.next_word in ("", *protocols.explainer_by_listing)
     nodes = () if all_nodes else read_targets(line)
     if not line.next_word:
@@ -350,6 +366,15 @@ def _read_delay(line: WordReader) -> DelayMessage:
     return DelayMessage(number, by_us)
 
 
+def _read_experiment(line: WordReader, protocols: ProtocolSet) -> Experiment:
+    if not protocols.has_user_nodes:
+        raise UsageError("experiment needs a repro of your own program; for the built-in nodes, use 'blame'")
+    word = line.take("the number of a cause")
+    if not NUMBER_PATTERN.match(word.text):
+        raise invalid_word(word, "the number of a cause")
+    return Experiment(int(word.text))
+
+
 def _read_export(line: WordReader) -> ExportSteps:
     word = line.take(f"a format ({', '.join(EXPORT_FORMATS)})")
     if word.key not in EXPORT_FORMATS:
@@ -376,5 +401,6 @@ _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]]
     "compare": lambda line, protocols: Compare(line.take("").text if line.next_word else ""),
     "save": lambda line, protocols: Save(line.take_rest() or line.take("a file name").text),
     "blame": lambda line, protocols: Blame(),
+    "experiment": _read_experiment,
     "export": lambda line, protocols: _read_export(line),
 }

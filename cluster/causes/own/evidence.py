@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Final
 
+from cluster.causes.own.diagnosis import Diagnosis
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.traffic import RunChecked, StderrLine
 
@@ -54,3 +55,4 @@ class Evidence:
     result: RunChecked | None = None
     is_simulated: bool = False
     unlogged_count: int = 0
+    diagnosis: Diagnosis | None = None

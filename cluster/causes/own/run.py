@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.builder import LabEvent, TraceBuilder
+from cluster.causes.own.diagnosis import Diagnosis
 from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.participants import sort_participants
 from cluster.causes.step_times import StepTimes
@@ -101,6 +102,10 @@ class ObservedRun(LoggedRun):
 
     def to_trace_time(self, host_us: Micros) -> Micros:
         return host_us - self.opened.at_us
+
+    def set_diagnosis(self, diagnosis: Diagnosis | None) -> None:
+        """Set what `why violation` reports about the experiments on this run."""
+        self._evidence.diagnosis = diagnosis
 
     def add_event(self, event: Event) -> None:
         """Queue a lab event, or the batch of the router's log that the event carries."""

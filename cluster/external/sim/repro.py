@@ -16,6 +16,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
+from cluster.causes.own.diagnosis import Diagnosis
 from cluster.core.errors import UsageError
 from cluster.external.sim.driver import Finding, ProgramOutcome
 from cluster.external.sim.plan import SweepPlan, check_plan
@@ -55,6 +56,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     format: str = _FORMAT
     program: ProgramIdentity
     finding: Finding
+    diagnosis: Diagnosis | None = None
     trace_hash: str
     plan: SweepPlan
     seeds: tuple[int, int]

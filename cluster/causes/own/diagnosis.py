@@ -1,0 +1,55 @@
+"""The results of the experiments on a failing run of a user's program, as its repro stores them."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from cluster.core.types import Micros, NodeId
+from cluster.text.phrases import format_count
+
+CauseKind = Literal["overtaken", "late", "lost", "duplicated", "fault", "thread switch", "unsynced write"]
+
+
+class Cause(msgspec.Struct, frozen=True):
+    """An event of a run that an experiment can undo.
+
+    Attributes:
+        at_us, node: When and where the event took effect. `node` may be empty.
+        text: The event, and the result of undoing it.
+        messages: The IDs of the messages that `text` names.
+    """
+
+    kind: CauseKind
+    at_us: Micros
+    node: NodeId
+    text: str
+    messages: tuple[int, ...] = ()
+
+
+class Diagnosis(msgspec.Struct, frozen=True):
+    """The decisive causes of the failure of `check`, the most specific first.
+
+    Attributes:
+        runs, runs_max: The number of reruns, and their budget.
+        untested: The number of events for which the budget did not suffice.
+        unknown: For a run that could not be checked, the reason, followed by the messages of its loop.
+    """
+
+    check: str
+    causes: tuple[Cause, ...] = ()
+    runs: int = 0
+    runs_max: int = 0
+    untested: int = 0
+    unknown: tuple[str, ...] = ()
+
+
+def summarize_experiments(diagnosis: Diagnosis) -> str:
+    """Describe how much of the budget was used, and state it if no event was decisive."""
+    if not diagnosis.runs and not diagnosis.untested:
+        return "nothing to undo: no fault, thread switch, or late or lost message"
+    effort = f"{diagnosis.runs} of at most {format_count(diagnosis.runs_max, 'rerun')}"
+    if diagnosis.untested:
+        effort += f"; {format_count(diagnosis.untested, 'event')} not tested"
+    return effort if diagnosis.causes else f"no single change is decisive ({effort})"
