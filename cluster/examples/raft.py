@@ -26,10 +26,7 @@ Entry = dict[str, Any]  # term, and a client's request (None in a no-op)
 
 
 class Storage:
-    """The term, vote and log. Each change is appended to a file, which is replayed after a restart.
-
-    There is no fsync: the file survives a crash of the process, but not of the machine.
-    """
+    """The term, vote and log. Each change is appended to a file and synced. A restart replays the file."""
 
     def __init__(self, directory: str | None) -> None:
         self.term = 0
@@ -42,6 +39,12 @@ class Storage:
             self._file.truncate(self._file.tell() - len(torn))
         for record in records:
             self._apply(json.loads(record))
+        self._is_durable = bool(directory)
+        if directory:
+            os.fsync(self._file.fileno())  # the previous process may have crashed between a write and its sync
+            descriptor = os.open(directory, os.O_RDONLY)
+            os.fsync(descriptor)  # a new file's name is part of its directory
+            os.close(descriptor)
 
     @property
     def last_index(self) -> int:
@@ -57,6 +60,8 @@ class Storage:
     def _save(self, record: dict[str, Any]) -> None:
         self._file.write(json.dumps(record).encode() + b"\n")
         self._file.flush()
+        if self._is_durable:
+            os.fsync(self._file.fileno())
         self._apply(record)
 
     def _apply(self, record: dict[str, Any]) -> None:
