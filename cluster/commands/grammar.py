@@ -23,6 +23,7 @@ from cluster.commands.normalization import normalize_characters, strip_outer_quo
 from cluster.commands.quantities import parse_duration
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import BY_SPELLING, INCIDENT_VERBS_BY_NAME, VERBS
+from cluster.commands.verbs.processes import POWER_VERB
 from cluster.commands.words import ParseError, Word, did_you_mean, incomplete_command, invalid_word, merge_words, split
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -92,6 +93,8 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
 def _find_user_node_verb(name: str, arguments: list[Word]) -> Verb | None:
     from cluster.commands.verbs import user_node_tables, user_nodes
 
+    if name == POWER_VERB.verb:
+        return POWER_VERB
     if name == "dup" and (not arguments or user_nodes.is_message_id(arguments[0])):
         return user_nodes.DUPLICATE_MESSAGE_VERB
     if (

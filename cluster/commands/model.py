@@ -26,7 +26,7 @@ from cluster.commands.verbs.network import (
     Throttle,
     Truncate,
 )
-from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Stop, Wipe
+from cluster.commands.verbs.processes import Crash, Pause, Power, Restart, Resume, Stop, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Expect, Repeat
 from cluster.commands.verbs.settings import SetSetting, Tune
@@ -118,6 +118,7 @@ __all__ = [
     "Messages",
     "Partition",
     "Pause",
+    "Power",
     "Put",
     "RandomLinkFault",
     "Refuse",

@@ -1,4 +1,4 @@
-"""Process commands: `pause`, `resume`, `crash`, `stop`, `restart` and `wipe`.
+"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart` and `wipe`.
 
 `for_us` is the duration of a pause or crash. 0 selects the default duration, which `cluster.commands.model` defines.
 """
@@ -17,6 +17,7 @@ from cluster.commands.verb import (
     FaultDisplay,
     Verb,
 )
+from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 
 
@@ -49,6 +50,13 @@ class Stop(Crash, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         return f"stop {self.targets_text}{duration_suffix(self.for_us)}"
+
+
+class Power(Crash, frozen=True, kw_only=True):
+    """A crash of the nodes' machines, which also loses unsynced data."""
+
+    def canonical(self) -> str:
+        return f"power {self.targets_text}{duration_suffix(self.for_us)}"
 
 
 class Resume(NodeCommand, frozen=True):
@@ -91,6 +99,12 @@ def _parse_stop(line: Line) -> Stop:
     return line.end_with(Stop(targets=take_targets(line), for_us=line.for_us))
 
 
+def _parse_power(line: Line) -> Power:
+    if not line.dialect.has_simulated_disks:
+        raise UsageError("'power' is supported only in --faults and --script of faultline sim PROGRAM; use 'crash'")
+    return line.end_with(Power(targets=take_targets(line), for_us=line.for_us))
+
+
 def _parse_restart(line: Line) -> Restart:
     return line.end_with(Restart(take_targets(line)))
 
@@ -98,6 +112,18 @@ def _parse_restart(line: Line) -> Restart:
 def _parse_wipe(line: Line) -> Wipe:
     return line.end_with(Wipe(take_targets(line)))
 
+
+# No real-time lab can run this verb, so it is not in the tables from which help and menus are built.
+POWER_VERB = Verb(
+    verb="power",
+    read=_parse_power,
+    usage="power T",
+    group="process",
+    lasts=True,
+    help="Cut the power; only synced data is sure to survive.",
+    example="power all for 1s",
+    labs=EVERY_LAB,
+)
 
 VERBS = (
     Verb(

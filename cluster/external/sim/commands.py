@@ -176,7 +176,7 @@ class CommandRunner:
             FaultBegan(
                 at_us=fault.began_us,
                 id=fault.id,
-                kind=fault.kind,
+                kind="crash" if isinstance(fault.command, model.Power) else fault.kind,
                 text=fault.text,
                 requested_text=fault.requested_text,
                 targets=fault.targets,

@@ -40,7 +40,7 @@ from cluster.external.sim.commands import CommandRunner
 from cluster.external.sim.nodes import Launcher, SimulatedNodes
 from cluster.external.sim.operations import KeyedRng, PlannedGenerator
 from cluster.external.sim.process import NodeHung, NodeRefused, Turn
-from cluster.external.sim.setup import PlannedOperation, ProgramSetup
+from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
 from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
@@ -65,6 +65,7 @@ _FINISH_ALLOWANCE_S = 20
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
 RunListener = Callable[[Event | HistoryLine], None]
+TurnWatcher = Callable[[Micros, NodeId, Turn], None]
 
 
 class Output(NamedTuple):
@@ -100,6 +101,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         cited: Those of them that the witness shows.
         injected: The faults that began, with their targets resolved to nodes.
         warnings, notes: The first text of each kind, by a code for that kind.
+        lost_changes: The file operations that a power loss discarded or tore.
+        crash_details: Where each crash inside a step struck, and what each power loss discarded.
     """
 
     setup: ProgramSetup
@@ -119,25 +122,34 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     script_results: tuple[LineResult, ...]
     warnings: dict[str, str]
     notes: dict[str, str]
+    stalls: tuple[Stall, ...] = ()
+    lost_changes: tuple[FileChange, ...] = ()
+    crash_details: tuple[str, ...] = ()
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         return next((finding for finding in self.findings if finding.kind == kind), None)
 
 
-class _LimitExceeded(Exception):
-    pass
+class RunStopped(Exception):
+    """Ends a run early. The message is the reason for its unknown verdict."""
 
 
 def run_program(
-    launcher: Launcher, setup: ProgramSetup, listener: RunListener | None = None, outputs: list[Output] | None = None
+    launcher: Launcher,
+    setup: ProgramSetup,
+    listener: RunListener | None = None,
+    outputs: list[Output] | None = None,
+    watch: TurnWatcher | None = None,
 ) -> ProgramOutcome:
     """Run a setup. `listener` receives the events and the history, and all output is appended to `outputs`.
+
+    `watch` is called after every turn, and may raise `RunStopped`.
 
     Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start or hangs.
     """
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
-        run = _Run(launcher, setup, Path(data_dir), listener, outputs)
+        run = _Run(launcher, setup, Path(data_dir), listener, outputs, watch)
         try:
             return run.run()
         except NodeRefused as error:
@@ -157,11 +169,13 @@ class _Run:
         data_dir: Path,
         listener: RunListener | None,
         outputs: list[Output] | None,
+        watch: TurnWatcher | None,
     ) -> None:
         self._launcher = launcher
         self._setup = setup
         self._listener = listener
         self._outputs = outputs
+        self._watch = watch
         self.clock = clock = Clock()
         clock.lab_us = clock.machine_us = _START_US
         self._rngs = {
@@ -216,7 +230,7 @@ class _Run:
             self._run_final_reads()
             result = self._checkers.finish_blocking()
             self._enter_phase(traffic.PHASE_FINISHED)
-        except _LimitExceeded as error:
+        except RunStopped as error:
             stop_reason = str(error)
             self._tick(must_report=True)
         self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
@@ -323,15 +337,13 @@ class _Run:
         if turn.stderr and self._listener is not None:
             lines = (traffic.StderrLine(now_us, node, text[: traffic.STDERR_CHARS_MAX]) for text in turn.stderr)
             self._listener(traffic.StderrLogged(now_us, tuple(lines)))
+        if self._watch is not None:
+            self._watch(now_us, node, turn)
         if self._lines > self._lines_max:
             busiest = max(self._engine.network.types.items(), key=lambda entry: entry[1].sent)[0]
-            raise _LimitExceeded(
-                f"message storm: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}"
-            )
+            raise RunStopped(f"message storm: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}")
         if self._turns > self._turns_max:
-            raise _LimitExceeded(
-                f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers"
-            )
+            raise RunStopped(f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers")
 
     def _record_line(self, line: HistoryLine) -> None:
         if line.kind == "invoke" and not line.is_final:

@@ -9,7 +9,7 @@ import msgspec
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import USER_NODE_LAB
+from cluster.commands.dialect import SIMULATED_PROGRAM
 from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
 from cluster.commands.verbs import display_command, user_nodes
 from cluster.core.errors import UsageError
@@ -42,6 +42,24 @@ class MessageOverride(msgspec.Struct, frozen=True):
     delay_us: Micros | None = None
 
 
+class Stall(msgspec.Struct, frozen=True):
+    """A forced thread switch. `number` counts the stalls of the node's turn at `at_us`."""
+
+    node: NodeId
+    at_us: Micros
+    number: int
+    location: str = ""
+
+
+class FileChange(msgspec.Struct, frozen=True):
+    """A file operation, such as "write log". `number` counts the node's file operations over the whole run."""
+
+    node: NodeId
+    number: int
+    at_us: Micros = 0
+    text: str = ""
+
+
 class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     """The inputs of one run. Times count from the moment at which all nodes are initialized.
 
@@ -49,6 +67,10 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         options: The workload, the checks and the latency. Its `command` is empty and unused.
         duration_us: When all faults are healed and the final reads begin.
         stalls_threads: Whether threads are suspended briefly at random calls, to expose races.
+        simulates_disk: Whether the shims report file operations, asynchronous ones take time, and random crashes can
+            strike inside a step. It is off in the repros of older releases.
+        skipped_stalls: Stalls that do not happen.
+        kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
         script: The lines of the user's script.
     """
@@ -59,6 +81,9 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     options: UserNodeOptions
     duration_us: Micros
     stalls_threads: bool = False
+    simulates_disk: bool = False
+    skipped_stalls: tuple[Stall, ...] = ()
+    kept_changes: tuple[FileChange, ...] = ()
     faults: tuple[str, ...] = ()
     script: tuple[str, ...] = ()
     overrides: tuple[MessageOverride, ...] = ()
@@ -67,7 +92,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
 
 def parse_commands(text: str, name: str, nodes: tuple[NodeId, ...], workload: str) -> list[ScriptLine]:
     """Parse a script. Raise a `UsageError` that lists the lines that are invalid or cannot be simulated."""
-    lines = parse_script_lines(text, name, nodes, USER_NODE_LAB)
+    lines = parse_script_lines(text, name, nodes, SIMULATED_PROGRAM)
     reasons = ((line.number, explain_unsupported(executed_command(line.command), workload)) for line in lines)
     reject_bad_lines([f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason])
     return lines
