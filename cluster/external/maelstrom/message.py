@@ -62,6 +62,7 @@ class Message(msgspec.Struct, gc=False, eq=False):
         is_logged: Whether the message log, which is rate-limited, has recorded the message.
         is_manual: Whether an operator's command created the message or acted on it.
         flaw: Why Maelstrom would reject the line, or "".
+        forced_delay_us: If not 0, the message is delivered after exactly this delay, and link faults do not apply.
     """
 
     id: int
@@ -77,6 +78,7 @@ class Message(msgspec.Struct, gc=False, eq=False):
     is_manual: bool = False
     flaw: str = ""
     alteration: Alteration | None = None
+    forced_delay_us: Micros = 0
 
 
 _decode_envelope = msgspec.json.Decoder(Envelope).decode

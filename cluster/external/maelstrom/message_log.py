@@ -45,6 +45,7 @@ class MessageLog:
         self._refilled_us: Micros = 0
         self._records_per_s = RECORDS_PER_S_MAX
         self.budget = RECORDS_PER_S_MAX
+        self.body_chars_max = BODY_CHARS_MAX
         self.skipped = 0
         self.recent: dict[int, Message] = {}
         self.round_trip_us: dict[str, Micros] = {}
@@ -74,7 +75,7 @@ class MessageLog:
             src=message.src[:TYPE_CHARS_MAX],
             dest=message.dest,
             type=message.type,
-            body=_body_text(message),
+            body=self._format_body(message),
             size_bytes=len(message.line) + 1,
             state=MESSAGE_IN_FLIGHT,
             changed_us=self._clock.machine_us,
@@ -120,7 +121,7 @@ class MessageLog:
             changed_us=self._clock.machine_us,
             fault=message.fault,
             is_manual=message.is_manual,
-            body=record.body if message.alteration is record.alteration else _body_text(message),
+            body=record.body if message.alteration is record.alteration else self._format_body(message),
             alteration=message.alteration,
         )
         if state in (MESSAGE_IN_FLIGHT, MESSAGE_HELD):
@@ -145,6 +146,5 @@ class MessageLog:
         self.skipped = 0
         return events
 
-
-def _body_text(message: Message) -> str:
-    return raw_body(message)[:BODY_CHARS_MAX].decode(errors="ignore")
+    def _format_body(self, message: Message) -> str:
+        return raw_body(message)[: self.body_chars_max].decode(errors="ignore")

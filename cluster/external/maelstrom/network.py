@@ -255,6 +255,8 @@ class Network:
         added_us = 0 if self.choose_delay is None else self.choose_delay(message)
         if added_us is None:
             self._drop(message, link, "manual")
+        elif message.forced_delay_us:
+            self._schedule(message, link, message.forced_delay_us)
         elif link.fault is not None:
             self._send_with_fault(message, link, link.fault, added_us)
         elif self._latency_us and link.has_latency:
@@ -395,7 +397,7 @@ class Network:
     def _deliver(self, message: Message, link: Link) -> str:
         """Hand a message to its receiver. Return the reason if it is dropped instead, or ""."""
         inbox = link.target
-        if link.fault is not None and link.fault.cut:
+        if link.fault is not None and link.fault.cut and not message.forced_delay_us:
             message.fault = link.fault.fault_id
             return self._drop(message, link, "partition")
         if not inbox.is_up:
