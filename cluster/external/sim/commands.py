@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import heapq
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from itertools import repeat
 from typing import NamedTuple
 
@@ -14,12 +15,13 @@ from cluster.commands.roster import Roster
 from cluster.commands.script import ScriptLine, repetition_times
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
 from cluster.external.lab.checkers import UserNodeCheckers
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.maelstrom.control import Response, RunCommand
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.outbox import Clock
+from cluster.external.sim.machine import CRASH_AIMS, CrashAim
 from cluster.external.sim.nodes import SimulatedNodes
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
@@ -35,6 +37,7 @@ from cluster.telemetry.script.results import ScriptResults, repetition_client_na
 from cluster.telemetry.script.schedule import executed_command
 
 _SCRIPT_ISSUER = "script"
+_CRASH_WAIT_US: Micros = SECOND
 
 
 class _Execution(NamedTuple):
@@ -42,6 +45,15 @@ class _Execution(NamedTuple):
     line_index: int
     line: ScriptLine
     is_random: bool
+
+
+class _WaitingCrash(NamedTuple):
+    """A random crash that begins when one of its targets stops at a crash point, or else at the deadline."""
+
+    command: model.Crash
+    execution: _Execution
+    aim: CrashAim
+    deadline_us: Micros
 
 
 class CommandRunner:
@@ -76,6 +88,7 @@ class CommandRunner:
         self._next: _Execution | None = None
         self._began_us: Micros = 0
         self._expectations: dict[ExpectationCheck, _Execution] = {}
+        self._waiting_crashes: list[_WaitingCrash] = []
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
         checkers.stats.write_listeners.append(self._record_write)
@@ -87,6 +100,8 @@ class CommandRunner:
     def stop(self) -> None:
         """Run no more lines, and heal all faults."""
         self._next = None
+        self._begin_due_crashes()
+        self._set_waiting_crashes([])
         self._cancel_repeated_expectations()
         self._expectations.clear()
         self._end_faults(self._faults.active(), "healed")
@@ -94,6 +109,7 @@ class CommandRunner:
     @property
     def next_due_us(self) -> Micros | None:
         due = [check.deadline_us for check in self._expectations]
+        due += map(self._find_crash_time_us, self._waiting_crashes)
         if self._next is not None:
             due.append(self._began_us + self._next.at_us)
         if (deadline_us := self._faults.next_deadline()) is not None:
@@ -103,6 +119,7 @@ class CommandRunner:
     def advance(self) -> None:
         now_us = self._clock.lab_us
         self._evaluate_expectations()
+        self._begin_due_crashes()
         if expired := self._faults.expired(now_us):
             self._end_faults(expired, "expired")
         while (execution := self._next) is not None and self._began_us + execution.at_us <= now_us:
@@ -152,12 +169,39 @@ class CommandRunner:
                 self._release(model.Pause, paused, "healed")
                 return CommandResult(CommandOutcome.DONE, f"resumed {', '.join(paused)}")
         assert isinstance(command, model.Fault), "`parse_commands` rejects all other commands"
+        if execution.is_random and isinstance(command, model.Crash) and self._setup.simulates_disk:
+            # The duration identifies the fault even after shrinking has moved it.
+            aim = SeededRng(self._setup.seed, "aim", command.for_us).choice((None, *CRASH_AIMS))
+            if aim is not None:
+                deadline_us = self._began_us + min(execution.at_us + _CRASH_WAIT_US, self._setup.duration_us)
+                crash = _WaitingCrash(command.resolved(roster), execution, aim, deadline_us)
+                self._set_waiting_crashes([*self._waiting_crashes, crash])
+                return None
         return self._inject(command.resolved(roster), roster, execution)
 
     # ---- faults -----------------------------------------------------------------------------------------------------
 
+    def _set_waiting_crashes(self, crashes: list[_WaitingCrash]) -> None:
+        self._waiting_crashes = crashes
+        for node, machine in self._nodes.machines.items():
+            machine.aim = next((crash.aim for crash in crashes if node in crash.command.targets), None)
+
+    def _find_crash_time_us(self, crash: _WaitingCrash) -> Micros:
+        has_struck = any(self._nodes.machines[node].is_struck for node in crash.command.targets)
+        return self._clock.lab_us if has_struck else crash.deadline_us
+
+    def _begin_due_crashes(self) -> None:
+        now_us = self._clock.lab_us
+        for crash in self._waiting_crashes:
+            if self._find_crash_time_us(crash) <= now_us:
+                self._set_waiting_crashes([other for other in self._waiting_crashes if other is not crash])
+                execution = crash.execution._replace(at_us=now_us - self._began_us)
+                with suppress(UsageError):  # its targets are already down
+                    self._inject(crash.command, build_roster(self._events.view, 0), execution)
+
     def _inject(self, command: model.Fault, roster: Roster, execution: _Execution) -> CommandResult:
-        if isinstance(command, model.Pause | model.Crash):
+        # The machine of a node that is already down can still lose power.
+        if isinstance(command, model.Pause | model.Crash) and not isinstance(command, model.Power):
             command = replace(command, targets=preconditions.select_stop_targets(command, roster.down))
         issuer = NEMESIS if execution.is_random else _SCRIPT_ISSUER
         if isinstance(execution.line.command, model.Repeat):
@@ -169,6 +213,8 @@ class CommandRunner:
             self._checkers.idle_faults.record_active(fault)
         self._announce(fault)
         self._release(model.Pause, command.targets if isinstance(command, model.Crash) else (), ENDED_BY_CRASH)
+        if isinstance(command, model.Power):
+            self._nodes.lose_power(command)
         return CommandResult(CommandOutcome.DONE, f"#{fault.id} {display_command(fault.text)}", fault=fault.id)
 
     def _announce(self, fault: ActiveFault, changed_us: Micros = 0) -> None:

@@ -14,7 +14,7 @@ import shlex
 import sys
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -202,12 +202,13 @@ class _Run:
         if listener is not None:
             self._events.listen(listener)
         self.nodes = SimulatedNodes(
-            launcher, setup, data_dir, self._engine, clock, self._events.emit, self._record_turn
+            launcher, setup, data_dir, self._engine, clock, self._events.emit, self._record_turn, self._log_disk
         )
         self._commands = CommandRunner(setup, self._engine, self.nodes, self._checkers, self._events, clock)
         self._hasher = TraceHasher()
         self._problems: dict[tuple[control.ProblemKind, str], str] = {}  # the first text of each kind and code
         self._invoked_us: dict[int, Micros] = {}  # by the request's message ID
+        self._stalls: list[Stall] = []
         self._ticks = 0
         self._turns = 0
         self._lines = 0
@@ -334,9 +335,8 @@ class _Run:
         for feature in turn.unsimulated:
             text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
-        if turn.stderr and self._listener is not None:
-            lines = (traffic.StderrLine(now_us, node, text[: traffic.STDERR_CHARS_MAX]) for text in turn.stderr)
-            self._listener(traffic.StderrLogged(now_us, tuple(lines)))
+        self._stalls += turn.stalls
+        self._log(node, turn.stderr)
         if self._watch is not None:
             self._watch(now_us, node, turn)
         if self._lines > self._lines_max:
@@ -344,6 +344,16 @@ class _Run:
             raise RunStopped(f"message storm: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}")
         if self._turns > self._turns_max:
             raise RunStopped(f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers")
+
+    def _log(self, node: NodeId, texts: Iterable[str]) -> None:
+        if self._listener is None:
+            return
+        now_us = self.clock.lab_us
+        if lines := tuple(traffic.StderrLine(now_us, node, text[: traffic.STDERR_CHARS_MAX]) for text in texts):
+            self._listener(traffic.StderrLogged(now_us, lines))
+
+    def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:
+        self._log(node, (f"[disk] {entry}" for entry in entries))
 
     def _record_line(self, line: HistoryLine) -> None:
         if line.kind == "invoke" and not line.is_final:
@@ -383,6 +393,9 @@ class _Run:
         times_us = [operation.at_us for operation in self._started]
         cited_us = (self._invoked_us.get(each.request_id) for each in (result.cited if result else ()))
         cited = {bisect_right(times_us, at_us) - 1 for at_us in cited_us if at_us is not None}
+        notes = {_derive_code(note): note for note in (view.traffic.result.notes if view.traffic.result else ())}
+        machines = self.nodes.machines.values()
+        details = [detail for machine in machines for detail in machine.details]
         return ProgramOutcome(
             setup=self._setup,
             verdict=verdict_name(view, verdict.code),
@@ -400,7 +413,10 @@ class _Run:
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=self._list_warnings(),
-            notes={_derive_code(note): note for note in (view.traffic.result.notes if view.traffic.result else ())},
+            notes=notes | self.nodes.list_disk_notes({line.command.verb for line in self._commands.injected}),
+            stalls=tuple(self._stalls),
+            lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
+            crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
         )
 
     def _list_findings(self, result: FinalResult | None) -> tuple[Finding, ...]:

@@ -9,35 +9,30 @@ from __future__ import annotations
 import os
 import stat
 import time
+from collections.abc import Iterable
 from contextlib import suppress
 
-from cluster.core.types import MS, Micros
+from cluster.external.sim.disk import FileOperation
 
 _REAL_WITHIN_S = 86_400  # the shims use the same rule
-_EXACT_FILES_MAX = 32
 
 
-class FileClock:
-    """The clock of one node's files, with a resolution of 1 ms.
+def stamp_changes(data_dir: str, operations: Iterable[FileOperation], now_ns: int) -> None:
+    """Stamp the files and directories that these operations may have changed."""
+    for operation in set(operations):
+        for path in operation.paths if operation.call != "fsync" else ():
+            stamp(os.path.join(data_dir, path), now_ns)
+            while path and operation.call != "write":
+                path = os.path.dirname(path)
+                stamp(os.path.join(data_dir, path), now_ns, is_recursive=False)
 
-    Attributes:
-        next_scan_us: When `stamp_changes` is next due. A large directory is too slow to scan after every turn.
-    """
 
-    def __init__(self, data_dir: str, epoch_ns: int) -> None:
-        self._data_dir = data_dir
-        self._epoch_ns = epoch_ns
-        self.next_scan_us: Micros = 0
-
-    def stamp_changes(self, turn_us: Micros) -> None:
-        """Give the time of the latest turn to the files that have changed since the last scan."""
-        stamp_ns = (self._epoch_ns + turn_us * 1_000) // 10**6 * 10**6
-        paths = [self._data_dir]
-        for path in paths:
-            with suppress(OSError):  # the node can remove or protect its files
-                status = os.lstat(path)
-                if abs(status.st_mtime - time.time()) < _REAL_WITHIN_S:
-                    os.utime(path, ns=(stamp_ns, stamp_ns), follow_symlinks=False)
-                if stat.S_ISDIR(status.st_mode):
-                    paths.extend(os.path.join(path, name) for name in os.listdir(path))
-        self.next_scan_us = turn_us + (len(paths) - _EXACT_FILES_MAX) * MS
+def stamp(path: str, now_ns: int, *, is_recursive: bool = True) -> None:
+    """Replace a real modification time with `now_ns`, rounded down to milliseconds."""
+    with suppress(OSError):  # the node can remove or protect its files
+        status = os.lstat(path)
+        if abs(status.st_mtime - time.time()) < _REAL_WITHIN_S:
+            os.utime(path, ns=(now_ns // 10**6 * 10**6,) * 2, follow_symlinks=False)
+        if is_recursive and stat.S_ISDIR(status.st_mode):
+            for name in os.listdir(path):
+                stamp(os.path.join(path, name), now_ns)

@@ -2,24 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from pathlib import Path
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
+from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.crash_logs import explain_startup_error, find_error
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.maelstrom.message import LINE_BYTES_MAX
 from cluster.external.maelstrom.outbox import Clock
+from cluster.external.sim.disk import FILE_BYTES_MAX
+from cluster.external.sim.machine import Machine, list_first
 from cluster.external.sim.process import NodeExited, NodeProcess, Turn
 from cluster.external.sim.runtimes import Runtime
-from cluster.external.sim.setup import ProgramSetup
+from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.faults.fault_table import FaultTable
 from cluster.processes.state_dir import state_home
 from cluster.telemetry.events import Event, ProcessChanged
+from cluster.telemetry.script.schedule import executed_command
 
+FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
 _STDERR_TAIL_LINES = 200
 
 
@@ -39,6 +44,7 @@ class SimulatedNodes:
 
     Args:
         on_turn: Receives the output of every turn, before the engine does.
+        log_disk: Receives a node's file operations and lost changes, for the timeline.
 
     Attributes:
         is_starting: While this is set, a node's exit raises `EnvironmentFailed`. Later it is a protocol violation.
@@ -53,6 +59,7 @@ class SimulatedNodes:
         clock: Clock,
         emit: Callable[[Event], None],
         on_turn: Callable[[NodeId, Turn], None],
+        log_disk: Callable[[NodeId, Iterable[object]], None],
     ) -> None:
         self._launcher = launcher
         self._setup = setup
@@ -68,6 +75,11 @@ class SimulatedNodes:
         self._ready: set[NodeId] = set()
         self._crashed: set[NodeId] = set()  # by a fault
         self._stderr_tails: dict[NodeId, list[str]] = {}
+        self._log_disk = log_disk
+        lines = parse_lines(setup, setup.faults) + parse_lines(setup, setup.script)
+        verbs = {executed_command(line.command).verb for line in lines}
+        self._can_crash = bool(verbs & {"crash", "power"})
+        self.machines = {node: Machine(node, setup, data_dir / node, clock, "power" in verbs) for node in setup.nodes}
         self.is_starting = True
 
     @property
@@ -88,7 +100,6 @@ class SimulatedNodes:
         """Start those of `nodes` that are not running."""
         stopped = [node for node in nodes if node not in self._processes]
         for node in stopped:  # all are launched before any is awaited, so that they start in parallel
-            (self._data_dir / node).mkdir(exist_ok=True)
             self._processes[node] = NodeProcess(
                 self._launcher.runtime,
                 node,
@@ -96,6 +107,9 @@ class SimulatedNodes:
                 stall_threads=self._setup.stalls_threads,
                 fresh=self._launcher.is_fresh,
                 data_dir=str(self._data_dir / node),
+                simulates_disk=self._setup.simulates_disk,
+                machine=self.machines[node] if self._can_crash else None,
+                skipped_stalls=[stall for stall in self._setup.skipped_stalls if stall.node == node],
                 now_us=self._clock.lab_us,
             )
             self._epochs[node] += 1
@@ -134,6 +148,8 @@ class SimulatedNodes:
         """Give a turn to each node that has input or a timer that is due."""
         now_us = self._clock.lab_us
         for node, wake_us in list(self._wake_us.items()):
+            if self.machines[node].is_struck:
+                continue
             inbox = self._inboxes[node]
             if node not in self._engine.paused and (inbox.buffer or (wake_us is not None and wake_us <= now_us)):
                 lines = bytes(inbox.buffer).split(b"\n")[:-1]
@@ -156,6 +172,7 @@ class SimulatedNodes:
         if turn.stderr:
             self._stderr_tails[node] = (self._stderr_tails[node] + turn.stderr)[-_STDERR_TAIL_LINES:]
         self._on_turn(node, turn)
+        self._log_disk(node, turn.operations)
         self._engine.receive(node, [line if len(line) <= LINE_BYTES_MAX else None for line in turn.lines])
 
     def _handle_exit(self, node: NodeId, exited: NodeExited) -> None:
@@ -171,6 +188,7 @@ class SimulatedNodes:
 
     def _stop(self, node: NodeId, reason: str) -> None:
         self._processes.pop(node).close()
+        self.machines[node].is_struck = False
         del self._wake_us[node]
         self._ready.discard(node)
         self._engine.paused.discard(node)
@@ -193,6 +211,24 @@ class SimulatedNodes:
                 paused ^= {node}
                 running = "up" if node in self._ready else "starting"
                 self._report_state(node, *(("paused", "pause") if node in paused else (running, "resumed")))
+
+    def lose_power(self, fault: model.Power) -> None:
+        """Discard unsynced data of the fault's targets, which must be down."""
+        for node in fault.targets:
+            lost = self.machines[node].lose_power(fault.for_us)
+            self._log_disk(node, (f"lost: {change.text}, from {change.at_us / SECOND:.4f} s" for change in lost))
+
+    def list_disk_notes(self, verbs: Container[str]) -> dict[str, str]:
+        """Return what the injected faults, which have these verbs, did not test. The keys identify the notes."""
+        if "crash" not in verbs and "power" not in verbs:
+            return {}
+        if self._launcher.runtime.name == "go":
+            return {"no disk": "a simulated Go node has no disk, so it restarts without any data"}
+        if "power" not in verbs:
+            return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
+        paths = sorted({path for each in self.machines.values() if each.disk for path in each.disk.pinned_paths})
+        reason = f"written by native code, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
+        return {"pinned": f"power loss left these files intact ({reason}): {list_first(paths)}"} if paths else {}
 
     def _report_state(self, node: NodeId, state: str, reason: str) -> None:
         self._emit(ProcessChanged(self._clock.lab_us, node, state, 0, self._epochs[node], reason))

@@ -6,6 +6,9 @@ It also writes `idle` once at startup. Times are microseconds, and `wake` is -1 
     {"src":"clock","body":{"type":"tick","now":1500000,"lines":2}}
     {"dest":"clock","body":{"type":"idle","wake":1550000}}
 
+A shim also reports each file operation before it begins. If the run has crashes, the shim reports its end as well, and
+waits for an empty line after both reports.
+
 Invariants:
 - A node runs only between a tick and its `idle`, which follows its output on the same pipe. Nothing races.
 - Real time decides only whether a node is reported as hung. It never affects a `Turn`.
@@ -32,8 +35,11 @@ from cluster.external.lab.options import advise_on_typescript
 from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
-from cluster.external.sim.file_times import FileClock
+from cluster.external.sim.disk import FileOperation
+from cluster.external.sim.file_times import stamp, stamp_changes
+from cluster.external.sim.machine import Machine
 from cluster.external.sim.runtimes import SHIMS_DIR, USE_OWN, Runtime, build_environment, describe_unsupported
+from cluster.external.sim.setup import Stall
 from cluster.processes.exits import describe_exit, signal_name
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 
@@ -58,6 +64,8 @@ class Turn(NamedTuple):
     stderr: list[str]
     wake: Micros | None
     unsimulated: tuple[str, ...] = ()
+    operations: Sequence[FileOperation] = ()
+    stalls: Sequence[Stall] = ()
 
 
 class NodeError(FaultlineError):
@@ -89,9 +97,13 @@ class NodeHung(NodeError):
 
 
 class _Body(msgspec.Struct):
-    type: Literal["idle", "refused", "unsimulated"]
+    type: Literal["idle", "refused", "unsimulated", "stall", "file", "done"]
     wake: int = -1
     feature: str = ""
+    number: int = 0
+    location: str = ""
+    call: str = ""
+    paths: tuple[bytes, ...] = ()
 
 
 class _Envelope(msgspec.Struct):
@@ -106,6 +118,8 @@ class NodeProcess:
         seed: The run's seed. The node's own seed also depends on its name and on `now_us`.
         stall_threads: Suspend Python threads briefly at random calls, to expose races.
         fresh: Do not use a fork server. Its children share their memory addresses, which can hide nondeterminism.
+        simulates_disk: Have the shim report the file operations in `data_dir`.
+        machine: Follows those operations while the node waits, and can end a turn early. The caller must then `close`.
         now_us: The virtual time at which the process starts.
         busy_limit_s: How long one turn may compute or block. Time spent waiting for a CPU does not count.
     """
@@ -118,7 +132,10 @@ class NodeProcess:
         *,
         stall_threads: bool = False,
         fresh: bool = False,
+        skipped_stalls: Sequence[Stall] = (),
         data_dir: str = "",
+        simulates_disk: bool = True,
+        machine: Machine | None = None,
         now_us: Micros = 0,
         busy_limit_s: float = BUSY_LIMIT_S,
     ) -> None:
@@ -131,14 +148,21 @@ class NodeProcess:
         self._input = bytearray()
         self._lines: list[bytes] = []
         self._unsimulated: tuple[str, ...] = ()
-        epoch_ns = _choose_epoch_ns(seed, node)
-        self._file_clock = FileClock(data_dir, epoch_ns)
+        self._operations: list[FileOperation] = []
+        self._stalls: list[Stall] = []
+        self._machine = machine
+        self._data_dir = data_dir
+        self._epoch_ns = _choose_epoch_ns(seed, node)
+        stamp(data_dir, self._wall_clock_ns)
+        disk_mode = "report" if machine is None else "wait"
         settings = {
             "FAULTLINE_SEED": str(int.from_bytes(hashlib.sha256(f"{seed} {node} {now_us}".encode()).digest()[:8])),
             "FAULTLINE_NOW": str(now_us),
-            "FAULTLINE_EPOCH_NS": str(epoch_ns),
+            "FAULTLINE_EPOCH_NS": str(self._epoch_ns),
             "FAULTLINE_STALL_THREADS": str(int(stall_threads)),
             "FAULTLINE_DATA": data_dir,
+            "FAULTLINE_DISK": disk_mode if simulates_disk and data_dir else "",
+            "FAULTLINE_SKIPPED_STALLS": " ".join(f"{stall.at_us}:{stall.number}" for stall in skipped_stalls),
         }
         raise_open_file_limit(RECOMMENDED_OPEN_FILES)
         stdin, self._stdin = os.pipe()
@@ -170,6 +194,10 @@ class NodeProcess:
         """The output that the node has not yet ended with a newline."""
         return bytes(self._output[self._stdout])
 
+    @property
+    def _wall_clock_ns(self) -> int:
+        return self._epoch_ns + self._now_us * 1_000
+
     def start(self) -> Turn:
         """Wait until the node is idle for the first time."""
         turn = self._read_turn()
@@ -179,8 +207,6 @@ class NodeProcess:
     def tick(self, now_us: Micros, lines: Sequence[bytes]) -> Turn:
         """Advance the node's clock, deliver `lines` (without line ends), and wait until the node is idle."""
         assert self._status is None, f"{self._node} is closed"
-        if now_us >= self._file_clock.next_scan_us:
-            self._file_clock.stamp_changes(self._now_us)
         self._now_us = now_us
         tick = b'{"src":"clock","body":{"type":"tick","now":%d,"lines":%d}}' % (now_us, len(lines))
         self._input += b"\n".join((tick, *lines, b""))
@@ -193,23 +219,48 @@ class NodeProcess:
             self._status = -signal.SIGKILL
             try:
                 self._status = self._child.kill()
-                self._file_clock.stamp_changes(self._now_us)
+                stamp(self._data_dir, self._wall_clock_ns)
             finally:
                 _close_all(self._stdin, self._stdout, self._stderr)
 
     def _read_turn(self) -> Turn:
         busy = _BusyTime(self.pid)
         received_bytes = 0
+        if self._machine is not None:
+            self._machine.begin_step()
         while self._open_outputs:
+            report = None
             stdout_bytes = len(self._output[self._stdout])
             received_bytes += self._transfer(_POLL_MS)
             if self._output[self._stdout].find(b"\n", stdout_bytes) >= 0 and (report := self._take_report()):
-                return self._end_turn(report)
+                if report.type == "refused" or self._follow_step(report):
+                    return self._end_turn(report)
+                self._input += b"\n"
+                self._write_input()
             if received_bytes > _TURN_BYTES_MAX:
                 raise self._describe_hang(f"wrote more than {_TURN_BYTES_MAX >> 20} MiB without becoming idle")
-            if busy.measure_s() > self._busy_limit_s:
+            if busy.measure_s(was_held=report is not None) > self._busy_limit_s:
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
         raise self._describe_exit()
+
+    def _follow_step(self, report: _Body) -> bool:
+        """Pass a report after which the node waits to the machine. Return whether the turn is over."""
+        if self._machine is None:
+            return True
+        if report.type == "done":
+            if not self._operations:
+                raise self._refuse(f"{self._node} sent an invalid idle message: its type is 'done'")
+            self._machine.finish_operation(self._operations[-1])
+            return False
+        operation = _decode_operation(report) if report.type == "file" else None
+        sent_count = self._machine.find_crash(len(self._lines), operation)
+        if sent_count is not None:
+            del self._lines[sent_count:]
+        if sent_count is not None or operation is None:
+            return True
+        self._operations.append(operation)
+        self._machine.begin_operation(operation)
+        return False
 
     def _transfer(self, timeout_ms: int) -> int:
         """Write pending input and read available output. Return the number of bytes read."""
@@ -237,19 +288,29 @@ class NodeProcess:
             self._poll.register(self._stdin, select.POLLOUT)
 
     def _take_report(self) -> _Body | None:
-        """Move complete lines from stdout to the turn, up to the report that ends the turn."""
+        """Move complete lines from stdout to the turn, up to a report after which the node waits."""
         buffer = self._output[self._stdout]
         lines = bytes(buffer).split(b"\n")
         buffer[:] = lines.pop()
+        partial = b""
         for index, line in enumerate(lines):
             start = max(0, line.rfind(_REPORT_START))
-            if b'"clock"' in line and (report := self._decode_report(line[start:])):
-                buffer[:0] = line[:start] + b"".join(later + b"\n" for later in lines[index + 1 :])
-                if report.type != "unsimulated":
-                    return report
+            report = self._decode_report(line[start:]) if b'"clock"' in line else None
+            if report is None:
+                self._lines.append(partial + line)
+                partial = b""
+                continue
+            partial += line[:start]
+            if report.type == "unsimulated":
                 self._unsimulated += (report.feature,)
-                return self._take_report()
-            self._lines.append(line)
+            elif report.type == "stall":
+                self._stalls.append(Stall(self._node, self._now_us, report.number, report.location))
+            elif report.type == "file" and self._machine is None:
+                self._operations.append(_decode_operation(report))
+            else:
+                buffer[:0] = partial + b"".join(later + b"\n" for later in lines[index + 1 :])
+                return report
+        buffer[:0] = partial
         return None
 
     def _decode_report(self, line: bytes) -> _Body | None:
@@ -268,6 +329,7 @@ class NodeProcess:
             if not self._has_started and any(os.path.basename(word) == "tsx" for word in self._runtime.command):
                 advice = advise_on_typescript(self._runtime.command) or advice  # tsx itself needs a subprocess
             raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated{advice}")
+        stamp_changes(self._data_dir, self._operations, self._wall_clock_ns)
         self._transfer(0)  # stderr was written before the report, and one read empties a pipe
         return self._take_turn(None if report.wake < 0 else max(report.wake, self._now_us + 1))
 
@@ -278,7 +340,9 @@ class NodeProcess:
         stderr = buffer[:end].decode(errors="replace").splitlines()
         del buffer[:end]
         unsimulated, self._unsimulated = self._unsimulated, ()
-        return Turn(lines, stderr, wake, unsimulated)
+        operations, self._operations = self._operations, []
+        stalls, self._stalls = self._stalls, []
+        return Turn(lines, stderr, wake, unsimulated, operations, stalls)
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()
@@ -338,17 +402,22 @@ class _BusyTime:
         self._cpu_us: Micros | None = None
         self._total_s = 0.0
 
-    def measure_s(self) -> float:
+    def measure_s(self, *, was_held: bool = False) -> float:
+        """Return the total. A process that `was_held` has waited for the simulator, which does not count."""
         now_s = time.monotonic()
         if now_s - self._measured_s >= _POLL_MS / 1e3:
             processes = _list_tree(self._pid)
             cpu_us = measure_usage(processes).cpu_us
             if self._cpu_us is not None:
-                is_running = measure_activity(processes).is_running
+                is_running = was_held or measure_activity(processes).is_running
                 self._total_s += (cpu_us - self._cpu_us) / SECOND if is_running else _POLL_MS / 1e3
             self._cpu_us = cpu_us
             self._measured_s = now_s
         return self._total_s
+
+
+def _decode_operation(report: _Body) -> FileOperation:
+    return FileOperation(report.call, tuple(map(os.fsdecode, report.paths)))
 
 
 def _choose_epoch_ns(seed: int, node: str) -> int:

@@ -1,7 +1,7 @@
 // The Node.js shim: virtual time and seeded randomness for an unmodified node. NODE_OPTIONS loads it with --require.
 //
 // Invariant: one virtual callback runs each time that the real event loop has drained. Promises, module loading and
-// file operations therefore finish between two callbacks, however long they take.
+// real file operations therefore finish between two callbacks, however long they take.
 'use strict';
 
 const workerThreads = require('worker_threads');
@@ -17,6 +17,7 @@ const { Readable, Writable } = require('stream');
 const timerPromises = require('timers/promises');
 const { promisify } = require('util');
 const vm = require('vm');
+const { findFile, installDisk } = require('./disk.cjs');
 const simulator = require('./simulator.cjs');
 
 const { state, readClockUs, randomBytes } = simulator;
@@ -31,7 +32,6 @@ const IMMEDIATE_COST = 10; // in busy calls
 const REAL_WITHIN_MS = 86_400_000;
 const DATA_DIR = process.env.FAULTLINE_DATA;
 const realDateNow = Date.now;
-const realLstat = fs.lstatSync;
 const realRandomInt = crypto.randomInt;
 const realSetImmediate = setImmediate;
 const timers = []; // sorted by deadline, and then by the order of scheduling
@@ -526,16 +526,6 @@ function installStdinFiles() {
   refuseOnStdin(fs.promises, 'readFile');
 }
 
-function containsFile(file, stats) {
-  try {
-    const own = realLstat(file);
-    if (own.ino === Number(stats.ino) && own.dev === Number(stats.dev)) return true;
-    return own.isDirectory() && fs.readdirSync(file).some((name) => containsFile(path.join(file, name), stats));
-  } catch {
-    return false;
-  }
-}
-
 function warnOnRead(stats, name) {
   let value = stats[name];
   const get = () => {
@@ -553,7 +543,7 @@ function convertFileTimes(file, stats) {
   const names = ['atime', 'mtime', 'ctime', 'birthtime'].filter(isReal);
   let modifiedMs = Number(stats.mtimeMs);
   if (isReal('mtime')) {
-    if (!DATA_DIR || !(`${file}/`.startsWith(`${DATA_DIR}/`) || containsFile(DATA_DIR, stats))) {
+    if (!DATA_DIR || !(`${file}/`.startsWith(`${DATA_DIR}/`) || findFile(DATA_DIR, stats))) {
       for (const name of Object.keys(stats).filter((key) => key.includes('time'))) warnOnRead(stats, name);
       return stats;
     }
@@ -741,6 +731,7 @@ installChannels();
 installStreams();
 installStdinFiles();
 installFileTimes();
+installDisk((callback, delayUs) => Object.assign(new Timer(callback, 0, [], false), { delayUs }).refresh());
 installTemporaryNames();
 installWarnings();
 installRefusals();

@@ -100,4 +100,16 @@ function refuse(feature) {
   process.exit(1);
 }
 
-module.exports = { EPOCH_NS, state, write, report, wait, countBusyCalls, readClockUs, takeInput, randomBytes, refuse };
+module.exports = {
+  EPOCH_NS,
+  state,
+  write,
+  readLine,
+  report,
+  wait,
+  countBusyCalls,
+  readClockUs,
+  takeInput,
+  randomBytes,
+  refuse,
+};

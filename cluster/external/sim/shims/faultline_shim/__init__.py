@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import os
+import sys
 from collections.abc import Callable
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
@@ -25,7 +26,18 @@ def patch(owner: object, **replacements: object) -> None:
         original = getattr(owner, name, None)
         if isinstance(original, BuiltinFunctionType) and isinstance(value, FunctionType):
             value = functools.update_wrapper(_Builtin(value), original)
+            for capable in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
+                if original in capable:
+                    capable.add(value)
         setattr(owner, name, value)
+
+
+def locate_caller() -> str:
+    """Return the innermost line of the user's code, as in `node.py, line 3`."""
+    frame = sys._getframe()
+    while frame.f_back is not None and frame.f_code.co_filename.startswith(LIBRARY_PATHS):
+        frame = frame.f_back
+    return f"{os.path.basename(frame.f_code.co_filename)}, line {frame.f_lineno}"
 
 
 def wrap(owner: object, names: tuple[str, ...], decorator: Callable[[Any], object]) -> None:

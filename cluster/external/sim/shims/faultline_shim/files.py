@@ -77,12 +77,7 @@ def _warn_if_real(field: Any) -> property:
 
 
 def install() -> None:
-    capabilities = [
-        each for each in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks) if os.stat in each
-    ]
     wrap(os, ("stat", "lstat", "fstat"), _with_virtual_times)
-    for functions in capabilities:
-        functions.add(os.stat)
     stat_entry = os.DirEntry.stat
     patch(os.DirEntry, stat=lambda entry, **options: _convert(entry.path, stat_entry(entry, **options)))
     wrap(os.stat_result, ("st_mtime", "st_mtime_ns", "st_ctime", "st_ctime_ns"), _warn_if_real)

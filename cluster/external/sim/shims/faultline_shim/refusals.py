@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from . import LIBRARY_PATHS, wrap
+from . import locate_caller, wrap
 from .scheduler import SCHEDULER
 
 # Audit event -> feature
@@ -67,10 +67,7 @@ def warn(feature: str) -> None:
 
 
 def _add_location(feature: str) -> str:
-    frame = sys._getframe()
-    while frame.f_back is not None and frame.f_code.co_filename.startswith(LIBRARY_PATHS):
-        frame = frame.f_back
-    return f"{feature} ({os.path.basename(frame.f_code.co_filename)}, line {frame.f_lineno})"
+    return f"{feature} ({locate_caller()})"
 
 
 def _audit(event: str, args: tuple[Any, ...]) -> None:

@@ -19,9 +19,12 @@ from _thread import allocate_lock
 from builtins import open as real_open
 from collections import deque
 from collections.abc import Sequence
+from os import write as real_write
 from select import select
 from signal import SIGALRM, raise_signal
 from typing import Any, BinaryIO
+
+from . import locate_caller
 
 _STALL_CHANCE = 0.05
 _STALL_MAX_S = 0.005
@@ -72,10 +75,12 @@ class Scheduler:
         self.pending_signals: deque[int] = deque()  # their handlers run in the main thread
         self.stalls_threads = False
         self.outputs: Sequence[os.stat_result] = ()  # the pipes that the simulator reads
+        self.skipped_stalls: Sequence[str] = ()
+        self._stall_count = 0  # at `tick_us`
         self._seed = 0
         self._rng = random.Random(0)
         self._has_ticked = False
-        self._is_switching = False
+        self.is_switching = False
         self._ready: deque[Task] = deque()
         self._timers: list[tuple[int, int, Task, int]] = []  # a heap of (deadline, number, task, task.wakeups)
         self._timer_numbers = itertools.count()
@@ -139,7 +144,7 @@ class Scheduler:
         """Charge time for a loop such as `while time() < deadline` or `while queue.empty()`."""
         task = self.current
         task.busy_calls += 1
-        if task.busy_calls > _BUSY_CALLS and not self._is_switching:
+        if task.busy_calls > _BUSY_CALLS and not self.is_switching:
             task.busy_calls = 0
             self._suspend(task.busy_sleep_s)
             self.charge_cpu(round(task.busy_sleep_s * 1e9))
@@ -159,20 +164,25 @@ class Scheduler:
     def maybe_stall(self) -> None:
         """Sometimes suspend the current thread briefly, as an operating system's scheduler would."""
         task = self.current
-        if not self._is_switching and task.stalls < _STALLS_MAX and self._rng.random() < _STALL_CHANCE:
+        if not self.is_switching and task.stalls < _STALLS_MAX and self._rng.random() < _STALL_CHANCE:
             task.stalls += 1
-            self._suspend(self._rng.random() ** 3 * _STALL_MAX_S)
+            duration_s = self._rng.random() ** 3 * _STALL_MAX_S
+            self._stall_count += 1
+            if f"{self.tick_us}:{self._stall_count}" not in self.skipped_stalls:
+                stall = {"type": "stall", "number": self._stall_count, "location": locate_caller()}
+                self.report(json.dumps(stall).encode())
+                self._suspend(duration_s)
 
     def park(self, task: Task) -> None:
         """Hold the calling thread until `task` is scheduled. The simulator omits parked threads from stacks."""
         task.gate.acquire()
-        self._is_switching = False
+        self.is_switching = False
 
     def exit_thread(self) -> None:
         self._choose_next().gate.release()
 
     def report_feature(self, kind: str, feature: str) -> None:
-        self._report(json.dumps({"type": kind, "feature": feature}).encode())
+        self.report(json.dumps({"type": kind, "feature": feature}).encode())
 
     def _suspend(self, timeout_s: float | None) -> bool:
         task = self.current
@@ -188,7 +198,7 @@ class Scheduler:
         return not task.timed_out
 
     def _choose_next(self) -> Task:
-        self._is_switching = True
+        self.is_switching = True
         while not self._ready:
             if self.alarm_us is not None and self.alarm_us <= self.now_us:
                 self.alarm_us = self.now_us + self.alarm_interval_us if self.alarm_interval_us else None
@@ -209,7 +219,7 @@ class Scheduler:
     def _wake_for_io(self) -> None:
         if self._unread_input:
             try:
-                del self._unread_input[: os.write(self._input_fd, self._unread_input)]
+                del self._unread_input[: real_write(self._input_fd, self._unread_input)]
             except (BlockingIOError, BrokenPipeError):  # the program is not reading its input
                 pass
         for task, (readers, writers) in list(self._io_waits.items()):
@@ -235,11 +245,13 @@ class Scheduler:
         wake_us = self._timers[0][0] if self._timers else -1
         if self.alarm_us is not None and not 0 <= wake_us <= self.alarm_us:
             wake_us = self.alarm_us
-        self._report(b'{"type":"idle","wake":%d}' % wake_us)
+        self.report(b'{"type":"idle","wake":%d}' % wake_us)
         line = self._ticks.readline()
         if not line:
             os._exit(0)
         tick = json.loads(line.decode())["body"]
+        if tick["now"] != self.tick_us:
+            self._stall_count = 0
         self.tick_us = tick["now"]
         self.now_us = max(self.now_us, self.tick_us)
         if self.stalls_threads:
@@ -247,8 +259,11 @@ class Scheduler:
         for _ in range(tick["lines"]):
             self._unread_input += self._ticks.readline()
 
-    def _report(self, body: bytes) -> None:
-        os.write(self._reports_fd, b'{"dest":"clock","body":%b}\n' % body)
+    def report(self, body: bytes, *, waits: bool = False) -> None:
+        """Send a report. With `waits`, block the whole process until the simulator responds."""
+        real_write(self._reports_fd, b'{"dest":"clock","body":%b}\n' % body)
+        if waits and not self._ticks.readline():
+            os._exit(0)
 
 
 SCHEDULER = Scheduler()

@@ -14,7 +14,7 @@ from contextlib import closing
 from ctypes import CFUNCTYPE, POINTER, c_int, c_int64, c_void_p
 from typing import Any
 
-from . import wrap
+from . import disk, wrap
 from .scheduler import SCHEDULER
 
 _UNIX_EPOCH_JULIAN_MS = 210_866_760_000_000
@@ -65,7 +65,25 @@ def _with_seeded_functions(connect: Callable[..., Any]) -> Callable[..., Any]:
     return connect_and_seed
 
 
+def _with_crash_points(connect: Callable[..., Any]) -> Callable[..., Any]:
+    """Report each statement that may write. SQLite's own file operations are invisible."""
+
+    def connect_and_trace(database: Any, *args: Any, **options: Any) -> Any:
+        def trace(statement: str) -> None:
+            if not statement.lstrip().upper().startswith(("SELECT", "BEGIN")):
+                disk.observe("sql", [path])
+
+        connection = connect(database, *args, **options)
+        if (path := disk.locate(database)) and os.access(database, os.F_OK):
+            connection.set_trace_callback(trace)
+        return connection
+
+    return connect_and_trace
+
+
 def install() -> None:
+    if os.environ["FAULTLINE_DISK"]:
+        wrap(_sqlite3, ("connect",), _with_crash_points)
     library = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
     if hasattr(library, "sqlite3_vfs_find"):
         library.sqlite3_vfs_find.restype = POINTER(_Vfs)

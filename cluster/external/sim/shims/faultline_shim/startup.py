@@ -13,7 +13,7 @@ import os
 import signal
 import socket
 
-from . import clocks, files, process_locks, refusals, signals, streams, threads
+from . import clocks, disk, files, process_locks, refusals, signals, streams, threads
 from .scheduler import SCHEDULER
 
 _PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
@@ -43,6 +43,8 @@ def start() -> None:
     refusals.start_auditing()
     now_us = int(os.environ["FAULTLINE_NOW"])
     SCHEDULER.connect(seed, now_us, int(os.environ["FAULTLINE_EPOCH_NS"]), os.environ["FAULTLINE_STALL_THREADS"] == "1")
+    SCHEDULER.skipped_stalls = os.environ["FAULTLINE_SKIPPED_STALLS"].split()
+    disk.install()
     gc.freeze()
 
 

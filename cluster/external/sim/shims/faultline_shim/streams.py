@@ -18,6 +18,7 @@ from select import select as real_select
 from typing import Any
 
 from . import patch, wrap
+from .disk import ObservedFile, add_buffer, may_change_data
 from .scheduler import SCHEDULER
 from .threads import Lock
 
@@ -107,7 +108,7 @@ class _RawFileType(abc.ABCMeta):
         return isinstance(instance, FileIO) if cls is _RawFile else super().__instancecheck__(instance)
 
 
-class _RawFile(FileIO, metaclass=_RawFileType):
+class _RawFile(ObservedFile, metaclass=_RawFileType):
     """Replaces `io.FileIO`. The files that the real `open` creates still count as its instances."""
 
     readinto = _wait_before(FileIO.readinto)
@@ -152,12 +153,19 @@ def _open(
     closefd: bool = True,
     opener: Any = None,
 ) -> Any:
-    if "r" not in mode or not _is_pipe(file):
+    raw: FileIO
+    is_valid = "t" not in mode and (encoding, errors, newline) == (None,) * 3 if "b" in mode else buffering != 0
+    if is_valid and "r" in mode and _is_pipe(file):
+        raw = _RawFile(file, mode.replace("t", ""), closefd, opener)
+        binary: Any = _BufferedPipe(raw) if buffering else raw
+    elif is_valid and may_change_data(file, mode, opener):
+        raw = ObservedFile(file if isinstance(file, int) else os.fspath(file), mode.replace("t", ""), closefd, opener)
+        binary = add_buffer(raw, buffering) if buffering else raw
+    else:
         return real_open(file, mode, buffering, encoding, errors, newline, closefd, opener)
-    raw = _RawFile(file, mode.replace("t", ""), closefd, opener)
     if "b" in mode:
-        return _BufferedPipe(raw) if buffering else raw
-    text = io.TextIOWrapper(_BufferedPipe(raw), encoding, errors, newline)
+        return binary
+    text = io.TextIOWrapper(binary, encoding, errors, newline, line_buffering=buffering == 1)
     patch(text, mode=mode)
     return text
 

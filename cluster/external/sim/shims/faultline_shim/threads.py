@@ -18,12 +18,14 @@ from types import FrameType, SimpleNamespace
 from typing import Any
 
 from . import LIBRARY_PATHS, patch, wrap
+from .disk import ObservedFile, is_reporting
 from .scheduler import SCHEDULER, Task
 
 _threading: Any = threading  # for its private names
 _importer = importlib.import_module("importlib._bootstrap")
 _import_locks = _importer._module_locks
 _SQLITE_SHIM_PATH = os.path.join(os.path.dirname(__file__), "sqlite.py")
+_RAW_FILE_CODE = (ObservedFile.write.__code__, ObservedFile.truncate.__code__)
 _idents = itertools.count(2)
 _first_local = threading.local()
 _last_local = threading.local()
@@ -191,7 +193,9 @@ def _stall_at_call(frame: FrameType, event: str, _argument: object) -> None:
         caller = frame.f_back if event == "call" else None  # the frame of a C function's event is its caller's
         if caller is None or caller.f_code.co_filename.startswith(LIBRARY_PATHS):
             return
-    # Imports and SQLite hold real locks, on which a second thread would block the whole process.
+    # Buffered files, imports and SQLite hold real locks, on which a second thread would block the whole process.
+    if frame.f_code in _RAW_FILE_CODE or is_reporting():
+        return
     if len(_threading._active) > 1 and not _import_locks and frame.f_code.co_filename != _SQLITE_SHIM_PATH:
         SCHEDULER.maybe_stall()
 

@@ -1,0 +1,184 @@
+// Reports the operations that change or sync the node's data directory, and makes asynchronous ones take virtual time.
+//
+// The synchronous, callback, promise and stream APIs all call one native binding, so that is what this module patches.
+// An asynchronous call passes it a request object, or a symbol that asks for a promise.
+'use strict';
+
+const { createHash } = require('crypto');
+const fs = require('fs');
+const path = require('path');
+const simulator = require('./simulator.cjs');
+
+const { FAULTLINE_DATA, FAULTLINE_DISK, FAULTLINE_SEED } = process.env;
+const { O_CREAT, O_DSYNC, O_SYNC, O_TRUNC } = fs.constants;
+const { closeSync, existsSync, fstatSync, lstatSync, openSync, readdirSync, realpathSync, writeSync } = fs;
+const DELAY_MAX_US = 200;
+const SYNC_DELAY_MAX_US = 2000;
+// Function of the binding -> the reported call, and the positions of the arguments that identify a changed file
+const CHANGES = {
+  open: ['open', 0],
+  openFileHandle: ['open', 0],
+  writeBuffer: ['write', 0],
+  writeBuffers: ['write', 0],
+  writeString: ['write', 0],
+  ftruncate: ['truncate', 0],
+  fsync: ['fsync', 0],
+  fdatasync: ['fsync', 0],
+  rename: ['rename', 0, 1],
+  link: ['link', 0, 1],
+  symlink: ['symlink', 1],
+  copyFile: ['copy', 1],
+  cpSyncCopyDir: ['copy', 1],
+  cpSyncOverrideFile: ['copy', 1],
+  unlink: ['remove', 0],
+  rmdir: ['remove', 0],
+  rmSync: ['remove', 0],
+  mkdir: ['mkdir', 0],
+};
+const READS = ['access', 'fstat', 'lstat', 'read', 'readBuffers', 'readdir', 'stat'];
+const opened = new Map(); // descriptor -> { file, isSynced }. An entry can outlive its descriptor.
+let binding;
+let root;
+let lastDelay = { atUs: -1, count: 0 };
+
+// Returns the path at or below `file` that has the inode of `stats`, if any.
+function findFile(file, stats) {
+  try {
+    const own = lstatSync(file);
+    if (own.ino === Number(stats.ino) && own.dev === Number(stats.dev)) return file;
+    const names = own.isDirectory() ? readdirSync(file) : [];
+    return names.map((name) => findFile(path.join(file, name), stats)).find(Boolean);
+  } catch {
+    return undefined;
+  }
+}
+
+// Returns an absolute path in which only the last component can be a symbolic link.
+function resolve(file) {
+  const parent = path.dirname(file);
+  return path.join(existsSync(parent) ? realpathSync.native(parent) : resolve(parent), path.basename(file));
+}
+
+function findDescriptor(fd) {
+  const entry = opened.get(fd);
+  if (!entry?.file) return undefined;
+  const stats = fstatSync(fd);
+  entry.file = findFile(entry.file, stats) ?? findFile(root, stats); // it may have been renamed
+  return entry.file;
+}
+
+// Returns the place of a path or a descriptor in the data directory, or '' if it is elsewhere.
+function locate(file) {
+  try {
+    const absolute = typeof file === 'number' ? findDescriptor(file) : resolve(path.resolve(String(file)));
+    return `${absolute}/`.startsWith(`${root}/`) ? absolute.slice(root.length + 1) || '.' : '';
+  } catch {
+    return ''; // the operation itself reports it
+  }
+}
+
+function report(body) {
+  simulator.report(body);
+  if (FAULTLINE_DISK === 'wait') simulator.readLine();
+}
+
+// Reports an operation, and returns the function to call when it has ended.
+function announce(call, places) {
+  if (!call || places.length === 0) return () => {};
+  report({ type: 'file', call, paths: places.map((place) => Buffer.from(place).toString('base64')) });
+  return () => FAULTLINE_DISK === 'wait' && report({ type: 'done' });
+}
+
+function classifyOpen(file, flags) {
+  if (existsSync(file)) return flags & O_TRUNC ? 'truncate' : null;
+  return flags & O_CREAT ? 'create' : null;
+}
+
+// Like `announce`, but the returned function takes the operation's result, and keeps track of descriptors.
+function begin(call, places, [file, flags]) {
+  const end = announce(call === 'open' ? classifyOpen(file, flags) : call, places);
+  return (result) => {
+    end();
+    if (call === 'write' && opened.get(file)?.isSynced) announce('fsync', places)();
+    if (call === 'open' && result !== undefined) {
+      const entry = { file: places[0] && path.join(root, places[0]), isSynced: flags & (O_SYNC | O_DSYNC) };
+      opened.set(result.fd ?? result, entry);
+    }
+  };
+}
+
+// Concurrent operations can finish in any order, as they do in the real thread pool.
+function chooseDelayUs(call) {
+  const atUs = simulator.state.tickUs;
+  lastDelay = { atUs, count: lastDelay.atUs === atUs ? lastDelay.count + 1 : 0 };
+  const share = createHash('sha256').update(`${FAULTLINE_SEED} ${atUs} ${lastDelay.count}`).digest()[0] / 255;
+  return Math.ceil((0.1 + 0.9 * share) * (call === 'fsync' ? SYNC_DELAY_MAX_US : DELAY_MAX_US));
+}
+
+function observe(name, [call, ...positions], schedule) {
+  const original = binding[name];
+  if (!original) return;
+  binding[name] = (...args) => {
+    const isRequest = (each) => each === binding.kUsePromises || each instanceof binding.FSReqCallback;
+    const request = args.find(isRequest);
+    const listPlaces = () => positions.map((position) => locate(args[position])).filter(Boolean);
+    const places = call || request ? listPlaces() : [];
+    if (places.length === 0) return original.apply(binding, args);
+    const perform = (actual) => (call === 'fsync' ? undefined : original.apply(binding, actual)); // it only wastes time
+    let result;
+    if (!request) {
+      const end = begin(call, places, args);
+      try {
+        result = perform(args);
+        return result;
+      } finally {
+        end(result);
+      }
+    }
+    // No other callback runs until the real operation has ended, because the real event loop has not drained.
+    const run = async () => {
+      await new Promise((wake) => schedule(wake, chooseDelayUs(call)));
+      const end = begin(call, listPlaces(), args);
+      try {
+        result = await perform(args.map((each) => (each === request ? binding.kUsePromises : each)));
+        return result;
+      } finally {
+        end(result);
+      }
+    };
+    if (request === binding.kUsePromises) return run();
+    // An exception in the callback must not become a rejection.
+    const complete = (...results) => process.nextTick(() => request.oncomplete(...results));
+    run().then((value) => (value === undefined ? complete(null) : complete(null, value)), complete);
+    return undefined;
+  };
+}
+
+// The fast path of `writeFileSync` makes several system calls, and a crash can strike between them.
+function splitWriteFile() {
+  const { writeFileUtf8 } = binding;
+  binding.writeFileUtf8 = (file, text, flags, mode) => {
+    if (!locate(file)) return writeFileUtf8.call(binding, file, text, flags, mode);
+    const fd = typeof file === 'number' ? file : openSync(file, flags, mode);
+    try {
+      return void writeSync(fd, text);
+    } finally {
+      if (fd !== file) closeSync(fd);
+    }
+  };
+}
+
+// `schedule(callback, delayUs)` starts a virtual timer.
+function installDisk(schedule) {
+  if (!FAULTLINE_DISK) return;
+  const { emitWarning } = process;
+  process.emitWarning = () => {}; // `process.binding` is deprecated
+  binding = process.binding('fs');
+  process.emitWarning = emitWarning;
+  root = realpathSync.native(FAULTLINE_DATA);
+  for (const [name, change] of Object.entries(CHANGES)) observe(name, change, schedule);
+  for (const name of READS) observe(name, [null, 0], schedule);
+  splitWriteFile();
+}
+
+module.exports = { findFile, installDisk };
