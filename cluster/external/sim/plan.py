@@ -25,6 +25,7 @@ from cluster.telemetry.script.schedule import default_run_length_us
 from cluster.telemetry.specs import UserNodeOptions
 
 FAULT_KINDS: Final = ("partition", "latency", "loss", "pause", "dup", "reorder", "crash")
+_KNOWN_KINDS: Final = (*FAULT_KINDS, "power")  # `all` omits power loss, which only a node that calls fsync survives
 # Maelstrom never duplicates a message or restarts a node by default, so most nodes are not written for that.
 DEFAULT_FAULT_KINDS: Final = ("partition", "latency", "loss", "pause")
 DEFAULT_DURATION_US: Final[Micros] = 20 * SECOND
@@ -102,8 +103,8 @@ def check_plan(plan: SweepPlan) -> None:
     """Raise `UsageError` if a plan is invalid."""
     check_setup(_build_empty_setup(plan, 0))
     for kind in plan.fault_kinds:
-        if kind not in FAULT_KINDS:
-            hint = did_you_mean(kind, FAULT_KINDS) or f" (choose from {', '.join(FAULT_KINDS)})"
+        if kind not in _KNOWN_KINDS:
+            hint = did_you_mean(kind, _KNOWN_KINDS) or f" (choose from {', '.join(_KNOWN_KINDS)})"
             raise UsageError(f"--faults: {kind[:40]!r} is not a fault for a program{hint}")
     rate = max(_RATES) if plan.rate is None else plan.rate
     if not 0 <= rate * plan.duration_us / SECOND <= OPERATIONS_MAX:
@@ -131,6 +132,7 @@ def choose_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         _build_empty_setup(plan, seed),
         options=options,
         stalls_threads=SeededRng(seed, "threads").chance(0.5),
+        simulates_disk=True,
         faults=tuple(_generate_faults(plan, SeededRng(seed, "faults"))),
         operations=tuple(_generate_operations(plan, SeededRng(seed, "operations"))),
     )
@@ -153,7 +155,7 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
 
 def _generate_faults(plan: SweepPlan, rng: SeededRng) -> list[str]:
     """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
-    possible = [kind for kind in plan.fault_kinds if len(plan.nodes) > 1 or kind in ("pause", "crash")]
+    possible = [kind for kind in plan.fault_kinds if len(plan.nodes) > 1 or kind in ("pause", "crash", "power")]
     kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
     timed: list[tuple[int, str]] = []
     duration_ms = plan.duration_us // MS
@@ -184,5 +186,7 @@ def _generate_commands(kind: str, nodes: tuple[NodeId, ...], rng: SeededRng) -> 
                 yield [f"latency {links} {delay_ms}ms ±{delay_ms}ms"]
             case "pause" | "crash":
                 yield [f"{kind} {node}"]
+            case "power":
+                yield [f"power {links}"]
             case _:
                 yield [f"{kind} {links} {rng.choice((5, 20, 50))}%"]

@@ -342,7 +342,7 @@ class NodeProcess:
         unsimulated, self._unsimulated = self._unsimulated, ()
         operations, self._operations = self._operations, []
         stalls, self._stalls = self._stalls, []
-        return Turn(lines, stderr, wake, unsimulated, operations, stalls)
+        return Turn(lines, stderr, wake, unsimulated, tuple(operations), tuple(stalls))
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()

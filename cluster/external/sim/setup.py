@@ -68,7 +68,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         duration_us: When all faults are healed and the final reads begin.
         stalls_threads: Whether threads are suspended briefly at random calls, to expose races.
         simulates_disk: Whether the shims report file operations, asynchronous ones take time, and random crashes can
-            strike inside a step. It is off in the repros of older releases.
+            strike inside a step. The nodes' default random generators are then also reseeded periodically. It is off
+            in the repros of older releases.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.

@@ -414,7 +414,8 @@ function withOptionalCallback(generate) {
 }
 
 function installRandomness() {
-  Math.random = () => Number(randomBytes(8).readBigUInt64BE() >> 11n) / 2 ** 53;
+  const generate = process.env.FAULTLINE_DISK ? simulator.timedRandomBytes : randomBytes; // older repros have no disk
+  Math.random = () => Number(generate(8).readBigUInt64BE() >> 11n) / 2 ** 53;
   Object.assign(crypto, {
     randomBytes: withOptionalCallback(randomBytes),
     pseudoRandomBytes: withOptionalCallback(randomBytes),

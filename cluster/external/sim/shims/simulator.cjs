@@ -10,9 +10,11 @@ const EPOCH_NS = BigInt(process.env.FAULTLINE_EPOCH_NS); // the wall-clock time 
 const BUSY_CALLS = 2000;
 const BUSY_SLEEP_MIN_US = 1000;
 const BUSY_SLEEP_MAX_US = 25_000;
+const WINDOW_US = 250_000;
+const { FAULTLINE_SEED } = process.env;
 
-const key = createHash('sha256').update(process.env.FAULTLINE_SEED).digest();
-const keystream = createCipheriv('aes-256-ctr', key, Buffer.alloc(16));
+const keystream = createKeystream('');
+let timed = { window: -1, keystream };
 const chunk = Buffer.alloc(64 * 1024);
 let received = Buffer.alloc(0);
 let busyCalls = 0;
@@ -90,6 +92,17 @@ function takeInput(target) {
   return count;
 }
 
+function createKeystream(suffix) {
+  return createCipheriv('aes-256-ctr', createHash('sha256').update(FAULTLINE_SEED + suffix).digest(), Buffer.alloc(16));
+}
+
+// These depend on the time, so that one more call in a changed run does not shift all later values.
+function timedRandomBytes(count) {
+  const window = Math.floor(state.tickUs / WINDOW_US);
+  if (timed.window !== window) timed = { window, keystream: createKeystream(` ${window}`) };
+  return timed.keystream.update(Buffer.alloc(count));
+}
+
 function randomBytes(count) {
   return keystream.update(Buffer.alloc(count));
 }
@@ -111,5 +124,6 @@ module.exports = {
   readClockUs,
   takeInput,
   randomBytes,
+  timedRandomBytes,
   refuse,
 };

@@ -110,7 +110,14 @@ def test_script_pauses_and_restarts_a_node_that_keeps_its_data(correct):
     states = [event.state for event in events if isinstance(event, ProcessChanged) and event.node == "n1"]
     assert states == ["starting", "up", "down", "starting", "up"]
     stderr = [line.text for event in events if isinstance(event, StderrLogged) for line in event.lines]
-    assert stderr == ["n0 found []", "n1 found []", "n1 found ['started']"]
+    assert stderr == [
+        "n0 found []",
+        "[disk] create started",
+        "n1 found []",
+        "[disk] create started",
+        "n1 found ['started']",
+        "[disk] truncate started",
+    ]
 
 
 def test_partition_that_drops_nothing_is_vacuous(correct):

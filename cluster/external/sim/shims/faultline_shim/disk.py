@@ -204,9 +204,7 @@ def _audit(event: str, args: tuple[Any, ...]) -> None:
 
 
 def install() -> None:
-    """Start reporting, if the run simulates a disk. Call this after the fork, because that differs between runs."""
-    if not os.environ["FAULTLINE_DISK"]:
-        return
+    """Start reporting. Call this after the fork, because the settings differ between runs."""
     _State.root = _resolve(os.environ["FAULTLINE_DATA"] + "/.", None) + "/"
     _State.waits = os.environ["FAULTLINE_DISK"] == "wait"
     wrap(os, tuple(_FUNCTIONS), _with_report)

@@ -14,14 +14,29 @@ from collections.abc import Collection, Iterable
 from typing import Any
 
 from . import patch, wrap
+from .scheduler import SCHEDULER
 
+_WINDOW_US = 250_000
+_shared_rng: random.Random = vars(random)["_inst"]
 _rng = random.Random(0)
 _real_seed = random.Random.seed
 _hashes = itertools.count(1)
 
 
 def _seed(rng: random.Random, a: Any = None, version: int = 2) -> None:
+    if rng is _shared_rng and a is not None:
+        SCHEDULER.on_tick = None  # the program expects this seed's sequence
     _real_seed(rng, _rng.getrandbits(64) if a is None else a, version)
+
+
+def _set_shared_state(state: Any) -> None:
+    SCHEDULER.on_tick = None
+    _shared_rng.setstate(state)
+
+
+def _get_shared_state() -> Any:
+    SCHEDULER.on_tick = None
+    return _shared_rng.getstate()
 
 
 def _hash_by_first_use(instance: Any) -> int:
@@ -46,7 +61,9 @@ def install() -> None:
     wrap(os, ("getrandom",), lambda _: lambda size, flags=0: _rng.randbytes(size))
     wrap(sys.modules.get("ssl"), ("RAND_bytes",), lambda _: _rng.randbytes)  # asyncio has imported it, if it exists
     patch(random.Random, seed=_seed)
-    patch(random, _urandom=_rng.randbytes, seed=vars(random)["_inst"].seed)
+    patch(
+        random, _urandom=_rng.randbytes, seed=_shared_rng.seed, getstate=_get_shared_state, setstate=_set_shared_state
+    )
     patch(threading.Thread, __hash__=_hash_by_first_use)
     patch(concurrent.futures.Future, __hash__=_hash_by_first_use)
     patch(concurrent.futures._base, id=hash)  # the order in which `wait` locks futures
@@ -67,6 +84,19 @@ def set_seed(seed: int) -> None:
     _rng.seed(f"entropy {seed}")
     random.seed()
     patch(uuid, _generate_time_safe=None, _node=1 << 40)  # one MAC address, as for real processes on one machine
+
+
+def reseed_periodically(seed: int) -> None:
+    """Make `random` depend on the time, so that one more call in a changed run does not shift all later values."""
+    window = -1
+
+    def reseed() -> None:
+        nonlocal window
+        if window != SCHEDULER.tick_us // _WINDOW_US:
+            window = SCHEDULER.tick_us // _WINDOW_US
+            _real_seed(_shared_rng, seed << 32 | window)
+
+    SCHEDULER.on_tick = reseed
 
 
 def choose_process_number() -> int:

@@ -18,7 +18,7 @@ import random
 from _thread import allocate_lock
 from builtins import open as real_open
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from os import write as real_write
 from select import select
 from signal import SIGALRM, raise_signal
@@ -76,6 +76,7 @@ class Scheduler:
         self.stalls_threads = False
         self.outputs: Sequence[os.stat_result] = ()  # the pipes that the simulator reads
         self.skipped_stalls: Sequence[str] = ()
+        self.on_tick: Callable[[], None] | None = None
         self._stall_count = 0  # at `tick_us`
         self._seed = 0
         self._rng = random.Random(0)
@@ -256,6 +257,8 @@ class Scheduler:
         self.now_us = max(self.now_us, self.tick_us)
         if self.stalls_threads:
             self._rng.seed(self._seed + tick["now"])
+        if self.on_tick is not None:
+            self.on_tick()
         for _ in range(tick["lines"]):
             self._unread_input += self._ticks.readline()
 

@@ -44,7 +44,9 @@ def start() -> None:
     now_us = int(os.environ["FAULTLINE_NOW"])
     SCHEDULER.connect(seed, now_us, int(os.environ["FAULTLINE_EPOCH_NS"]), os.environ["FAULTLINE_STALL_THREADS"] == "1")
     SCHEDULER.skipped_stalls = os.environ["FAULTLINE_SKIPPED_STALLS"].split()
-    disk.install()
+    if os.environ["FAULTLINE_DISK"]:  # neither applies to the repros of older releases
+        disk.install()
+        entropy.reseed_periodically(seed)
     gc.freeze()
 
 
