@@ -84,7 +84,10 @@ def _is_within_bounds(event: e.Event) -> bool:
     """Return whether the event's strings and tuples are within their size limits."""
     match event:
         case traffic.MessagesLogged(records=records):
-            return all(len(record.body) + len(record.type) <= 2 * traffic.BODY_CHARS_MAX for record in records)
+            return all(
+                len(record.body) <= traffic.SIMULATED_BODY_CHARS_MAX and len(record.type) <= traffic.BODY_CHARS_MAX
+                for record in records
+            )
         case traffic.StderrLogged(lines=lines):
             return all(len(line.text) <= traffic.STDERR_CHARS_MAX for line in lines)
         case traffic.TrafficCounted(nodes=nodes, links=links, types=types):

@@ -35,6 +35,7 @@ MESSAGE_DROPPED: Final = "dropped"
 
 # Limits on the size of an event, and on the number of items that are kept for display.
 BODY_CHARS_MAX: Final = 512
+SIMULATED_BODY_CHARS_MAX: Final = 64 * 1024
 ALTERATION_CHARS_MAX: Final = 64
 MESSAGES_MAX: Final = 2_000
 HELD_MAX: Final = 500

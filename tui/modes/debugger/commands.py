@@ -22,7 +22,7 @@ USAGES: Final = {
     "continue": "continue [5s]: run for a duration (default: to the next breakpoint or the end)",
     "find": "find role leader | crash | RequestVote from n4 …: list the matches after this step",
     "why": "why [m906 | leader | n3 suspected | rumor | violation]: list the causes",
-    "show": "show [n1,n2 | leader] [log | progress | store | phi | gossip]: show node state",
+    "show": "show [n1,n2 | leader] [log | progress | store | phi | gossip]: show node state, or m906",
     "drop": "drop [m906]: drop a message (default: the selected one)",
     "delay": "delay [m906] 80ms: delay a message in a new branch",
     "branches": "branches: list the branches",
@@ -31,11 +31,14 @@ USAGES: Final = {
     "compare": "compare [a]: compare this branch with another (default: its parent)",
     "save": "save FILE: save this branch for faultline sim --repro",
     "blame": "blame: find the step at which an injected bug caused the violation",
+    "experiment": "experiment 1: undo a cause of your program's failure in a new branch",
     "break": "break on PATTERN | break off: set a breakpoint, or clear all breakpoints",
     "export": "export shiviz|chrome|mermaid|svg FILE [from 1] [to 9]: export the trace",
 }
 _LIVE_ONLY_COMMANDS = frozenset({"break"})
-_COMMANDS_UNSUPPORTED_LIVE = frozenset({"back", "delay", "branches", "branch", "compare", "save", "blame"})
+_COMMANDS_UNSUPPORTED_LIVE = frozenset(
+    {"back", "delay", "branches", "branch", "compare", "save", "blame", "experiment"}
+)
 _PATTERN_NAMES = pattern_names(PROTOCOLS)
 _WORDS_AFTER_VERB = {
     "to": ("end", "violation", *_PATTERN_NAMES),
