@@ -8,6 +8,7 @@ Terms:
   *effects* are the state changes that other nodes can notice.
 - *Gap*: a period that is missing from a node's trace.
 - *Claim*: one checkable statement about the run. An answer is a list of claims, and each is rendered as one line.
+- *Conclusion*: the sentence that opens an answer with the main cause. The claims follow it as evidence.
 - *Pattern*: a search expression, such as `role leader`.
 - *Branch*: the original simulated run, or a variant in which the user changed something at one step.
 

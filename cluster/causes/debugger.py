@@ -18,6 +18,7 @@ from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claim_builders import build_node_status_claims
 from cluster.causes.claims import Claim, ProofItem
+from cluster.causes.conclusions import conclude
 from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
@@ -25,7 +26,7 @@ from cluster.causes.export_notes import export_hints
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.pattern_parser import ROLES
 from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Match, Pattern, event_types, resolve_targets
-from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.reasons import Reason, in_time_order, render_reasons
 from cluster.causes.rendering import format_violation, render
 from cluster.causes.shiviz import export_shiviz
 from cluster.causes.silence import gap_claims
@@ -68,6 +69,8 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
         matches: The search results in `text`, as data.
         first_ui_line: The index of the first line of `text` that the UI displays. The UI's sequence diagram already
             shows what the earlier lines say.
+        conclusion: The conclusion of a `why` answer, or "". It is also the first line of `text`. The other lines are
+            then in time order, whereas `reasons` always starts with the explained event.
     """
 
     step: int
@@ -77,6 +80,7 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
     reasons: tuple[Reason, ...] = ()
     matches: tuple[Match, ...] = msgspec.field(default=(), name="hits")
     first_ui_line: int = msgspec.field(default=0, name="summary_line")
+    conclusion: str = ""
 
 
 RunT = TypeVar("RunT", bound=DebuggableRun)
@@ -289,11 +293,15 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._build_result(*lines, *more, matches=matches[:LISTED_MATCHES_MAX])
 
     def _why(self, command: debug_commands.Why) -> CommandResult:
-        reasons = render_reasons(self.explain(command))
+        claims = self.explain(command)
+        reasons = render_reasons(claims)
         if not reasons:
             raise NotReached(self._no_reason_text(command))
         width = len(str(max(reason.step for reason in reasons)))
-        return self._build_result(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
+        conclusion = conclude(self.run.trace, claims, self.run.injected_bugs if command.violation else ())
+        lines = [conclusion] if conclusion else []
+        lines += [f"{each.step:>{width}}  {each.text}" for each in (in_time_order(reasons) if conclusion else reasons)]
+        return msgspec.structs.replace(self._build_result(*lines, reasons=reasons), conclusion=conclusion)
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
         """Return the claims that answer a `why` command, or [] if the run has no such event or message."""

@@ -165,6 +165,10 @@ class Explainer:
         """Find the causes of a violation. The default lists the causes of the step at which it occurred."""
         return None
 
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+        """State the main cause of the first claim of an answer, without a final full stop. "" selects the default."""
+        return ""
+
     # ---- node state ---------------------------------------------------------------------------------------------
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:

@@ -6,11 +6,12 @@ An answer is a *chain* of claims that together explain an event. Each claim beco
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import groupby
 from typing import Final
 
 import msgspec
 
-from cluster.causes.claims import Claim, FaultStarted, Omitted, TraceIncomplete
+from cluster.causes.claims import Claim, FaultStarted, InputHandled, Omitted, TraceIncomplete
 from cluster.causes.rendering import render
 
 REASONS_MAX: Final = 16  # a chain with more claims than this is shortened
@@ -33,6 +34,16 @@ class Reason(msgspec.Struct, frozen=True):
 
 def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
     return tuple([Reason(claim.step, render(claim), claim.selected_message_id, claim) for claim in claims])
+
+
+def in_time_order(reasons: Iterable[Reason]) -> tuple[Reason, ...]:
+    """Sort a chain by step. Within a step, causes come before their effects, and lists such as a proof stay intact."""
+    runs = [
+        list(run)[:: -1 if kind is InputHandled else 1]
+        for kind, run in groupby(reasons, key=lambda reason: type(reason.claim))
+    ]
+    causes_first = [reason for run in reversed(runs) for reason in run]
+    return tuple(sorted(causes_first, key=lambda reason: (reason.step, not isinstance(reason.claim, FaultStarted))))
 
 
 def remove_repeats(claims: Iterable[Claim]) -> list[Claim]:

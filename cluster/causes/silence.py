@@ -80,7 +80,7 @@ def find_delaying_faults(trace: RunTrace, messages: Iterable[TracedMessage], unt
     found: set[int] = set()
     for message in messages:
         sent = message.sent
-        if _time_in_flight_us(trace, message, until_step) < _DELAY_MIN_US:
+        if time_in_flight_us(trace, message, until_step) < _DELAY_MIN_US:
             continue
         link = (sent.sender, sent.receiver)
         for _, fault in faults_on(trace, link, sent.step, sent.step):
@@ -89,7 +89,7 @@ def find_delaying_faults(trace: RunTrace, messages: Iterable[TracedMessage], unt
     return found
 
 
-def _time_in_flight_us(trace: RunTrace, message: TracedMessage, until_step: int) -> Micros:
+def time_in_flight_us(trace: RunTrace, message: TracedMessage, until_step: int) -> Micros:
     """Return how long the network has held a message, or 0 if the message was lost or its outcome is unknown."""
     outcome = trace.message_outcome(message, until_step)
     if outcome is not None and not isinstance(outcome, Turn):

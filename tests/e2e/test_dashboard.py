@@ -305,6 +305,6 @@ def test_why_explains_a_pause_that_has_ended(terminal: OpenTerminal) -> None:
     t.until(r"SUSPECT +n1")
     t.until(r"CLEAR +n1")
     t.press("W")
-    t.until(r"n\d suspects n1 after", "fault #1 began: pause n1 for 3s", "Why n. suspected n1")
+    t.until(r"n\d suspected n1 because", "This happened at")
     t.press("Escape")
     t.until("NODES", "EVENTS")

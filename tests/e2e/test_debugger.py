@@ -45,7 +45,7 @@ def test_repro_opens_at_the_violation(runtime: Path) -> None:
     t = Terminal(runtime, 120, 36)
     try:
         t.start("debug", str(file), XDG_STATE_HOME=str(runtime / "state"))
-        t.until(r"why violation", r"✖ ")
+        t.until(r"The check .* failed", r"✖ ")
         t.press("q")
         assert "over 1" in t.wait_for_exit()
     finally:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
 from cluster.causes.detector.claims import Suspects
+from cluster.causes.detector.conclusions import conclude_suspicion
 from cluster.causes.detector.rendering import format_phi_table
 from cluster.causes.detector.state import describe_snapshot, detector_at
 from cluster.causes.detector.suspicions import (
@@ -145,6 +146,9 @@ class DetectorExplainer(Explainer):
         subjects = () if view is None else tuple(sorted_by_number(filter(view.suspects, view.subjects)))
         findings: list[Claim] = [summary] if summary.observers or summary.earlier else []
         return [*findings, Suspects(step, node, subjects)] if subjects else findings
+
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+        return conclude_suspicion(trace, chain)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List φ and the heartbeat statistics of each node that `node` monitors, for `show NODE phi`."""

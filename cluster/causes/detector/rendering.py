@@ -14,7 +14,8 @@ from cluster.core.detect.phi import PHI_TENTHS_MAX
 from cluster.text.phrases import format_count
 
 
-def _format_phi(phi: float | None) -> str:
+def format_phi(phi: float | None) -> str:
+    """Format φ, with a `+` at the highest value that nodes report, or as `-` before the first heartbeat."""
     if phi is None:
         return "-"
     return f"{phi:.1f}+" if round(phi * 10) >= PHI_TENTHS_MAX else f"{phi:.1f}"
@@ -41,7 +42,7 @@ def _render_phi_reading(claim: claims.PhiReading) -> str:
         level = f"silent for {silence} (timeout {limit})"
     else:
         threshold = f"the {claim.detector} detector reaches its threshold of {claim.threshold:g} after {limit}"
-        level = f"φ is {_format_phi(claim.phi)} after a silence of {silence}; {threshold}"
+        level = f"φ is {format_phi(claim.phi)} after a silence of {silence}; {threshold}"
     if claim.is_suspected:
         return f"{claim.node}'s assessment of {claim.subject}: {level}"
     text = f"{claim.node} does not suspect {claim.subject}: {level}"
@@ -100,7 +101,7 @@ def format_phi_table(rows: Sequence[tuple[claims.PhiReading, claims.ArrivalStati
         silence, limit, mean, deviation = map(
             format_duration, (reading.silence_us, reading.limit_us, window.mean_us, window.std_us)
         )
-        figures = f"{_format_phi(reading.phi):>6}{silence:>9}{limit:>9}{mean:>9}{deviation:>11}{window.samples:>9}"
+        figures = f"{format_phi(reading.phi):>6}{silence:>9}{limit:>9}{mean:>9}{deviation:>11}{window.samples:>9}"
         status = "no heartbeat yet" if reading.phi is None else "up"
         lines.append(f"{reading.subject:<5}{figures}  {'suspected' if reading.is_suspected else status}")
     return lines

@@ -227,9 +227,9 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
     for arrival in iter_process_history(trace, turn):
         if isinstance(arrival.input, ProcessResumed):
             pauses.append(build_turn_or_gap_claim(trace, arrival))
-        if _registers_heartbeat(arrival, subject):
+        if registers_heartbeat(arrival, subject):
             break
-    origin = _trace_heartbeat(trace, arrival, subject) if _registers_heartbeat(arrival, subject) else []
+    origin = _trace_heartbeat(trace, arrival, subject) if registers_heartbeat(arrival, subject) else []
     hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == TRACE_STARTED), until_step)
     since = min([arrival.step, *(claim.step for claim in origin if isinstance(claim, HeartbeatProduced))])
     return [
@@ -241,7 +241,8 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
     ]
 
 
-def _registers_heartbeat(turn: Turn, subject: NodeId) -> bool:
+def registers_heartbeat(turn: Turn, subject: NodeId) -> bool:
+    """Check whether the detector counted a heartbeat of `subject` in `turn`."""
     return any(subject in update.arrivals for update in reports_of(turn, DetectorUpdate))
 
 

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from cluster.causes.claims import Claim
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
+from cluster.causes.gossip.conclusions import conclude_rumour
 from cluster.causes.gossip.rendering import format_endpoint
 from cluster.causes.gossip.rumours import explain_infection, explain_rumour, matching_rumours, rumour_claims
 from cluster.causes.gossip.state import build_endpoint_claim, endpoints_at
@@ -74,6 +75,9 @@ class GossipExplainer(Explainer):
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
         return explain_gossip_violation(trace, violation)
+
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+        return conclude_rumour(trace, chain)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List what `node` knows about each node, for `show NODE gossip`."""

@@ -14,6 +14,7 @@ from cluster.causes.patterns import Pattern, resolve_targets
 from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
 from cluster.causes.raft.claims import NonVoter
 from cluster.causes.raft.commitment import explain_commit
+from cluster.causes.raft.conclusions import conclude_raft
 from cluster.causes.raft.configurations import last_configuration_report
 from cluster.causes.raft.elections import explain_role_change, find_turn_that_deferred
 from cluster.causes.raft.entries import first_step_with_entry
@@ -115,6 +116,9 @@ class RaftExplainer(Explainer):
         if role in ("learner", "observer") and trace.gap_at(node, step) is None:
             return [NonVoter(step, node, str(role))]
         return silent_peers_of_leader(trace, node, step)
+
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+        return conclude_raft(trace, chain)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List the log for `show NODE log`. Raise `UsageError` for "progress" and "store", which need a simulation."""

@@ -376,9 +376,11 @@ def _check_answer(reader, step, line, facts, tally, examples):
     """Ask one question. Return whether it had an answer."""
     reader.step = step
     try:
-        reasons = reader.execute(line).reasons
+        result = reader.execute(line)
     except NotReached:
         return False
+    reasons = result.reasons
+    assert bool(result.conclusion) == line.startswith("why")
     answer = [reason.claim for reason in reasons]
     assert [reason.text for reason in reasons] == [render(claim) for claim in answer]
     asked = debug_commands.parse_command(line, PROTOCOLS)

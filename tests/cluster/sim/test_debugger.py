@@ -343,7 +343,9 @@ def test_why_violation_suggests_blame_outside_its_reasons() -> None:
     debugger = debugger_after(FAILING)
     answer = debugger.execute("why violation")
     assert "'blame'" in answer.text[-1]
-    assert len(answer.text) == len(answer.reasons) + 1
+    assert len(answer.text[1:-1]) == len(answer.reasons)
+    assert "The injected bug credit_acks_to_wrong_follower" in answer.conclusion
+    assert "fault" not in answer.conclusion
     assert "'blame'" not in debugger.execute("why").text[-1]
 
 

@@ -80,7 +80,7 @@ class WhyKey:
         questions = self._questions
         # Read the view now, because a replay keeps playing while its timeline loads.
         view = self._store.view
-        notice = self._describe_question(view)
+        notice = self._build_notice(view)
 
         async def answer() -> None:
             async with self._answering:
@@ -92,11 +92,12 @@ class WhyKey:
 
         self._dashboard.run_in_background(answer(), "timeline")
 
-    def _describe_question(self, view: ClusterView) -> str:
-        """Return the current question, and the keys that lead on."""
+    def _build_notice(self, view: ClusterView) -> str:
+        """Return the time of the explained event, and the keys that lead on."""
         question = self._questions[self._index]
-        when = f" at {format_clock(question.at_us, view.lab.at_us)}" if view.lab and question.is_event else ""
-        sentences = [f"{question.text[:1].upper()}{question.text[1:]}{when}."]
+        sentences = []
+        if view.lab and question.is_event:
+            sentences.append(f"This happened at {format_clock(question.at_us, view.lab.at_us)}.")
         if not self._tab.is_tracing:
             sentences.append("Tracing starts now, so earlier events are unknown.")
         if len(self._questions) > 1:

@@ -45,7 +45,8 @@ def test_commands_run_in_order(capsys: pytest.CaptureFixture[str]) -> None:
     out = capsys.readouterr().out.splitlines()
     assert out[0] == "> to role leader"
     assert out[2] == "> why"
-    assert out[-1].endswith("n1 starts")
+    assert out[3].startswith("n1 became leader of term 1 because no leader contacted n1")
+    assert out[4].endswith("n1 starts")
 
 
 def test_json_output_is_one_document(capsys: pytest.CaptureFixture[str]) -> None:
@@ -117,7 +118,7 @@ def test_prompt_reports_an_invalid_command_and_continues(
     out, err = capsys.readouterr()
     assert "did you mean 'why'" in err
     assert "PATTERN" in out
-    assert out.endswith("n1 starts\n")
+    assert out.endswith("becomes leader of term 1\n")
 
 
 def test_output_is_wrapped_only_on_a_terminal(

@@ -64,10 +64,10 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
             await pilot.pause()
         await painted(pilot)
         assert "debugger_why" in visible(app)
-        assert "entry 21 (term 2) is committed at n1" in text_of(app, "debugger_why")
+        assert "n1 committed entry 21 because" in text_of(app, "debugger_why")
         await pilot.press(*["down"] * len(app.store.mode_view(DebugView).reasons))
         await painted(pilot)
-        assert "fault #1 began: partition" in text_of(app, "debugger_why")
+        assert "entry 21 (term 2) is committed at n1" in text_of(app, "debugger_why")
 
 
 async def test_escape_cancels_slow_command(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -226,14 +226,14 @@ def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> Non
     assert driver.focused_pane() == "debugger_why"
     answer = driver.store.mode_view(DebugView).reasons
     assert answer[-1].text.startswith("fault #1 began")
-    driver.press(*["down"] * (len(answer) - 1), "enter")
+    driver.press("enter")  # the fault is the oldest entry
     assert (driver.focused_pane(), driver.row.kind, driver.step) == ("diagram", EXTERNAL_EVENT, answer[-1].step)
     driver.press("down", "c", "n")
     assert driver.store.mode_view(DebugView).reasons is answer
-    driver.press("w", "up")
+    driver.press("w", "down")
     assert (driver.focused_pane(), selection.debugger_state(driver.store.ui).why_index) == (
         "debugger_why",
-        len(answer) - 2,
+        1,
     )
     driver.press("escape")
     assert (driver.focused_pane(), driver.store.mode_view(DebugView).command) == ("diagram", "")
@@ -319,7 +319,7 @@ def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> Non
     driver = Driver(DebugRun(debugger, "repro.json"))
     assert driver.step == debugger.run.steps_available
     assert driver.store.mode_view(DebugView).command == "why violation"
-    assert driver.store.mode_view(DebugView).branch.violation in driver.store.mode_view(DebugView).output_lines[0]
+    assert driver.store.mode_view(DebugView).branch.violation in driver.store.mode_view(DebugView).output_lines[-2]
     driver.press("colon")
     driver.type("blame")
     assert f"step {driver.step}," in driver.store.mode_view(DebugView).output_lines[0]

@@ -151,6 +151,10 @@ async def test_past_suspicion_is_explained_without_preparation_and_escape_return
         assert not any(isinstance(claim, TraceIncomplete) for claim in causes)
         assert lab.debug_view.branch.trace.turns[0].at_us > SECOND, "only the period in question is read"
         assert lab.session.submitted == []
+        await painted(lab.pilot)
+        assert f"{first.node} suspected {subject} because {subject} was paused" in text_of(lab.app, "debugger_why")
+        assert "threshold 8" in text_of(lab.app, "message")
+        assert "no state change" not in text_of(lab.app, "message")
         await lab.pilot.press("down", "escape")
         after = lab.app.store.ui
         assert (after.screen, after.pane, after.zoom) == (before.screen, before.pane, True)
@@ -168,7 +172,7 @@ async def test_repeated_presses_go_from_the_election_back_through_the_earlier_ep
         while SuspectedBy not in kinds:
             kinds.append(type((await lab.why())[0]))
         assert list(dict.fromkeys(kinds)) == [SuspicionStarted, RumourCoverage, SuspectedBy]
-        assert "was not suspected" in lab.notice
+        assert "does not suspect" in lab.debug_view.output_lines[0]
 
 
 @pytest.mark.exhaustive

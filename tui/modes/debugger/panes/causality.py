@@ -10,8 +10,9 @@ from collections.abc import Iterator
 from functools import lru_cache
 from itertools import islice
 
+from cluster.causes.conclusions import conclude
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
-from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.reasons import Reason, in_time_order, render_reasons
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause, explain_message, explain_turn, find_causing_turn
 from cluster.core.raft.ready import Persisted
@@ -34,7 +35,23 @@ def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the reasons that the WHY pane lists: a command's output if one is shown, or else the causal chain."""
-    return view.reasons or (causal_chain(view, ui) if not view.command else ())
+    reasons = view.reasons or (causal_chain(view, ui) if not view.command else ())
+    return in_time_order(reasons) if why_conclusion(view, ui) else reasons
+
+
+def why_conclusion(view: DebugView, ui: UiState) -> str:
+    """Return the sentence that the WHY pane shows above its entries, or ""."""
+    if view.branch.trace.protocols.has_user_nodes:
+        return ""
+    if not view.command:
+        return _conclude_chain(view.branch.trace, causal_chain(view, ui))
+    is_answer = view.reasons and view.reasons[0].claim is not None  # search results have no claims
+    return view.output_lines[0] if is_answer else ""
+
+
+@lru_cache(maxsize=8)
+def _conclude_chain(trace: RunTrace, chain: tuple[Reason, ...]) -> str:
+    return conclude(trace, [reason.claim for reason in chain if reason.claim is not None])
 
 
 def _chain_of_row(branch: Branch, row: DiagramRow, message_id: int) -> tuple[Reason, ...]:

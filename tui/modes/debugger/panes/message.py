@@ -24,7 +24,7 @@ from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.types import MS
 from cluster.telemetry.input_kinds import DISK
 from cluster.telemetry.turns import FIELDS, FieldChange, Turn, Value
-from tui.modes.debugger.panes import labels, selection
+from tui.modes.debugger.panes import causality, labels, question_state, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
@@ -52,6 +52,13 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
     trace = view.branch.trace
     if row is None:
         return
+    step = selection.selected_step(view, ui)
+    chain = [reason for reason in causality.causal_chain(view, ui) if reason.step == step]
+    # An answer begins with a summary or the event. Its state applies until the user selects another step.
+    is_at_answer = any(reason.step == step for reason in view.reasons[:2])
+    state = question_state.list_state(view.reasons if is_at_answer else chain)
+    for label, value in state:
+        yield from wrap_to_rows(value, width, "title", label.ljust(_LABEL_WIDTH))
     if row.kind == EXTERNAL_EVENT:
         for external_event in row.events:
             yield from wrap_to_rows(describe_external_event(external_event), width, "text")
@@ -72,7 +79,7 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
     elif turn is not None:
         yield ((describe_input(PROTOCOLS, turn), "title"),)
     if turn is not None:
-        yield from _render_receiver_changes(turn, width)
+        yield from _render_receiver_changes(turn, width, has_other_state=bool(state))
         yield from _render_unchanged_fields(trace, turn)
 
 
@@ -103,10 +110,10 @@ def _render_delivery_rows(trace: RunTrace, message_record: TracedMessage, width:
         )
 
 
-def _render_receiver_changes(turn: Turn, width: int) -> Iterator[Row]:
+def _render_receiver_changes(turn: Turn, width: int, *, has_other_state: bool) -> Iterator[Row]:
     """Yield the receiver's state changes and the messages that it sent in response."""
     changes = [changed for changed in turn.changed if not changed.field.endswith("_us")]
-    if not changes:
+    if not changes and not has_other_state and not PROTOCOLS.describe_events(turn):
         yield (("", ""), (f"{turn.node}: no state change", "dim"))
     for changed in changes:
         yield _render_field_change(turn, changed)

@@ -24,12 +24,16 @@ _OVERFLOW_COUNT_HEIGHT_MIN = 4
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the entries, giving the one under the cursor the most room. Causes are listed newest first."""
+    """Render the conclusion, if any, and the entries, giving the one under the cursor the most room."""
     entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
     selected = min(selection.debugger_state(ui).why_index, len(entries) - 1)
-    lines: list[Row] = [((view.command, "accent"),)] if view.command else []
+    lines: list[Row] = []
+    if conclusion := causality.why_conclusion(view, ui):
+        lines += wrap_to_rows(conclusion, width, "accent", lines_max=max(1, height - 2))
+    elif view.command:
+        lines.append(((view.command, "accent"),))
     focus = 0
     for index, (prefix, text) in enumerate(entries):
         marked = index == selected and ui.pane == WHY_PANE

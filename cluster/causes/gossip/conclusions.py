@@ -1,0 +1,64 @@
+"""Concludes how a rumor reached a node, or why it has not."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import takewhile
+
+from cluster.causes.blockers import Silence
+from cluster.causes.claims import Claim, FaultStarted
+from cluster.causes.gossip.claims import RumourArrival, RumourCoverage, RumourRelayed, RumourStarted
+from cluster.causes.gossip.rendering import format_duration
+from cluster.causes.gossip.rumours import matching_rumours
+from cluster.causes.trace import RunTrace
+from cluster.text.phrases import format_count
+
+
+def conclude_rumour(trace: RunTrace, chain: Sequence[Claim]) -> str:
+    """Return the conclusion of an answer about a rumor, or "" for any other answer."""
+    match chain:
+        case [RumourCoverage() as coverage, RumourArrival() as arrival, *causes]:
+            total = format_count(len(coverage.reached) + len(coverage.missing) + len(coverage.unknown), "node")
+            slowest = _explain_arrival(trace, arrival, causes, " last," if arrival.has_arrived else "")
+            return f"the rumor {coverage.text!r} reached {len(coverage.reached)} of {total}; it {slowest}"
+        case [RumourArrival() as arrival, *causes]:
+            return f"the rumor {arrival.text!r} {_explain_arrival(trace, arrival, causes)}"
+        case [RumourRelayed() as hop, *_]:
+            return f"the rumor {hop.text!r} reached {hop.node} {_describe_path(chain)}"
+    return ""
+
+
+def _describe_path(chain: Sequence[Claim]) -> str:
+    path: list[str] = []
+    for hop in chain:
+        if not isinstance(hop, RumourRelayed):
+            break
+        path = [hop.sender, *(path or [hop.node])]
+    return f"via {' → '.join(path)}"
+
+
+def _explain_arrival(trace: RunTrace, arrival: RumourArrival, causes: Sequence[Claim], rank: str = "") -> str:
+    node = arrival.node
+    text = f"reached {node}{rank} after {format_duration(arrival.delay_us)}"
+    text = f"{text} {_describe_path(causes)}" if arrival.has_arrived else f"has not {text}"
+    start = next((claim for claim in causes if isinstance(claim, RumourStarted)), None)
+    own_causes = takewhile(lambda claim: not isinstance(claim, RumourArrival), causes)
+    if start is None:
+        return text
+    cited = {claim.fault for claim in own_causes if isinstance(claim, FaultStarted)}
+    silence = Silence(trace, trace.last_turn_until(start.step), arrival.step, is_periodic=False)
+    # Once another node has the rumor, it no longer depends on the origin.
+    relayed_step = next(
+        (
+            turn.step
+            for turn in trace.turns_after(start.step)
+            if (turn.sender and matching_rumours(turn, start.text)) or turn.step >= arrival.step
+        ),
+        arrival.step,
+    )
+    at_origin_us = trace.last_turn_until(relayed_step).at_us - trace.last_turn_until(start.step).at_us
+    source = start.node if 2 * at_origin_us > arrival.delay_us else node
+    blocker = silence.find_gossip_blocker(source, node, dict.fromkeys((node, source)))
+    if blocker is None or blocker.fault not in (0, *cited):
+        return text
+    return f"{text}, because {blocker.describe('gossip')}"

@@ -1,0 +1,84 @@
+"""Explains why the other candidates of a Raft election lost."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import takewhile
+from typing import Final
+
+from cluster.causes.blockers import Silence
+from cluster.causes.raft.summaries import is_election_timeout
+from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
+from cluster.core.raft.descriptions import summarize_rejection
+from cluster.core.raft.ready import RoleChanged, VoteDecided
+from cluster.core.raft.reasons import VoteRule
+from cluster.core.types import MS, NodeId, sorted_by_number
+from cluster.telemetry.turns import Turn
+from cluster.text.phrases import join_words
+
+_CLAUSES_MAX: Final = 2
+
+
+def describe_rivals(trace: RunTrace, winner: NodeId, since_step: int, won_step: int) -> str:
+    """Return the sentence, after a full stop, about the other nodes that timed out since `since_step`, or ""."""
+    turns = list(takewhile(lambda turn: turn.step <= won_step, trace.turns_after(since_step)))
+    timeouts = {turn.node: turn for turn in turns if is_election_timeout(turn)}
+    own = timeouts.pop(winner, None)
+    running = (node for node in trace.nodes if trace.process_state(node, won_step) != "down")
+    if own is None or any(trace.find_gap(node, since_step, won_step) for node in running):
+        return ""
+    if not timeouts:
+        return f". {winner} timed out first"
+    leaders = {
+        trace.int_value(turn.node, "term", turn.step): turn.node
+        for turn in trace.changes_on_all_nodes("role")
+        if since_step < turn.step <= won_step and trace.value(turn.node, "role", turn.step) == "leader"
+    }
+    clauses = []
+    term, split = _find_split_vote(turns, set(leaders))
+    if split:
+        clauses.append(f"{join_words(split)} split the vote in term {term}")
+    rivals = [timeout for node, timeout in timeouts.items() if node not in (*split, *leaders.values())]
+    clauses += [f"{rival.node} lost {_explain_defeat(trace, rival, own, turns)}" for rival in rivals]
+    return f". {'; '.join(clauses[:_CLAUSES_MAX])}" if clauses else ""
+
+
+def _find_split_vote(turns: Sequence[Turn], won_terms: set[int]) -> tuple[int, Sequence[NodeId]]:
+    """Return the newest term without a leader in which candidates competed for a vote, and those candidates."""
+    candidates: dict[int, set[NodeId]] = {0: set()}
+    for vote in (vote for turn in turns for vote in reports_of(turn, VoteDecided)):
+        if vote.cause and vote.cause.code is VoteRule.ALREADY_VOTED and vote.cause.node and not vote.is_pre_vote:
+            candidates.setdefault(vote.term, set()).update((vote.candidate, vote.cause.node))
+    term = max(candidates.keys() - won_terms)
+    return term, sorted_by_number(candidates[term])
+
+
+def _explain_defeat(trace: RunTrace, timeout: Turn, winning_timeout: Turn, turns: Sequence[Turn]) -> str:
+    rival = timeout.node
+    winner = winning_timeout.node
+    elected = next(
+        report for turn in reversed(turns) if turn.node == winner for report in reports_of(turn, RoleChanged)
+    )
+    voters = [voter for voter in (elected.cause.nodes if elected.cause else ()) if voter != rival]
+    rejections = {
+        turn.node: vote.cause
+        for turn in turns
+        for vote in reports_of(turn, VoteDecided)
+        if turn.step > timeout.step and vote.candidate == rival and not vote.granted and vote.cause
+    }
+    ahead = sorted_by_number(voter for voter, cause in rejections.items() if cause.code is VoteRule.LOG_BEHIND)
+    if ahead and set(ahead) >= set(voters) - {winner}:
+        return f"because its log was behind that of {join_words(ahead)}"
+    silence = Silence(trace, timeout, turns[-1].step, is_periodic=False)
+    blocker = next(iter(silence.find_quorum_blockers(rival, voters, len(voters))), None)
+    is_later = timeout.at_us > winning_timeout.at_us
+    if blocker is not None and (blocker.cause == "cut" or (blocker.cause != "delay" and not is_later)):
+        return f"because {blocker.describe('its election messages')}"
+    if is_later:
+        delay_ms = (timeout.at_us - winning_timeout.at_us) // MS
+        return f"because it timed out {delay_ms or 'less than 1'} ms after {winner}"
+    if rejections:
+        voter, cause = rejections.popitem()
+        return f"after {voter} rejected it: “{summarize_rejection(cause, rival)}”"
+    return f"because {winner} collected a majority sooner"
