@@ -283,8 +283,13 @@ class ReadOnlyDebugger(Generic[RunT]):
     def _find(self, command: debug_commands.Find) -> CommandResult:
         """List the matches from the current step to the end of the run."""
         matches = list(self.run.find_matches(command.pattern, self.step))
+        trace = self.run.trace
+        output = [claim for each in trace.protocols.explainers for claim in each.find_output(trace, command.pattern)]
+        matches += [Match(claim.step, claim.step, render(claim).strip()) for claim in output if claim.step > self.step]
+        matches.sort(key=lambda match: match.step)
         if not matches:
-            return self._build_result(self._not_found_text(command.pattern))
+            hint = f"; stderr first matches at step {output[0].step:,}" if output else ""
+            return self._build_result(self._not_found_text(command.pattern) + hint)
         lines = [
             f"step {match.step}, {format_seconds(self.run.at_us(match.step))}: {match.text}"
             for match in matches[:LISTED_MATCHES_MAX]
@@ -339,6 +344,9 @@ class ReadOnlyDebugger(Generic[RunT]):
     def _explain_violation(self) -> list[Claim]:
         """Explain a violation, after moving to one if the current step has none."""
         trace = self.run.trace
+        for explainer in trace.protocols.explainers:
+            if claims := explainer.explain_unknown(trace, self.run.steps_available):
+                return list(claims)
         if self.step not in dict(list_violations(trace)):
             self.go_to_violation()
         first = self.run.violation
@@ -410,6 +418,14 @@ class ReadOnlyDebugger(Generic[RunT]):
         states = [render(claim) for node in nodes for claim in build_node_status_claims(trace, node, self.step)]
         return self._build_result(*(states or ["no leader at this step"]))
 
+    def _show_message(self, command: debug_commands.ShowMessage) -> CommandResult:
+        number = command.message_id
+        if self.run.find_message(number) is None:
+            raise NotReached(self._no_message_text(number))
+        trace = self.run.trace
+        details = (line for explainer in trace.protocols.explainers for line in explainer.show_message(trace, number))
+        return self._build_result(render(describe_message_outcome(trace, number)), *details)
+
     def _field_text(self, node: NodeId, field: str) -> str:
         trace = self.run.trace
         value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
@@ -450,5 +466,6 @@ class ReadOnlyDebugger(Generic[RunT]):
         debug_commands.Find: _find,
         debug_commands.Why: _why,
         debug_commands.Show: _show,
+        debug_commands.ShowMessage: _show_message,
         debug_commands.ExportSteps: _export,
     }

@@ -122,6 +122,18 @@ class Explainer:
         """List what the node logged during a turn, to show below that step."""
         return ()
 
+    def find_output(self, trace: RunTrace, pattern: Pattern) -> Sequence[Claim]:
+        """List the logged lines that match a search for text."""
+        return ()
+
+    def show_message(self, trace: RunTrace, message_id: int) -> Sequence[str]:
+        """Return the lines that `show m906` prints below the message's summary."""
+        return ()
+
+    def explain_unknown(self, trace: RunTrace, step: int) -> Sequence[Claim]:
+        """Explain why a run that ended at `step` could not be checked, if that is known."""
+        return ()
+
     def describe_events(self, turn: Turn) -> Sequence[Claim]:
         """Return a claim for each notable event in a turn, such as a new suspicion. The diagram draws them."""
         return ()

@@ -60,6 +60,7 @@ COMMANDS_HELP = """\
   why rumor [at n7]      Show how a rumor spread, and what delayed it
   find PATTERN           List the matches after this step
   show [NODES] [PART]    Show node state: log, progress, store, phi or gossip
+  show m906              Show a message, with its whole body
   drop [m906]            Drop a message in a new branch
   delay [m906] 80ms      Delay a message in a new branch
   crash n3 for 1s        Run a fault, put, rumor or tune in a new branch
@@ -67,6 +68,7 @@ COMMANDS_HELP = """\
   undo                   Return to the parent branch
   compare [a]            Compare this branch with another
   blame                  Find where an injected bug caused the violation
+  experiment 1           Undo a cause of your program's failure, in a branch
   save FILE              Save this branch for sim --repro
   export FORMAT FILE     Export as shiviz, chrome, mermaid or svg
 With --live, faults and drops apply to the running cluster:
@@ -404,6 +406,7 @@ def _open_program_repro(
         raise UsageError(f"--rerun needs the program: faultline debug {quote_path(path)} PROGRAM")
     else:
         debugger, _ = _open_recording(open_stored_recording(repro, path), path)
+        debugger.run.set_diagnosis(repro.diagnosis)
         debugger.read_only_reason = f"branches need the program: faultline debug {quote_path(path)} PROGRAM"
     if debugger.run.violation is not None:
         debugger.go_to_violation()
