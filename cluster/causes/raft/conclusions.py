@@ -101,8 +101,9 @@ def _explain_election(trace: RunTrace, chain: Sequence[Claim], voters: Sequence[
 
 
 def _find_leader_contact(trace: RunTrace, node: NodeId, until_step: int) -> Turn | None:
-    turn = trace.last_change(node, "leader_heard_us", until_step)
-    return turn if turn is not None and turn.sender and turn.sender == trace.value(node, "leader", turn.step) else None
+    # "leader_heard_us" would miss the second of two messages that a live node handles with one clock reading.
+    resets = reversed(trace.changes_of(node, "election_due_us", until_step))
+    return next((turn for turn in resets if turn.sender == trace.value(node, "leader", turn.step)), None)
 
 
 def _explain_lost_leader(trace: RunTrace, contact: Turn, until_step: int) -> str:

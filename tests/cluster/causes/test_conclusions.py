@@ -3,8 +3,12 @@
 import re
 
 import pytest
+from msgspec.structs import replace
 
+from cluster.causes.conclusions import conclude
 from cluster.causes.debugger import ReadOnlyDebugger
+from cluster.causes.trace import RunTrace
+from cluster.causes.why import explain_turn
 from cluster.core.raft.messages import AppendEntries
 from cluster.sim.branch import Branch
 from cluster.sim.setup import Setup
@@ -88,6 +92,16 @@ def test_later_fault_behind_a_partition_is_not_named(decoy):
     debugger = debug("at 0.5 isolate n1", decoy)
     for topic in ("role leader", "n1 suspected"):
         assert "because a partition (fault #1)" in ask(debugger, topic)
+
+
+def test_heartbeats_handled_with_one_clock_reading_still_lead_to_the_fault():
+    whole = debug("at 0.5 isolate n1").run.trace
+    trace = RunTrace(whole.protocols)
+    for turn in whole.turns:
+        trace.add(replace(turn, changed=tuple(each for each in turn.changed if each.field != "leader_heard_us")))
+    for record in (*whole.events, *whole.losses):
+        trace.add(record)
+    assert "because a partition" in conclude(trace, explain_turn(trace, election_wins(trace)[1]))
 
 
 def test_clock_jump_is_named_and_constant_latency_is_not():
