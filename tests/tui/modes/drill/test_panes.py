@@ -35,7 +35,7 @@ from tests.tui.drill_views import (
 )
 from tests.tui.row_text import joined_text
 from tui.modes.drill.debrief_view import EffectsSummary, Mitigation, SettingEffect
-from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
+from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, processes, timeline
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
 from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, LOG_PANE, METRICS_PANE, DrillState
@@ -303,6 +303,32 @@ def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
         assert says in joined_text(
             MODES.load_renderer("debrief_narrator")(replace(debriefed(), debrief=answered), CONSOLE, 200, 2)
         )
+
+
+@pytest.mark.parametrize(
+    ("last_impacted", "expected"), [(5, "3 4 5 6 7 8"), (20, "3 4 18 19 20 21"), (40, "3 4 37 38 39 40")]
+)
+def test_server_drill_timeline_shows_the_end_of_the_impact(last_impacted, expected) -> None:
+    view = debriefed()
+    healthy = replace(view.debrief.batches[0], faults=(), action_letters="")
+    shown = [
+        replace(healthy, number=number, state=BatchState.IMPACTED if 4 <= number <= last_impacted else healthy.state)
+        for number in range(1, 41)
+    ]
+    debrief = replace(view.debrief, batches=tuple(shown), servers=object())
+    heading = joined_text(timeline.rows(replace(view, debrief=debrief), ui_state(), 60, 20)[:1])
+    assert heading.partition(")")[2].split() == expected.split()
+
+
+def test_process_columns_stay_aligned_after_restarts(monkeypatch) -> None:
+    view = debriefed()
+    first = replace(view.batches[0].observation.processes[0], pid=4242, longest_gap_s=0.5)
+    observed = (first, replace(first, up=False, starts=2), replace(first, up=False, starts=12))
+    monkeypatch.setattr(processes, "displayed_processes", lambda view, ui: observed)
+    head, *lines = ("".join(text for text, _ in row) for row in processes.rows(view, ui_state(), 60, 4))
+    assert {(line.index(" 4242"), line.index("0.5 s")) for line in lines} == {
+        (head.index(" pid"), head.index("longest"))
+    }
 
 
 def test_timeline_legend_explains_every_letter() -> None:

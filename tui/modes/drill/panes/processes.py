@@ -17,8 +17,8 @@ from tui.widgets.drawing.spans import fit, pad
 
 # Where each column starts, in cells from the left edge of the pane.
 STATE_OFFSET = 12
-PID_OFFSET = 18
-GAP_OFFSET = 27
+PID_OFFSET_MIN = 18
+PID_WIDTH = 9
 UNUSUAL_GAP_FACTOR = 3.0  # a log gap over this multiple of the baseline is highlighted
 UNUSUAL_GAP_MIN_S = 1.0  # shorter log gaps are never highlighted
 
@@ -37,12 +37,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     focused = is_focused(ui, "processes")
     batch = view.shown_batch(ui.mode_state(DrillState).batch)
     running = batch is not None and batch.state == BatchState.RUNNING
+    state_width = max(sum(len(text) for text, _ in _state_spans(process)) for process in observed)
+    pid_offset = max(PID_OFFSET_MIN, STATE_OFFSET + state_width + 1)
     head: list[Span] = [(" process", "axis")]
-    for text, cell in (("state", STATE_OFFSET), ("pid", PID_OFFSET), ("longest silence", GAP_OFFSET)):
+    for text, cell in (("state", STATE_OFFSET), ("pid", pid_offset), ("longest silence", pid_offset + PID_WIDTH)):
         pad(head, cell)
         head.append((text, "axis"))
     blocks = [
-        [tuple(_process_row(view, process, is_running=running, is_selected=focused and i == selected))]
+        [tuple(_process_row(view, process, pid_offset, is_running=running, is_selected=focused and i == selected))]
         for i, process in enumerate(observed)
     ]
     return fit(
@@ -59,18 +61,23 @@ def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) ->
     return block_at([[()] for _ in names], selected_item_index(ui, names), height - 1, line - 1)
 
 
-def _process_row(view: DrillView, process: ObservedProcess, *, is_running: bool, is_selected: bool) -> list[Span]:
+def _state_spans(process: ObservedProcess) -> list[Span]:
+    state = ("up", "good") if process.up else ("down", "bad")
+    return [state, (f" ×{process.starts}", "warn")] if process.starts > 1 else [state]
+
+
+def _process_row(
+    view: DrillView, process: ObservedProcess, pid_offset: int, *, is_running: bool, is_selected: bool
+) -> list[Span]:
     spans: list[Span] = [
         ("▸" if is_selected else " ", "cursor" if is_selected else ""),
         (process.name, "title+cursor" if is_selected else "title"),
     ]
     pad(spans, STATE_OFFSET)
-    spans.append(("up", "good") if process.up else ("down", "bad"))
-    if process.starts > 1:
-        spans.append((f" ×{process.starts}", "warn"))
-    pad(spans, PID_OFFSET)
+    spans += _state_spans(process)
+    pad(spans, pid_offset)
     spans.append((str(process.pid), "dim"))
-    pad(spans, GAP_OFFSET)
+    pad(spans, pid_offset + PID_WIDTH)
     baseline_s = _baseline_gap_s(view, process.name)
     if process.longest_gap_s is None:
         if baseline_s is None:

@@ -59,13 +59,12 @@ def _batch_table_rows(debrief: Debrief, width: int) -> list[Row]:
     names = (debrief.impact_unit, *(fault for batch in debrief.batches for fault in batch.faults))
     name_cells = max(NAME_WIDTH_MIN, min(max(map(len, names)) + 2, width // 2))
     max_columns = max(1, (width - name_cells - 1) // cells)
-    first_affected = next(
-        (index for index, batch in enumerate(debrief.batches) if batch.state == BatchState.IMPACTED), 0
-    )
-    first = max(0, min(first_affected - 1, len(debrief.batches) - max_columns))
+    impacted = [index for index, batch in enumerate(debrief.batches) if batch.state == BatchState.IMPACTED] or [0]
+    first = max(0, min(impacted[0] - 1, len(debrief.batches) - max_columns))
     shown = debrief.batches[first : first + max_columns]
     if debrief.servers is not None and len(shown) > 3:  # an investigation takes many batches; show how it ended
-        shown = (*shown[:2], *debrief.batches[2 - len(shown) :])
+        end = max(first + len(shown), impacted[-1] + 2)  # include the first batch after the impact
+        shown = (*shown[:2], *debrief.batches[:end][2 - len(shown) :])
     faults = dict.fromkeys(fault for batch in shown for fault in batch.faults)
     heading = "batch" if len(shown) == len(debrief.batches) else f"batch ({len(shown)} of {len(debrief.batches)})"
     lines = {
