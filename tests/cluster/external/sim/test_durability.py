@@ -1,0 +1,275 @@
+"""Crashes inside a step and power loss, with real nodes under the shims."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.commands.dialect import USER_NODE_LAB
+from cluster.commands.grammar import parse
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND
+from cluster.external.maelstrom.outbox import Clock
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.machine import CrashAim, Machine
+from cluster.external.sim.plan import choose_setup
+from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.sweep import open_program
+from cluster.sim.rng import SeededRng
+from tests.cluster.external.sim import storage_node
+from tests.cluster.external.sim.programs import PYTHON, run, write_program
+from tests.cluster.external.sim.test_driver import make_plan
+from tests.programs import require
+
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
+
+# Each program leaves "x" in files that it syncs (s…), does not sync (u…), or writes in a way that pins them (p…).
+PYTHON_WRITERS = """
+import asyncio, fcntl, io, logging, mmap, os, pathlib, shutil, tempfile
+os.chdir(os.environ["FAULTLINE_DATA"])
+folder = os.open(".", os.O_RDONLY)
+def create(name, flags=0): return os.open(name, os.O_RDWR | os.O_CREAT | flags, dir_fd=folder)
+def by_temporary(name):
+    with tempfile.TemporaryDirectory(dir=".") as parent, tempfile.NamedTemporaryFile("w", dir=parent) as file:
+        print(end="x", file=file, flush=True)
+        os.link(file.name, name)
+def after_rename(name):
+    with open("new", "x+") as file:
+        os.replace("new", name, src_dir_fd=folder, dst_dir_fd=folder)
+        file.write("xy")
+        file.truncate(1)
+def after_link(name):
+    with open("new", "w") as file:
+        os.link("new", name)
+        os.remove("new")
+        file.write("x")
+writers = [
+    lambda name: open(name, "a").write("x"),
+    lambda name: open(name.encode(), "wb", 0).write(b"x"),
+    lambda name: io.FileIO(name, "w").writelines([b"x"]),
+    lambda name: os.fdopen(create(name), "w").write("x"),
+    lambda name: os.writev(os.dup(create(name)), [b"x"]),
+    lambda name: os.pwrite(create(name), b"x", 0),
+    lambda name: asyncio.run(asyncio.to_thread(pathlib.Path(name).absolute().write_text, "x")),
+    lambda name: logging.FileHandler(name).emit(logging.makeLogRecord({"msg": "x"})),
+    lambda name: shutil.copy2("s0", name),
+    by_temporary, after_rename, after_link,
+]
+open("s-all", "w").write("x")
+os.sync()
+for number, write in enumerate(writers):
+    write(f"s{number}")
+    write(f"u{number}")
+    (os.fsync if number % 2 else getattr(os, "fdatasync", os.fsync))(open(f"s{number}"))
+os.write(create("s-flag", os.O_DSYNC), b"x")
+os.ftruncate(mapped := create("p-mapped"), 1)
+mmap.mmap(mapped, 1).write(b"x")
+os.symlink("s0", "s-link")
+os.fsync(folder)
+print(*sorted(os.listdir()), flush=True)
+input()
+"""
+NODE_WRITERS = """
+import fs from 'node:fs';
+import fsp from 'node:fs/promises';
+import { promisify } from 'node:util';
+process.chdir(process.env.FAULTLINE_DATA);
+const withHandle = async (name, use) => {
+  const handle = await fsp.open(name, 'a');
+  await use(handle);
+  await handle.close();
+};
+const writers = [
+  (name) => fs.writeFileSync(name, 'x'),
+  (name) => fs.appendFileSync(Buffer.from(name), Buffer.from('x')),
+  (name) => fs.writevSync(fs.openSync(name, 'w'), [Buffer.from('x')]),
+  (name) => promisify(fs.writeFile)(name, 'x'),
+  (name) => fsp.appendFile(name, 'xy').then(() => fsp.truncate(name, 1)),
+  (name) => new Promise((resolve) => fs.createWriteStream(name).end('x', resolve)),
+  (name) => withHandle('new', (handle) => fsp.rename('new', name).then(() => handle.write('x'))),
+  (name) => fsp.copyFile('s0', name),
+  async (name) => {
+    await promisify(fs.mkdir)('d/e', { recursive: true });
+    fs.cpSync('s0', 'd/e/f');
+    fs.renameSync('d/e/f', name);
+    fs.rmSync('d', { recursive: true });
+  },
+  async (name) => fs.writeFileSync(name, await promisify(fs.readFile)('none').catch(() => promisify(fs.readFile)('s0'))),
+];
+const syncs = [
+  (name) => fs.fdatasyncSync(fs.openSync(name)),
+  (name) => promisify(fs.fsync)(fs.openSync(name)),
+  (name) => withHandle(name, (handle) => handle.sync()),
+];
+for (const [number, write] of writers.entries()) {
+  await write(`s${number}`);
+  await write(`u${number}`);
+  await syncs[number % syncs.length](`s${number}`);
+}
+fs.writeFileSync('s-flag', 'x', { flag: 'as' });
+await fsp.writeFile('s-flush', 'x', { flush: true });
+syncs[0]('.');
+console.log(...(await promisify(fs.readdir)('.', { withFileTypes: true })).map((entry) => entry.name));
+process.stdin.resume();
+"""
+
+
+def make_setup(seed=0, **options):
+    return choose_setup(make_plan("g-set", nodes=("n0",), **options), seed)
+
+
+def make_machine(data_dir, seed=0):
+    return Machine("n0", make_setup(seed), data_dir, Clock(), can_lose_power=True)
+
+
+def run_and_lose_power(runtime, data_dir):
+    """Return the program's output, the surviving files, and the names of the pinned ones."""
+    machine = make_machine(data_dir)
+    output = run(runtime, data_dir=str(data_dir), machine=machine, stall_threads=True, fresh=True)
+    machine.disk.lose_power(0, lambda _: SeededRng(0))
+    return output, {path.name: path.read_text().strip() for path in data_dir.iterdir()}, machine.disk.pinned_paths
+
+
+@pytest.mark.parametrize("interpreter", ["python3.11", "python3.14", "node20", "node24"])
+def test_exactly_the_synced_data_survives_with_every_api(interpreter, tmp_path):
+    path = tmp_path / ("node.py" if "python" in interpreter else "node.mjs")
+    path.write_text(PYTHON_WRITERS if "python" in interpreter else NODE_WRITERS)
+    runtime = resolve_runtime([require(interpreter), str(path)])
+    [(at_ms, names)], files, pinned = run_and_lose_power(runtime, tmp_path / "data")
+    assert at_ms > 0
+    assert pinned == {name for name in files if name.startswith("p")}
+    assert files == {name: "" if name.startswith("u") else "x" for name in names.split()}
+
+
+def test_sync_through_ctypes_pins_all_files(tmp_path):
+    source = """
+        import ctypes, os
+        file = open(os.environ["FAULTLINE_DATA"] + "/a", "wb", 0)
+        file.write(b"x")
+        ctypes.CDLL(None).fsync(file.fileno())
+        input()
+    """
+    assert run_and_lose_power(write_program(tmp_path, "node.py", source), tmp_path / "data") == ([], {"a": "x"}, {"a"})
+
+
+def test_macos_commands_locate_and_sync_a_file(tmp_path, monkeypatch):
+    # The shim runs the installation's sitecustomize before it patches anything.
+    (tmp_path / "sitecustomize.py").write_text(
+        "import fcntl, os\n"
+        "def control(fd, command, *args, real=fcntl.fcntl):\n"
+        "    return os.readlink(b'/dev/fd/%d' % fd) + bytes(9) if command == 50 else real(fd, command, *args)\n"
+        "if not hasattr(fcntl, 'F_GETPATH'): fcntl.F_GETPATH, fcntl.F_FULLFSYNC, fcntl.fcntl = 50, 51, control\n"
+    )
+    monkeypatch.setattr("cluster.external.sim.runtimes.user_python_path", lambda: bytes(tmp_path))
+    source = """
+        import fcntl, os
+        os.chdir(os.environ["FAULTLINE_DATA"])
+        file = open("a", "wb", 0)
+        file.write(b"x")
+        for each in (file, os.open(".", os.O_RDONLY)): fcntl.fcntl(each, fcntl.F_FULLFSYNC)
+        file.write(b"y")
+        input()
+    """
+    assert run_and_lose_power(write_program(tmp_path, "node.py", source), tmp_path / "data") == ([], {"a": "x"}, set())
+
+
+def test_crash_can_strike_between_any_two_effects(tmp_path):
+    source = """
+        import os
+        print("a"); print("b"); os.mkdir(os.environ["FAULTLINE_DATA"] + "/c"); print("d"); input()
+    """
+    runtime = write_program(tmp_path, "node.py", source)
+    effects = set()
+    for seed in range(20):
+        machine = make_machine(data_dir := tmp_path / str(seed), seed)
+        machine.aim = CrashAim(send=0.2, file=0.2)
+        sent = [line for _, line in run(runtime, data_dir=str(data_dir), machine=machine)]
+        effects.add("".join(sorted(sent + [path.name for path in data_dir.iterdir()])))
+    assert effects == {"", "a", "ab", "abc", "abcd"}
+
+
+def run_seeds(arguments, faults, count):
+    with open_program([PYTHON, storage_node.__file__, *arguments.split()]) as program:
+        for seed in range(count):
+            yield run_program(program.launcher, make_setup(seed, faults=faults, duration_us=3 * SECOND))
+
+
+@pytest.mark.parametrize(
+    ("arguments", "faults", "detail"),
+    [
+        ("log ack-first", "crash", "stopped after sending 1 message, before 'write log'"),
+        ("log torn-tail", "power", "write log (torn)"),
+        pytest.param("sqlite ack-first", "crash", "before 'sql db'", marks=pytest.mark.slow),
+        pytest.param("snapshot in-place", "crash", "before 'write snapshot'", marks=pytest.mark.slow),
+        pytest.param("snapshot no-directory-sync", "power", "rename new to snapshot", marks=pytest.mark.slow),
+    ],
+)
+def test_defective_storage_loses_an_element(arguments, faults, detail):
+    outcome = next(each for each in run_seeds(arguments, faults, 100) if each.find(("g-set", "lost")))
+    assert detail in "\n".join(outcome.crash_details)
+    assert any("fsync was not tested" in note for note in outcome.notes.values()) == (faults == "crash")
+
+
+@pytest.mark.parametrize("seed_count", [5, pytest.param(100, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", ["log", "snapshot", "sqlite"])
+def test_correct_storage_survives_crashes_and_power_loss(kind, seed_count):
+    outcomes = list(run_seeds(kind, "crash,power", seed_count))
+    assert {outcome.verdict for outcome in outcomes} - {"vacuous"} == {"pass"}
+    assert any(": db" in outcome.notes.get("pinned", "") for outcome in outcomes) == (kind == "sqlite")
+
+
+def test_keeping_the_last_lost_write_removes_the_failure():
+    setup = make_setup(script="at 1 crash n0 for 200ms\nat 1.1 power n0 for 200ms")
+    with open_program([PYTHON, storage_node.__file__, "log", "no-fsync"]) as program:
+        outcome = run_program(program.launcher, setup)
+        assert outcome.verdict == "violation"
+        assert run_program(program.launcher._replace(is_fresh=True), setup, [].append) == outcome
+        assert run_program(program.launcher, replace(setup, kept_changes=outcome.lost_changes[-1:])).verdict == "pass"
+
+
+def test_unsimulated_feature_does_not_fail_a_strict_run(tmp_path):
+    path = tmp_path / "node.py"
+    path.write_text(
+        Path(storage_node.__file__).read_text().replace("import zlib", "import zlib; sys.getallocatedblocks()")
+    )
+    setup = make_setup()
+    with open_program([PYTHON, str(path), "log"]) as program:
+        outcome = run_program(program.launcher, replace(setup, options=replace(setup.options, is_strict=True)))
+    assert outcome.verdict == "pass"
+    assert "sys.getallocatedblocks" in str(outcome.warnings)
+
+
+def test_real_time_lab_rejects_power():
+    with pytest.raises(UsageError, match=r"supported only in .* faultline sim PROGRAM"):
+        parse("power n0", USER_NODE_LAB)
+
+
+def test_concurrent_file_operations_finish_in_any_order(tmp_path):
+    source = """
+        for (const name of 'abcdef') {
+          require('fs').writeFile(`${process.env.FAULTLINE_DATA}/${name}`, '', () => console.log(name));
+        }
+        process.stdin.resume();
+    """
+    runtime = resolve_runtime([require("node24"), "-e", source])
+    names = [line for _, line in run(runtime, data_dir=str(tmp_path))]
+    assert names != sorted(names) == list("abcdef")
+
+
+def test_extra_random_call_does_not_shift_later_values(tmp_path):
+    source = """
+        import random, time
+        for _ in input(): random.random()
+        time.sleep(1)
+        print(random.random())
+        random.seed(1)
+        time.sleep(1)
+        print(random.random() == random.Random(1).random())
+        input()
+    """
+    runtime = write_program(tmp_path, "node.py", source)
+    first, second = (run(runtime, [(1, line)], data_dir=str(tmp_path)) for line in ("a", "aa"))
+    assert first == second
+    assert first[-1][1] == "True"
