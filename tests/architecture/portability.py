@@ -14,7 +14,12 @@ PLATFORM_PACKAGE = "cluster/runtime/platform/"
 # These files only report whether the system is supported.
 MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/setup/doctor.py")
 # (file, expression). A shim runs in the user's interpreter, and cannot import the platform package.
-_ALLOWED = {("cluster/external/sim/shims/faultline_shim/sqlite.py", "ctypes.CDLL")}
+_ALLOWED = {
+    ("cluster/external/sim/shims/faultline_shim/sqlite.py", "ctypes.CDLL"),
+    ("cluster/external/sim/shims/faultline_shim/disk.py", "'/proc/self/fd/'"),
+    ("cluster/external/sim/shims/faultline_shim/disk.py", "os.RWF_SYNC"),
+    ("cluster/external/sim/shims/faultline_shim/disk.py", "os.RWF_DSYNC"),
+}
 
 _RELEVANT_NODES = (ast.Attribute, ast.ImportFrom, ast.Call, ast.Constant, ast.BinOp, ast.JoinedStr)
 _SYSTEM_FLAGS = ("IS_LINUX", "IS_MACOS", "IS_WINDOWS")

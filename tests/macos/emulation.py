@@ -39,6 +39,7 @@ from .linux_only import LINUX_ONLY, LINUX_ONLY_PATH
 _SEES_DARWIN = ("cluster", "scenarios", "tui", "faultline_start", "tests", "__main__", "platformdirs")
 _NEEDED_BY_PSUTIL = ("AF_PACKET",)
 _SOCKET_PATH_BYTES_MAX = 103
+_F_GETPATH = 50
 _F_FULLFSYNC = 51
 _OPEN_FILES = 256
 _LIMITS_APPLIED = "MACOS_EMULATION_LIMITS_APPLIED"
@@ -146,12 +147,15 @@ def _emulate_files():
     real_fcntl = fcntl.fcntl
 
     def emulated_fcntl(fd, command, *arguments):
+        if command == _F_GETPATH:
+            return _readlink(b"/proc/self/fd/%d" % fd).ljust(len(arguments[0]), b"\0")
         return os.fsync(fd) if command == _F_FULLFSYNC else real_fcntl(fd, command, *arguments)
 
     def readlink(path, **options):  # raises no audit event
         _check_path(path)
         return _readlink(path, **options)
 
+    fcntl.F_GETPATH = _F_GETPATH
     fcntl.F_FULLFSYNC = _F_FULLFSYNC
     fcntl.fcntl = emulated_fcntl
     os.readlink = readlink

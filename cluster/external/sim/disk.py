@@ -5,7 +5,8 @@ those paths, so the real file system decides what the operation did. A change th
 native code, whose syncs are also invisible. Such a file is *pinned*: its contents and its path always survive.
 
 As in fsync(2), a sync covers one file's contents or one directory's entries. Of the unsynced changes, a power loss can
-keep any subset, within these limits:
+keep any subset, within limits that Pillai et al. ("All File Systems Are Not Created Equal", OSDI 2014, table 1)
+found to hold on most file systems:
 
 - A file's size changes in order. An append can be cut at a block boundary, but leaves no garbage.
 - Each overwritten sector is atomic.

@@ -43,6 +43,7 @@ _LATENCIES = (
 )
 _FAULT_DURATIONS_MS = (500, 2_000, 5_000, 8_000)
 _FAULT_GAPS_MS = (300, 1_000, 3_000)
+_POWER_CYCLE_MS = 400
 
 
 class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
@@ -163,11 +164,15 @@ def _generate_faults(plan: SweepPlan, rng: SeededRng) -> list[str]:
         typical_ms = min(rng.choice(_FAULT_DURATIONS_MS), duration_ms // 2 + 1)
         gap_ms = rng.choice(_FAULT_GAPS_MS) * (1 if kind == "partition" else 3)
         sequence = _generate_commands(kind, plan.nodes, rng)
+        if kind == "power":
+            typical_ms = min(typical_ms, _POWER_CYCLE_MS)
         at_ms = rng.between(0, duration_ms // 3)
         while at_ms < duration_ms:
             length_ms = rng.between(typical_ms // 2 + 1, typical_ms * 3 // 2)
             timed += [(at_ms, f"{command} for {length_ms}ms") for command in next(sequence)]
-            at_ms += length_ms + rng.between(1, 2 * gap_ms)
+            # A bad recovery, such as one that leaves a torn record in a log, shows only at the next restart.
+            repeats_soon = kind == "power" and rng.chance(0.5)
+            at_ms += length_ms + rng.between(1, 2 * (_POWER_CYCLE_MS if repeats_soon else gap_ms))
     return [f"at {at_ms / 1000:.3f} {command}" for at_ms, command in sorted(timed)]
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -21,6 +23,7 @@ from cluster.sim.rng import SeededRng
 from tests.cluster.external.sim import storage_node
 from tests.cluster.external.sim.programs import PYTHON, run, write_program
 from tests.cluster.external.sim.test_driver import make_plan
+from tests.macos.interpreter import build_interpreter
 from tests.programs import require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -57,6 +60,7 @@ writers = [
     lambda name: shutil.copy2("s0", name),
     by_temporary, after_rename, after_link,
 ]
+shutil._HAS_FCOPYFILE = False  # native code on macOS
 open("s-all", "w").write("x")
 os.sync()
 for number, write in enumerate(writers):
@@ -67,7 +71,7 @@ os.write(create("s-flag", os.O_DSYNC), b"x")
 os.ftruncate(mapped := create("p-mapped"), 1)
 mmap.mmap(mapped, 1).write(b"x")
 os.symlink("s0", "s-link")
-os.fsync(folder)
+asyncio.run(asyncio.to_thread(lambda: [os.fsync(folder) for _ in range(10)]))
 print(*sorted(os.listdir()), flush=True)
 input()
 """
@@ -96,7 +100,7 @@ const writers = [
     fs.renameSync('d/e/f', name);
     fs.rmSync('d', { recursive: true });
   },
-  async (name) => fs.writeFileSync(name, await promisify(fs.readFile)('none').catch(() => promisify(fs.readFile)('s0'))),
+  async (name) => fs.writeFileSync(name, await promisify(fs.readFile)('no').catch(() => promisify(fs.readFile)('s0'))),
 ];
 const syncs = [
   (name) => fs.fdatasyncSync(fs.openSync(name)),
@@ -154,15 +158,8 @@ def test_sync_through_ctypes_pins_all_files(tmp_path):
     assert run_and_lose_power(write_program(tmp_path, "node.py", source), tmp_path / "data") == ([], {"a": "x"}, {"a"})
 
 
-def test_macos_commands_locate_and_sync_a_file(tmp_path, monkeypatch):
-    # The shim runs the installation's sitecustomize before it patches anything.
-    (tmp_path / "sitecustomize.py").write_text(
-        "import fcntl, os\n"
-        "def control(fd, command, *args, real=fcntl.fcntl):\n"
-        "    return os.readlink(b'/dev/fd/%d' % fd) + bytes(9) if command == 50 else real(fd, command, *args)\n"
-        "if not hasattr(fcntl, 'F_GETPATH'): fcntl.F_GETPATH, fcntl.F_FULLFSYNC, fcntl.fcntl = 50, 51, control\n"
-    )
-    monkeypatch.setattr("cluster.external.sim.runtimes.user_python_path", lambda: bytes(tmp_path))
+def test_macos_commands_locate_and_sync_a_file(tmp_path):
+    python = sys.executable if sys.platform == "darwin" else str(build_interpreter(tmp_path / "venv"))
     source = """
         import fcntl, os
         os.chdir(os.environ["FAULTLINE_DATA"])
@@ -172,7 +169,8 @@ def test_macos_commands_locate_and_sync_a_file(tmp_path, monkeypatch):
         file.write(b"y")
         input()
     """
-    assert run_and_lose_power(write_program(tmp_path, "node.py", source), tmp_path / "data") == ([], {"a": "x"}, set())
+    runtime = resolve_runtime([python, "-c", textwrap.dedent(source)])
+    assert run_and_lose_power(runtime, tmp_path / "data") == ([], {"a": "x"}, set())
 
 
 def test_crash_can_strike_between_any_two_effects(tmp_path):
@@ -200,7 +198,7 @@ def run_seeds(arguments, faults, count):
     ("arguments", "faults", "detail"),
     [
         ("log ack-first", "crash", "stopped after sending 1 message, before 'write log'"),
-        ("log torn-tail", "power", "write log (torn)"),
+        pytest.param("log torn-tail", "power", "write log (torn)", marks=pytest.mark.slow),
         pytest.param("sqlite ack-first", "crash", "before 'sql db'", marks=pytest.mark.slow),
         pytest.param("snapshot in-place", "crash", "before 'write snapshot'", marks=pytest.mark.slow),
         pytest.param("snapshot no-directory-sync", "power", "rename new to snapshot", marks=pytest.mark.slow),
