@@ -53,6 +53,11 @@ class BaseTotals(msgspec.Struct):
     error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
     script_results: list[LineResult] = []  # one for each script line, merged over all seeds
 
+    @property
+    def failing_seeds(self) -> int:
+        """The number of seeds that count towards `--stop`."""
+        return self.violating_seeds
+
     def merge_script_results(self, results: Sequence[LineResult]) -> None:
         self.script_results = self.script_results or [LineResult(result.line) for result in results]
         for total, result in zip(self.script_results, results, strict=True):

@@ -18,6 +18,7 @@ from enum import StrEnum
 import msgspec
 
 from cluster.causes.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
+from cluster.causes.own.diagnosis import Cause, Diagnosis
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.traffic import Alteration
 
@@ -238,3 +239,20 @@ class AlsoViolated(Claim, frozen=True):
     """Another check was first violated at this step."""
 
     invariant: str
+
+
+class CauseFound(Claim, frozen=True):
+    """Undoing an event at this step removes the failure. `experiment NUMBER` repeats that run."""
+
+    number: int
+    cause: Cause
+
+    @property
+    def selected_message_id(self) -> int:
+        return next(iter(self.cause.messages), 0)
+
+
+class ExperimentsRun(Claim, frozen=True):
+    """The effort and the result of the search for causes."""
+
+    diagnosis: Diagnosis

@@ -16,12 +16,14 @@ class Cause(msgspec.Struct, frozen=True):
     """An event of a run that an experiment can undo.
 
     Attributes:
-        at_us, node: When and where the event took effect. `node` may be empty.
+        number: The ID of the message or fault, or the number of the stall or file operation.
+        at_us, node: When the event began, and the node that it affected, if any.
         text: The event, and the result of undoing it.
         messages: The IDs of the messages that `text` names.
     """
 
     kind: CauseKind
+    number: int
     at_us: Micros
     node: NodeId
     text: str
@@ -47,9 +49,11 @@ class Diagnosis(msgspec.Struct, frozen=True):
 
 def summarize_experiments(diagnosis: Diagnosis) -> str:
     """Describe how much of the budget was used, and state it if no event was decisive."""
-    if not diagnosis.runs and not diagnosis.untested:
+    if not diagnosis.runs and (diagnosis.untested or not diagnosis.runs_max):
+        return "no experiments: the run is too large, or the sweep was interrupted"
+    if not diagnosis.runs:
         return "nothing to undo: no fault, thread switch, or late or lost message"
     effort = f"{diagnosis.runs} of at most {format_count(diagnosis.runs_max, 'rerun')}"
     if diagnosis.untested:
         effort += f"; {format_count(diagnosis.untested, 'event')} not tested"
-    return effort if diagnosis.causes else f"no single change is decisive ({effort})"
+    return f"found by experiment ({effort})" if diagnosis.causes else f"no single change is decisive ({effort})"

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from operator import attrgetter
 from typing import Final
 
@@ -33,6 +36,12 @@ class StderrIndex:
         if len(lines) > STDERR_LINES_MAX:
             self._lines[line.node] = lines[STDERR_LINES_MAX // 2 :]
             self.missing_count += STDERR_LINES_MAX // 2
+
+    def search(self, terms: Sequence[str]) -> list[StderrLine]:
+        """Return the lines that contain all terms, in time order. Case is ignored, and a number matches as a whole."""
+        patterns = [re.compile(rf"\b{term}\b" if term.isdigit() else re.escape(term), re.IGNORECASE) for term in terms]
+        lines = chain.from_iterable(self._lines.values())
+        return sorted((line for line in lines if all(each.search(line.text) for each in patterns)), key=_at_us)
 
     def between(self, node: NodeId, since_us: Micros, until_us: Micros) -> list[StderrLine]:
         lines = self._lines.get(node, [])

@@ -8,12 +8,15 @@ from collections.abc import Iterator, Sequence
 from operator import attrgetter
 from typing import Final, NamedTuple
 
+import msgspec
+
 from cluster.causes.claim_builders import group_losses, summarize_message
 from cluster.causes.claims import Claim
 from cluster.causes.own.claims import MessageCited, MessageRole, NodeLosses, NodeReceived, StderrWritten
 from cluster.causes.own.evidence import StderrIndex
 from cluster.causes.participants import sort_participants
 from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.core.errors import UNDECODABLE
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.traffic import ALL_CLIENTS, MessageRecord, StderrLine
@@ -37,6 +40,15 @@ class Period(NamedTuple):
 def record_of(sent: SentMessage) -> MessageRecord:
     assert isinstance(sent.message, ObservedMessage)
     return sent.message.record
+
+
+def is_truncated(record: MessageRecord) -> bool:
+    """Return whether only the start of a message's body was logged."""
+    try:
+        msgspec.json.decode(record.body, type=msgspec.Raw)
+    except UNDECODABLE:
+        return True
+    return False
 
 
 def outcome_step(message: TracedMessage) -> int:
@@ -107,7 +119,7 @@ def list_stderr(
         return max(0, since_us - lines[index].at_us, lines[index].at_us - until_us), -index
 
     shown = [lines[index] for index in sorted(sorted(range(len(lines)), key=distance_us)[:lines_max])]
-    return _build_stderr_claims(trace, shown, len(lines) - len(shown))
+    return build_stderr_claims(trace, shown, len(lines) - len(shown))
 
 
 def find_turn_stderr(trace: RunTrace, stderr: StderrIndex, turn: Turn) -> list[StderrLine]:
@@ -116,12 +128,17 @@ def find_turn_stderr(trace: RunTrace, stderr: StderrIndex, turn: Turn) -> list[S
     return stderr.between(turn.node, turn.at_us, next(later, 1 << 62) - 1)
 
 
-def _build_stderr_claims(trace: RunTrace, lines: Sequence[StderrLine], omitted_count: int) -> list[Claim]:
-    turns = trace.turns
+def find_step(trace: RunTrace, at_us: Micros) -> int:
+    """Return the step of the last turn up to a time."""
+    position = bisect_right(trace.turns, at_us, key=attrgetter("at_us"))
+    return trace.turns[position - 1].step if position else trace.first_step
+
+
+def build_stderr_claims(trace: RunTrace, lines: Sequence[StderrLine], omitted_count: int) -> list[Claim]:
+    """Describe stderr lines. The last claim mentions the `omitted_count` lines that are left out."""
     claims: list[Claim] = []
     for line in lines:
-        position = bisect_right(turns, line.at_us, key=attrgetter("at_us"))
-        step = turns[position - 1].step if position else trace.first_step
+        step = find_step(trace, line.at_us)
         omitted = omitted_count if line is lines[-1] else 0
         claims.append(StderrWritten(step, line.node, line.at_us, mask_controls(line.text), omitted))
     return claims

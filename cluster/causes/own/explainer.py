@@ -26,13 +26,14 @@ from cluster.causes.own.claims import (
     UserMessageSummary,
 )
 from cluster.causes.own.evidence import Evidence
-from cluster.causes.own.exchanges import find_turn_stderr
+from cluster.causes.own.exchanges import build_stderr_claims, find_turn_stderr, is_truncated, record_of
 from cluster.causes.own.rendering import find_leadership_change
-from cluster.causes.own.violation import explain_observed_violation
+from cluster.causes.own.violation import explain_observed_violation, explain_unknown_run
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType
 from cluster.causes.patterns import Pattern
 from cluster.causes.protocol_set import ProtocolSet
+from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.observed import Emitted, ObservedMessage, RoleInferred
@@ -159,6 +160,31 @@ class ObservedExplainer(Explainer):
             StderrWritten(turn.step, line.node, line.at_us, mask_controls(line.text), omitted * (line is shown[-1]))
             for line in shown
         ]
+
+    def find_output(self, trace: RunTrace, pattern: Pattern) -> Sequence[Claim]:
+        """Search stderr for `containing TEXT`, unless the pattern has a part that only a message can match."""
+        is_text_search = "containing" in pattern.text.lower().split()
+        if not is_text_search or pattern.kinds or pattern.receiver or pattern.lost or pattern.conditions:
+            return ()
+        lines = self.evidence.stderr.search(pattern.body_terms)
+        return build_stderr_claims(
+            trace, [each for each in lines if not pattern.sender or each.node in pattern.sender], 0
+        )
+
+    def show_message(self, trace: RunTrace, message_id: int) -> Sequence[str]:
+        """Return the message's times and whole body, and what its receiver logged."""
+        message = trace.find_message(message_id)
+        assert message is not None, "the debugger has found the message"
+        record = record_of(message.sent)
+        lines = [f"  sent      {format_seconds(message.sent.at_us)}, step {message.sent.step}"]
+        if (received := message.received) is not None:
+            lines.append(f"  received  {format_seconds(received.at_us)}, step {received.step}")
+        rest = f"… (only the start of {record.size_bytes:,} bytes was logged)" if is_truncated(record) else ""
+        output = () if received is None else self.list_output(trace, received)
+        return [*lines, f"  body      {mask_controls(record.body)}{rest}", *map(render, output)]
+
+    def explain_unknown(self, trace: RunTrace, step: int) -> Sequence[Claim]:
+        return explain_unknown_run(trace, self.evidence, step)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List the last lines that `node` wrote to stderr up to the end of `step`, for `show NODE stderr`."""

@@ -14,7 +14,9 @@ from typing import Final
 from cluster.causes.own.claims import (
     AlsoViolated,
     CarriersLost,
+    CauseFound,
     EvidenceMissing,
+    ExperimentsRun,
     FaultDropped,
     Leadership,
     LogGap,
@@ -31,6 +33,7 @@ from cluster.causes.own.claims import (
     UserMessageSummary,
     ValueNotReceived,
 )
+from cluster.causes.own.diagnosis import summarize_experiments
 from cluster.causes.rendering import (
     describe_effect_list,
     format_input,
@@ -228,3 +231,13 @@ def _render_evidence_missing(claim: EvidenceMissing) -> str:
 @render.register
 def _render_also_violated(claim: AlsoViolated) -> str:
     return f"'{display_check(claim.invariant)}' is also violated: type 'why {claim.step}'"
+
+
+@render.register
+def _render_cause_found(claim: CauseFound) -> str:
+    return f"cause {claim.number}: {mask_controls(claim.cause.text)} ('experiment {claim.number}')"
+
+
+@render.register
+def _render_experiments_run(claim: ExperimentsRun) -> str:
+    return f"causes: {summarize_experiments(claim.diagnosis)}"

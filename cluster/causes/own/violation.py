@@ -1,7 +1,7 @@
 """Answers `why violation` for user-supplied nodes.
 
-The answer lists the evidence of the violated check, such as the witness of a workload's check, and then the leader
-changes, crashes and drops that preceded it. If the logs are incomplete, the answer says so.
+The answer lists the causes that experiments have found, the evidence of the violated check, such as a witness, and the
+leader changes, crashes, pauses and drops that preceded it. If the logs are incomplete, the answer says so.
 """
 
 from __future__ import annotations
@@ -11,11 +11,30 @@ from itertools import islice
 from typing import Final
 
 from cluster.causes.claim_builders import build_external_event_claim, build_turn_claim, group_losses
-from cluster.causes.claims import Claim, Omitted, TrafficLost
+from cluster.causes.claims import Claim, Omitted, ProofItem, TrafficLost
 from cluster.causes.explainer import ViolationQuery
-from cluster.causes.own.claims import AlsoViolated, EvidenceMissing, FaultDropped, LogGap, MessageRole, MessagesAltered
+from cluster.causes.own.claims import (
+    AlsoViolated,
+    CauseFound,
+    EvidenceMissing,
+    ExperimentsRun,
+    FaultDropped,
+    LogGap,
+    MessageRole,
+    MessagesAltered,
+)
 from cluster.causes.own.evidence import Evidence
-from cluster.causes.own.exchanges import Period, cite_message, find_messages, list_stderr, outcome_step, record_of
+from cluster.causes.own.exchanges import (
+    Period,
+    build_stderr_claims,
+    cite_message,
+    find_messages,
+    find_step,
+    find_turn_stderr,
+    list_stderr,
+    outcome_step,
+    record_of,
+)
 from cluster.causes.own.rendering import find_leadership_change
 from cluster.causes.own.witness import explain_witness
 from cluster.causes.trace import RunTrace
@@ -24,10 +43,12 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from cluster.telemetry.traffic import ALL_CLIENTS
 from cluster.telemetry.turns import LostMessage, Turn
+from cluster.text.plaintext import mask_controls
 
 _LIN_KV_CHECK: Final = "linearizable"  # the checks of all other workloads are named after their workload
 _ELECTION_SAFETY_CHECK: Final = "election safety"
 _CLAIMS_PER_LIST_MAX: Final = 6
+_CAUSE_STDERR_LINES_LISTED: Final = 2
 _LAST_TURNS_LISTED: Final = 6
 _LAST_STDERR_LINES_LISTED: Final = 10  # enough for a short stack trace
 
@@ -51,15 +72,50 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         claims = _list_last_actions(trace, evidence, node, step)
     missing_lines = evidence.stderr.missing_count
     return [
+        *_list_causes(trace, evidence, violation.invariant, step),
         *(AlsoViolated(first_step, check) for check, first_step in first_steps.items()),
         *_list_missing_messages(trace, evidence, step),
         *claims,
         *_shorten([claim for claim in _list_leader_changes(trace, period) if claim not in claims]),
         *_shorten(_list_crashes(trace, period.last)),
+        *_shorten(_list_pauses(trace, period.last)),
         *_shorten(_list_drops(trace, period)),
         *_count_alterations(trace, period.last),
         *([EvidenceMissing(step, LogGap.STDERR_LIMIT, missing_lines)] if missing_lines else []),
     ]
+
+
+def explain_unknown_run(trace: RunTrace, evidence: Evidence, step: int) -> list[Claim]:
+    """Explain the repro of a run that could not be checked. Return [] for any other run."""
+    if evidence.diagnosis is None or not evidence.diagnosis.unknown:
+        return []
+    reason, *cycle = map(mask_controls, evidence.diagnosis.unknown)
+    lines = [f"verdict unknown: {reason}", *(f"  {line}" for line in cycle)]
+    return [
+        *(ProofItem(step, "", line) for line in lines),
+        *_list_causes(trace, evidence, evidence.diagnosis.check, step),
+    ]
+
+
+def _list_causes(trace: RunTrace, evidence: Evidence, check: str, step: int) -> Iterator[Claim]:
+    """List the decisive events, each with its messages and what their receiver logged."""
+    diagnosis = evidence.diagnosis
+    if diagnosis is None or diagnosis.check != check:
+        return
+    fault_steps = {each.event.id: each.step for each in trace.events if isinstance(each.event, FaultBegan)}
+    for number, cause in enumerate(diagnosis.causes, 1):
+        if cause.kind == "fault":
+            yield CauseFound(fault_steps.get(cause.number, step), number, cause)
+            continue
+        messages = list(filter(None, map(trace.find_message, cause.messages)))
+        yield CauseFound(outcome_step(messages[0]) if messages else find_step(trace, cause.at_us), number, cause)
+        for message in sorted(messages, key=outcome_step):
+            yield cite_message(trace, message, MessageRole.INCOMING)
+            if message.received is not None:
+                lines = find_turn_stderr(trace, evidence.stderr, message.received)
+                shown = lines[:_CAUSE_STDERR_LINES_LISTED]
+                yield from build_stderr_claims(trace, shown, len(lines) - len(shown))
+    yield ExperimentsRun(step, diagnosis)
 
 
 def _list_last_actions(trace: RunTrace, evidence: Evidence, node: NodeId, step: int) -> list[Claim]:
@@ -119,6 +175,14 @@ def _list_crashes(trace: RunTrace, until_step: int) -> list[Claim]:
         build_external_event_claim(each)
         for each in reversed(trace.events)
         if each.step <= until_step and isinstance(each.event, ProcessChanged) and each.event.state == "down"
+    ]
+
+
+def _list_pauses(trace: RunTrace, until_step: int) -> list[Claim]:
+    return [
+        build_external_event_claim(each)
+        for each in reversed(trace.events)
+        if each.step <= until_step and isinstance(each.event, FaultBegan) and each.event.kind == "pause"
     ]
 
 

@@ -30,6 +30,7 @@ from cluster.causes.own.exchanges import (
     describe_traffic,
     find_messages,
     is_internal,
+    is_truncated,
     list_stderr,
     outcome_step,
     record_of,
@@ -38,7 +39,7 @@ from cluster.causes.own.legacy_witness import cite_from_text
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import NodeId
-from cluster.telemetry.traffic import BODY_CHARS_MAX, CitedOperation
+from cluster.telemetry.traffic import CitedOperation
 from cluster.text.plaintext import mask_controls
 
 _LOST_CARRIERS_LISTED_MAX: Final = 3
@@ -204,8 +205,8 @@ def _follow_writes(
         for node, until_step in deadlines.items():
             arrival = next(_select_received(carriers, node, until_step), None)
             if arrival is None:
-                bodies = (record_of(message.sent).body for message in _select_received(messages, node, until_step))
-                truncated_count = sum(len(body.encode()) >= BODY_CHARS_MAX for body in bodies)
+                records = (record_of(message.sent) for message in _select_received(messages, node, until_step))
+                truncated_count = sum(map(is_truncated, records))
                 doubtful_ids = tuple(each.sent.number for each in _select_received(doubtful, node, until_step))
                 yield ValueNotReceived(until_step, node, values, doubtful_ids, truncated_count)
             elif arrival.sent.number not in listed_ids:

@@ -1,12 +1,13 @@
 """The debugger for a simulated run of the user's program.
 
 A process cannot be rewound, so each branch is a complete run whose trace is kept. A new branch runs the program again
-with one change: a dropped or delayed message, or one more script line.
+with one change: a dropped or delayed message, one more script line, or an undone cause.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from string import ascii_lowercase
 from typing import Any, ClassVar
 
 from msgspec.structs import replace
@@ -20,22 +21,24 @@ from cluster.causes.rendering import format_violation
 from cluster.commands import display_command, model
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
+from cluster.external.sim.changes import RunChanges
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.repro import ProgramRepro, encode_program_repro, encode_recording
 from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
 from cluster.external.sim.sweep import Program
 from cluster.session.recorded_trace import END_OF_TIME_US
-from cluster.sim.branching import BranchingDebugger
+from cluster.sim.branching import BRANCHES_MAX, BranchingDebugger
 from cluster.sim.comparison import Comparison, compare_branches
 from cluster.sim.overrides import StepAction
 from cluster.sim.schedule import format_timed_command
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.events import Event, FaultBegan, LabOpened
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
+from cluster.text.plaintext import mask_controls
 
 
 class ProgramBranch(ObservedRun):
@@ -48,7 +51,8 @@ class ProgramBranch(ObservedRun):
         assert isinstance(opened, LabOpened), "a run begins with this event"
         super().__init__(opened, over=True)
         for event in events:
-            self.add_event(event)
+            # An experiment names a fault's resolved target, which `compare` must not report as a difference.
+            self.add_event(replace(event, requested_text=event.text) if isinstance(event, FaultBegan) else event)
         self.merge_until(END_OF_TIME_US)
         phases = (event for event in events if isinstance(event, PhaseChanged))
         self.began_us = next((event.at_us for event in phases if event.phase == PHASE_RUNNING), END_OF_TIME_US)
@@ -61,6 +65,9 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         super().__init__(ProgramBranch(program.launcher, repro.setup), write)
         self._launcher = program.launcher
         self._repro = replace(repro, program=program.identity)
+        self._original = self.run
+        self._diagnosis = repro.diagnosis if self.run.outcome.trace_hash == repro.trace_hash else None
+        self.run.set_diagnosis(self._diagnosis)
 
     def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
         if isinstance(command, debug_commands.Blame):
@@ -131,6 +138,30 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         branch.fork_step = self.step
         return branch
 
+    def _run_experiment(self, request: debug_commands.Experiment) -> CommandResult:
+        """Rerun the original branch with one of its causes undone."""
+        if self._diagnosis is None or not self._diagnosis.causes:
+            raise UsageError("this run has no stored causes; `faultline sim PROGRAM` finds them during a sweep")
+        causes = self._diagnosis.causes
+        if not 1 <= request.number <= len(causes):
+            raise UsageError(f"there is no cause {request.number}: this run has {format_count(len(causes), 'cause')}")
+        if len(self.branches) >= BRANCHES_MAX:
+            raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")
+        cause = causes[request.number - 1]
+        original = self._original
+        branch = ProgramBranch(self._launcher, RunChanges(original.outcome, original.recorded).undo(cause))
+        branch.name = ascii_lowercase[len(self.branches)]
+        branch.parent = original.name
+        branch.branch_command = f"experiment {request.number}"
+        branch.fork_step = original.step_at_host_time(cause.at_us - 1)
+        self._branches[branch.name] = branch
+        self._switch_branch(branch, branch.fork_step)
+        return self._build_result(
+            f"branch {branch.name} (from {branch.parent} at step {self.step}): {branch.branch_command}",
+            f"  expected  {mask_controls(cause.text)}",
+            f"  result    {_describe_final_state(branch)}",
+        )
+
     def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
         if isinstance(request.command, model.Expect | model.Repeat):
             raise UsageError(f"{request.command.verb} works only in a script: use faultline sim --script")
@@ -146,6 +177,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         repro = replace(
             self._repro,
             finding=outcome.find(self._repro.finding.kind) or outcome.findings[0],
+            diagnosis=self._diagnosis if self.run is self._original else None,
             trace_hash=outcome.trace_hash,
             setup=outcome.setup,
             recording=encode_recording(self.run.recorded),
@@ -157,6 +189,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         **BranchingDebugger.handlers,
         debug_commands.LabCommand: _apply_command,
+        debug_commands.Experiment: _run_experiment,
         debug_commands.Save: _save,
     }
 
@@ -166,6 +199,6 @@ def _describe_final_state(branch: ProgramBranch) -> str:
     verdicts = [format_violation(finding.check, finding.evidence) for finding in outcome.findings]
     if not verdicts:
         # A shrunk run has too few operations for a pass, so it is vacuous as soon as its violation is gone.
-        verdicts = [f"unknown: {outcome.reason}" if outcome.verdict == "unknown" else "no violation"]
+        verdicts = [f"unknown: {outcome.undecided.evidence}" if outcome.undecided else "no violation"]
     counts = f"{format_count(outcome.succeeded, 'operation')} succeeded, {format_count(outcome.messages, 'message')}"
     return "; ".join([counts, *verdicts])

@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.check.violation import VIOLATED
+from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.clock.lab_clock import LabClock
 from cluster.commands.script import ScriptLine
 from cluster.commands.verbs.user_nodes import Finish
@@ -37,8 +37,10 @@ from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.sim.commands import CommandRunner
+from cluster.external.sim.loops import LOOP, LoopDetector
 from cluster.external.sim.nodes import Launcher, SimulatedNodes
 from cluster.external.sim.operations import KeyedRng, PlannedGenerator
+from cluster.external.sim.pins import Pins
 from cluster.external.sim.process import NodeHung, NodeRefused, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
 from cluster.sim.trace_hash import TraceHasher
@@ -95,6 +97,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         verdict: "pass", "violation", "vacuous" or "unknown", by the rules of `faultline own`.
         reason: Why the history is vacuous or could not be checked, or "".
+        undecided: Why the run was stopped or a check could not decide, as a finding of the check `UNKNOWN`. Only a
+            stopped run has a code.
         trace_hash: A hash of the time, node and bytes of all output.
         ended_us: When the faults were healed, on the setup's time scale. A violation can end the workload early.
         started: The planned operations that were started.
@@ -109,6 +113,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     verdict: str
     reason: str
     findings: tuple[Finding, ...]
+    undecided: Finding | None = None
+    fails_if_strict: bool = False
     trace_hash: str
     virtual_us: Micros
     ended_us: Micros
@@ -127,11 +133,15 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     crash_details: tuple[str, ...] = ()
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
-        return next((finding for finding in self.findings if finding.kind == kind), None)
+        return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
 
 
 class RunStopped(Exception):
     """Ends a run early. The message is the reason for its unknown verdict."""
+
+    def __init__(self, reason: str, code: str = "stopped", witness: tuple[str, ...] = ()) -> None:
+        super().__init__(reason)
+        self.finding = Finding(UNKNOWN, code, reason, witness)
 
 
 def run_program(
@@ -191,6 +201,9 @@ class _Run:
         )
         self._engine.network.choose_delay = self._choose_delay
         self._engine.network.log.set_rate_limit(0 if listener is None else sys.maxsize)
+        self._engine.network.log.body_chars_max = traffic.SIMULATED_BODY_CHARS_MAX
+        self._pins = Pins(setup.pins)
+        self._loops = LoopDetector(setup.nodes, setup.loop_stop)
         self._overrides = {override.message: override.delay_us for override in setup.overrides}
         self._delayed: list[Message] = []  # by an override
         self._sent_this_step = Counter[tuple[str, str]]()
@@ -231,11 +244,13 @@ class _Run:
             self._run_final_reads()
             result = self._checkers.finish_blocking()
             self._enter_phase(traffic.PHASE_FINISHED)
+            undecided = self._find_undecided(result)
         except RunStopped as error:
             stop_reason = str(error)
+            undecided = error.finding
             self._tick(must_report=True)
         self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
-        return self._build_outcome(result, stop_reason)
+        return replace(self._build_outcome(result, stop_reason), undecided=undecided)
 
     def _start_nodes(self) -> None:
         setup = self._setup
@@ -314,7 +329,8 @@ class _Run:
     def _choose_delay(self, message: Message) -> Micros | None:
         link = (message.sender, message.dest)
         self._sent_this_step[link] += 1
-        self._rngs["network"].restart(*link, self.clock.lab_us, self._sent_this_step[link])
+        self._rngs["network"].restart(*link, *self._pins.apply(message, self.clock.lab_us, self._sent_this_step[link]))
+        self._loops.record_send(message, self.clock.lab_us)
         if message.id not in self._overrides:
             return HOP_US
         message.is_manual = True
@@ -322,6 +338,8 @@ class _Run:
         if delay_us is None:
             return None
         self._delayed.append(message)
+        if message.forced_delay_us:
+            message.forced_delay_us += max(0, delay_us)
         return HOP_US + max(0, delay_us)
 
     def _record_turn(self, node: NodeId, turn: Turn) -> None:
@@ -339,11 +357,21 @@ class _Run:
         self._log(node, turn.stderr)
         if self._watch is not None:
             self._watch(now_us, node, turn)
-        if self._lines > self._lines_max:
+        self._loops.record_turn(node, now_us, turn.wake)
+        self._check_limits(now_us)
+
+    def _check_limits(self, now_us: Micros) -> None:
+        lines_left = self._lines_max - self._lines
+        end_us = self._began_us + self._setup.duration_us
+        if lines_left < 0 or self._loops.should_stop(lines_left, end_us, has_faults=bool(self._events.view.faults)):
             busiest = max(self._engine.network.types.items(), key=lambda entry: entry[1].sent)[0]
-            raise RunStopped(f"message storm: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}")
+            cycle = self._loops.find_cycle()
+            code = LOOP if cycle else "message storm"
+            reason = f"{code}: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}"
+            raise RunStopped(reason, code, cycle)
         if self._turns > self._turns_max:
-            raise RunStopped(f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers")
+            reason = f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers"
+            raise RunStopped(reason, "busy timer")
 
     def _log(self, node: NodeId, texts: Iterable[str]) -> None:
         if self._listener is None:
@@ -401,6 +429,7 @@ class _Run:
             verdict=verdict_name(view, verdict.code),
             reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,
+            fails_if_strict=not findings and bool(list_warnings(view)),
             trace_hash=self._hasher.digest(),
             virtual_us=self.clock.lab_us,
             ended_us=self._ended_us,
@@ -418,6 +447,11 @@ class _Run:
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
         )
+
+    def _find_undecided(self, result: FinalResult) -> Finding | None:
+        if result.status.state != UNKNOWN or result.vacuous_reason:
+            return None
+        return Finding(UNKNOWN, "", f"{self._setup.options.workload}: {result.status.evidence}")
 
     def _list_findings(self, result: FinalResult | None) -> tuple[Finding, ...]:
         findings = []

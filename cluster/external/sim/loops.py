@@ -11,20 +11,25 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
-from cluster.core.types import SECOND, Micros, NodeId
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.message import Message, quote, raw_body
 
 # When a loop stops a run. Older repros use "at the limit", and "at once" shortens the repro of a known loop.
 LoopStop = Literal["at the limit", "early", "at once"]
 LOOP: Final = "message loop"
 
-# The *excess* counts the recent messages above this rate. Below it, messages are not examined at all.
+# The *excess* counts the messages of the current burst above this rate. Below it, messages are not examined at all.
 _ORDINARY_MESSAGES_PER_NODE_S = 100
 _EXAMINED_EXCESS = 100
 _KNOWN_LOOP_EXCESS = 500
 _LOOP_EXCESS = 5_000
-_INTERRUPTIBLE_LOOP_EXCESS = 50_000  # if a timer, a late message or the end of a fault may still end the loop
+# A timer or the end of a fault may still end a loop. These allow for 2 s and 5 s of the fastest possible polling.
+_LOOP_EXCESS_WITH_TIMERS = 20_000
+_LOOP_EXCESS_WITH_FAULTS = 50_000
+_WINDOW_US: Micros = 150 * MS
+_SETTLING_US: Micros = 2 * _WINDOW_US
 _SENDS_KEPT = 20_000
+_RATE_SENDS = 300
 _REPEATS_MIN = 3
 _STARTS_MAX = 20
 _ID_FIELD = re.compile(rb'"(?:msg_id|in_reply_to)":-?\d+')
@@ -39,6 +44,7 @@ class _Send(NamedTuple):
     sent_us: Micros
     due_us: Micros
     had_timer: bool
+    is_response: bool
     text: str
 
 
@@ -51,8 +57,11 @@ class LoopDetector:
         self._now_us: Micros = 0
         self._had_timer = False
         self._excess = 0.0
+        self._window_us: Micros = 0
+        self._window_excess = 0.0
         self._searched_excess = 0.0
-        self._last_delayed_us: Micros = 0
+        self._disturbed_us = -_SETTLING_US  # when a fault was last active, or a message that it delayed arrives
+        self._timer_us = -_SETTLING_US  # when a timer was last pending
         self._unscheduled: list[tuple[Message, Micros]] = []  # the network has yet to set their `due_us`
         self._sends: deque[_Send] = deque(maxlen=_SENDS_KEPT)
 
@@ -64,12 +73,16 @@ class LoopDetector:
         self._excess = max(0.0, self._excess + len(self._unscheduled) - allowance)
         for message, sent_us in self._unscheduled:
             if message.fault:
-                self._last_delayed_us = max(self._last_delayed_us, message.due_us)
+                self._disturbed_us = max(self._disturbed_us, message.due_us)
             if self._excess > _EXAMINED_EXCESS:
                 self._sends.append(_summarize(message, sent_us, self._had_timer))
         self._unscheduled.clear()
-        if not self._excess:
-            self._sends.clear()
+        if now_us - self._window_us >= _WINDOW_US:
+            if self._excess <= self._window_excess:  # the burst has ended, and must not count towards the next one
+                self._excess = self._searched_excess = 0.0
+                self._sends.clear()
+            self._window_us = now_us
+            self._window_excess = self._excess
         previous_us = self._wake_us[node]
         self._had_timer = previous_us is not None and previous_us <= now_us
         self._wake_us[node] = wake_us
@@ -80,14 +93,23 @@ class LoopDetector:
         if self._stop == "at the limit" or self._excess < max(_KNOWN_LOOP_EXCESS, 2 * self._searched_excess):
             return False
         if self._stop == "early":
-            is_interruptible = has_faults or any(self._wake_us.values()) or self._last_delayed_us >= self._now_us
-            if self._excess < (_INTERRUPTIBLE_LOOP_EXCESS if is_interruptible else _LOOP_EXCESS):
+            if self._excess < self._choose_excess_max(end_us, has_faults):
                 return False
-            messages_per_us = len(self._sends) / max(1, self._now_us - self._sends[0].sent_us)
+            messages_per_us = _RATE_SENDS / max(1, self._now_us - self._sends[-_RATE_SENDS].sent_us)
             if messages_per_us * (end_us - self._now_us) < messages_left:
                 return False
         self._searched_excess = self._excess
         return bool(self.find_cycle())
+
+    def _choose_excess_max(self, end_us: Micros, has_faults: bool) -> int:
+        if has_faults:
+            self._disturbed_us = max(self._disturbed_us, self._now_us)
+        if any(wake_us is not None and wake_us < end_us for wake_us in self._wake_us.values()):
+            self._timer_us = self._now_us
+        # The messages that end a loop are still on their way just after the fault has ended or the timer has fired.
+        if self._now_us < self._disturbed_us + _SETTLING_US:
+            return _LOOP_EXCESS_WITH_FAULTS
+        return _LOOP_EXCESS_WITH_TIMERS if self._now_us < self._timer_us + _SETTLING_US else _LOOP_EXCESS
 
     def find_cycle(self) -> tuple[str, ...]:
         """Describe the messages of one round of the loop. Return () if the recent traffic is not mostly a loop."""
@@ -104,12 +126,13 @@ class LoopDetector:
         repeated = [send for send in reactions if counts[send.content] >= max(_REPEATS_MIN, totals[send.content] / 4)]
         if len(repeated) < len(self._sends) / 4:
             return ()
+        # An acknowledgement often arrives together with the message that continues the loop, so responses go last.
+        repeated.sort(key=lambda send: send.is_response)
         by_turn = defaultdict(list)
         for send in repeated:
             by_turn[send.sender, send.sent_us].append(send)
         starts = repeated[:: len(repeated) // _STARTS_MAX + 1]
-        # A neighbor of each start is tried too, because every other message may be an acknowledgement.
-        cycles = (_follow(each, dict(by_turn)) for start in starts for each in by_turn[start.sender, start.sent_us][:3])
+        cycles = (_follow(start, dict(by_turn)) for start in starts)
         return next(filter(None, cycles), ())
 
 
@@ -117,7 +140,8 @@ def _summarize(message: Message, sent_us: Micros, had_timer: bool) -> _Send:
     body = raw_body(message)
     content = hash((message.sender, message.dest, _ID_FIELD.sub(b"", body)))
     text = f"m{message.id} {message.sender} → {message.dest}: {quote(body)}"
-    return _Send(content, message.sender, message.dest, sent_us, message.due_us, had_timer, text)
+    is_response = message.header.in_reply_to is not None
+    return _Send(content, message.sender, message.dest, sent_us, message.due_us, had_timer, is_response, text)
 
 
 def _follow(start: _Send, by_turn: dict[tuple[str, Micros], list[_Send]]) -> tuple[str, ...]:

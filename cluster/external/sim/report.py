@@ -6,12 +6,14 @@ from typing import Any
 
 import msgspec
 
+from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
 from cluster.commands import display_command
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import Finding, ProgramOutcome
+from cluster.external.sim.nodes import FSYNC_NOTE
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repro import ProgramIdentity
-from cluster.external.sim.sweep import ProgramTotals, SeedsWith
+from cluster.external.sim.sweep import FailureGroup, ProgramTotals, SeedsWith
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.skips import RunWarning
@@ -37,9 +39,10 @@ def derive_sweep_verdict(totals: ProgramTotals) -> tuple[str, RunVerdict]:
     elif 2 * totals.verdicts.get("vacuous", _NO_SEEDS).count >= totals.seed_count:
         name = "vacuous"
         reason = _describe_seeds(totals, totals.verdicts["vacuous"], "proved nothing")
-    verdict = derive_verdict(totals.script_results, violated=bool(totals.groups), inconclusive_reason=reason)
+    violations = totals.list_groups(are_unknown=False)
+    verdict = derive_verdict(totals.script_results, violated=bool(violations), inconclusive_reason=reason)
     if verdict.code is ExitCode.VIOLATION:
-        checks = ", ".join(dict.fromkeys(display_check(check) for check, _ in totals.groups))
+        checks = ", ".join(dict.fromkeys(display_check(group.kind[0]) for group in violations))
         failed = f"{totals.violating_seeds:,} of {format_count(totals.seed_count, 'seed')} failed ({checks})"
         return "violated", RunVerdict(verdict.code, failed)
     return "good" if verdict.code is ExitCode.PASS else name, verdict
@@ -77,21 +80,39 @@ def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: Prog
         "virtual_s": round(totals.virtual_us / SECOND, 3),
         "wall_s": round(totals.wall_s, 3),
         "violating_seeds": totals.violating_seeds,
-        "violations": [
-            {
-                **describe_failure(group.smallest, group.finding),
-                "count": group.count,
-                "seeds": group.seeds,
-                "minimized": group.is_minimized,
-                "repro": group.repro,
-            }
-            for group in totals.groups.values()
-        ],
+        "violations": [_describe_group(group) for group in totals.list_groups(are_unknown=False)],
+        "unknowns": [_describe_group(group) for group in totals.list_groups(are_unknown=True)],
         "divergence": msgspec.to_builtins(totals.divergence),
         "script": [line.document() for line in totals.script_results],
-        "notes": [_describe_remark(seeds) for seeds in totals.notes.values()],
+        "notes": [
+            _describe_remark(seeds)
+            for code, seeds in totals.notes.items()
+            if code != FSYNC_NOTE or not totals.faults["power"]
+        ],
         "warnings": msgspec.to_builtins(_list_warnings(plan, totals, verdict)),
         "trace_hash": totals.trace_hash,
+    }
+
+
+def _describe_group(group: FailureGroup) -> dict[str, Any]:
+    diagnosis = group.diagnosis
+    return {
+        **describe_failure(group.smallest, group.finding),
+        "count": group.count,
+        "seeds": group.seeds,
+        "minimized": group.is_minimized,
+        "repro": group.repro,
+        "causes": msgspec.to_builtins(list(diagnosis.causes)) if diagnosis else [],
+        "experiments": diagnosis and _describe_experiments(diagnosis),
+    }
+
+
+def _describe_experiments(diagnosis: Diagnosis) -> dict[str, Any]:
+    return {
+        "runs": diagnosis.runs,
+        "runs_max": diagnosis.runs_max,
+        "untested": diagnosis.untested,
+        "text": summarize_experiments(diagnosis),
     }
 
 
@@ -107,8 +128,9 @@ def describe_failure(outcome: ProgramOutcome, finding: Finding) -> dict[str, Any
         "operations": len(outcome.started),
         "messages": outcome.messages,
         "faults": [
-            f"at {line.at_us / SECOND:g} {display_command(line.command.canonical())}" for line in outcome.injected
+            f"at {line.at_us / SECOND:.10g} {display_command(line.command.canonical())}" for line in outcome.injected
         ],
+        "crash_details": list(outcome.crash_details),
         "conditions": {
             "latency_us": setup.options.latency_us,
             "latency_distribution": setup.options.latency_distribution,

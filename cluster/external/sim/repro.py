@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.core.errors import UsageError
+from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.driver import Finding, ProgramOutcome
 from cluster.external.sim.plan import SweepPlan, check_plan
 from cluster.external.sim.runtimes import Runtime
@@ -27,7 +28,7 @@ from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
 from cluster.sim.repro import PROGRAM_VERSIONS, read_version
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.traffic import MessagesLogged, StderrLogged
+from cluster.telemetry.traffic import BODY_CHARS_MAX, MessagesLogged, StderrLogged
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import decode_text
 
@@ -96,7 +97,14 @@ def may_hide_failure(repro: ProgramRepro, program: ProgramIdentity) -> bool:
 
 
 def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
-    """Return the compressed frames of a run. If it is too large, omit the oldest stderr, messages and history."""
+    """Return the compressed frames of a run.
+
+    If it is too large, truncate the long bodies, and then omit the oldest stderr, messages and history.
+    """
+    batches = (item.records for item in items if isinstance(item, MessagesLogged))
+    sizes = [sum(len(record.body.encode()) for record in records) for records in batches]
+    if sum(sizes) > RECORDING_BYTES_MAX // 2 or max(sizes, default=0) > FRAME_BYTES_MAX // 2:
+        items = [_truncate_bodies(item) if isinstance(item, MessagesLogged) else item for item in items]
     for stderr_share, share in ((1, 1), (1 / 4, 1), (1 / 16, 1), (1 / 16, 1 / 4), (0, 1 / 16), (0, 0)):
         kept = [
             _omit(item)
@@ -108,6 +116,10 @@ def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
         if len(frames) <= RECORDING_BYTES_MAX:
             return zlib.compress(frames)
     return b""
+
+
+def _truncate_bodies(event: MessagesLogged) -> MessagesLogged:
+    return replace(event, records=tuple(replace(each, body=each.body[:BODY_CHARS_MAX]) for each in event.records))
 
 
 def _omit(item: Event | HistoryLine) -> Event | None:

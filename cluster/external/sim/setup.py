@@ -17,6 +17,8 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
 from cluster.external.maelstrom.topology import TOPOLOGIES
 from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.sim.loops import LoopStop
+from cluster.external.sim.pins import Pin
 from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
 from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.specs import UserNodeOptions
@@ -89,6 +91,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     script: tuple[str, ...] = ()
     overrides: tuple[MessageOverride, ...] = ()
     operations: tuple[PlannedOperation, ...] = ()
+    loop_stop: LoopStop = "at the limit"
+    pins: tuple[Pin, ...] = ()
 
 
 def parse_commands(text: str, name: str, nodes: tuple[NodeId, ...], workload: str) -> list[ScriptLine]:

@@ -10,15 +10,20 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND
 from cluster.external.sim.driver import ProgramOutcome, run_program
+from cluster.external.sim.loops import LOOP
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sim.shrink import Search
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 RUNS_MAX: Final = 250
+# A run that cannot be checked has often hit a limit, which makes it expensive.
+_UNDECIDED_RUNS_MAX = 30
+_UNDECIDED_STEPS_MAX = 100_000
 
 
 def shrink(
@@ -26,15 +31,25 @@ def shrink(
 ) -> ProgramOutcome:
     """Return the smallest run with a finding of this kind. Before each attempt, pass the best so far to `progress`."""
 
+    undecided_steps: list[int] = []
+
     def run_candidate(setup: ProgramSetup) -> ProgramOutcome | None:
+        if len(undecided_steps) >= _UNDECIDED_RUNS_MAX or sum(undecided_steps) >= _UNDECIDED_STEPS_MAX:
+            return None
         progress(search.best)
         try:
             outcome = run_program(launcher, setup)
         except EnvironmentFailed:  # a hang is another bug
             return None
+        if outcome.undecided is not None:
+            undecided_steps.append(max(outcome.messages, outcome.turns))
         return outcome if outcome.find(kind) else None
 
     search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, RUNS_MAX)
+    if kind == (UNKNOWN, LOOP):
+        search.try_changes(loop_stop="at once")
+    if kind[0] == UNKNOWN:
+        _keep_first(search)
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
         search.repeat(_simplify_conditions, _remove_faults)
     else:
@@ -77,6 +92,13 @@ def _start_earlier(search: Search[ProgramOutcome]) -> None:
             faults=tuple(replace(line, at_us=line.at_us - shift_us).text for line in faults),
             duration_us=setup.duration_us - shift_us,
         ):
+            return
+
+
+def _keep_first(search: Search[ProgramOutcome]) -> None:
+    started = search.best.started
+    for count in (0, 1, 4, 16):
+        if count >= len(started) or search.try_changes(operations=started[:count]):
             return
 
 

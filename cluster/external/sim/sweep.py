@@ -1,7 +1,7 @@
-"""Runs a user's program for a range of seeds, groups the failures by kind, and shrinks and saves one of each.
+"""Runs a user's program for a range of seeds, groups the failures by kind, and shrinks and explains one of each.
 
 Invariants:
-- The first seed and every saved repro have repeated exactly in fresh processes.
+- The first seed that runs to its end and every saved repro have repeated exactly in fresh processes.
 - A vacuous seed never counts as a pass.
 """
 
@@ -17,14 +17,19 @@ from tempfile import mkdtemp
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
+from cluster.causes.own.diagnosis import Diagnosis
+from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.determinism import Divergence, find_divergence
-from cluster.external.sim.driver import Finding, ProgramOutcome, run_program
+from cluster.external.sim.driver import Finding, ProgramOutcome, TurnWatcher, run_program
+from cluster.external.sim.experiments import diagnose, skip_experiments
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, choose_setup
-from cluster.external.sim.process import stop_fork_servers
+from cluster.external.sim.process import Turn, stop_fork_servers
 from cluster.external.sim.repro import (
     ProgramIdentity,
     ProgramRepro,
@@ -42,6 +47,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.results import LineResult
 from cluster.text.output_files import write_atomically
+from cluster.text.phrases import format_count
 
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
@@ -72,6 +78,7 @@ class FailureGroup(msgspec.Struct):
     seeds: list[int] = []
     count: int = 0
     is_minimized: bool = False
+    diagnosis: Diagnosis | None = None
     repro: str = ""
 
     @property
@@ -90,7 +97,13 @@ class SeedsWith(msgspec.Struct):
 
 
 class ProgramTotals(BaseTotals):
-    """The running totals of a sweep. `steps` counts the nodes' turns."""
+    """The running totals of a sweep. `steps` counts the nodes' turns.
+
+    Attributes:
+        stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
+        strict_seed: The first seed that only `--strict` would fail.
+        activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
+    """
 
     operations: int = 0
     succeeded: int = 0
@@ -102,6 +115,21 @@ class ProgramTotals(BaseTotals):
     groups: dict[tuple[str, str], FailureGroup] = msgspec.field(default_factory=dict)
     divergence: Divergence | None = None
     write_error: str = ""
+    stopped_seeds: int = 0
+    strict_seed: int | None = None
+    activity: str = ""
+    detail: str = ""
+
+    @property
+    def failing_seeds(self) -> int:
+        return self.violating_seeds + self.stopped_seeds
+
+    def list_groups(self, *, are_unknown: bool) -> list[FailureGroup]:
+        return [group for (check, _), group in self.groups.items() if (check == UNKNOWN) == are_unknown]
+
+    def begin(self, activity: str) -> None:
+        self.activity = activity
+        self.detail = ""
 
     def add(self, outcome: ProgramOutcome) -> None:
         seed = outcome.setup.seed
@@ -121,12 +149,22 @@ class ProgramTotals(BaseTotals):
             for code, text in remarks.items():
                 if code in known or len(known) < _WARNINGS_MAX:
                     known.setdefault(code, SeedsWith(seed, text)).count += 1
-        for finding in outcome.findings:
+        if self.strict_seed is None and outcome.fails_if_strict:
+            self.strict_seed = seed
+        findings = outcome.findings
+        if outcome.verdict == UNKNOWN and outcome.undecided is not None:
+            findings = (outcome.undecided,)
+            self.stopped_seeds += _was_stopped(outcome)
+        for finding in findings:
             if finding.kind in self.groups or len(self.groups) < _GROUPS_MAX:
                 group = self.groups.setdefault(finding.kind, FailureGroup(finding.kind, outcome))
                 group.count += 1
                 group.seeds += [seed] * (group.count <= FAILURES_MAX)
                 group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
+
+
+def _was_stopped(outcome: ProgramOutcome) -> bool:
+    return outcome.undecided is not None and bool(outcome.undecided.code)
 
 
 class _Diverged(Exception):
@@ -144,32 +182,41 @@ def sweep_program(
     file_suffix: str = "",
     script: Sequence[ScriptLine] = (),
     progress: Callable[[ProgramTotals], None] = lambda _: None,
-    shrink_progress: Callable[[FailureGroup], None] = lambda _: None,
 ) -> ProgramTotals:
-    """Run the seeds. If `out` is set, shrink one failure of each kind and save it in that directory.
+    """Run the seeds. If `out` is set, shrink and diagnose one failure of each kind, and save it in that directory.
 
-    `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`.
+    `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
+    start and after each seed, always with the same object.
     """
-    totals = ProgramTotals(script_results=[LineResult(line) for line in script])
+    totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
+    is_verified = False
 
     def add(outcome: ProgramOutcome) -> None:
-        if not totals.seed_count:
-            progress(totals)  # the repetitions take a while
+        nonlocal is_verified
+        seed = outcome.setup.seed
+        if not is_verified and not _was_stopped(outcome):
+            totals.begin(f"repeating seed {seed}")
             if divergence := find_divergence(program.launcher, outcome):
                 # A warning may name the cause.
-                totals.warnings = {code: SeedsWith(divergence.seed, text, 1) for code, text in outcome.warnings.items()}
+                totals.warnings = {code: SeedsWith(seed, text, 1) for code, text in outcome.warnings.items()}
                 raise _Diverged(divergence)
+            is_verified = True
         totals.add(outcome)
+        totals.begin(f"running seed {min(seed + 1, seeds[-1])}")
 
-    chunks = split_into_chunks(partial(_run_seed, program.launcher, plan), seeds[0], seeds[-1], 1)
+    def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
+        totals.detail = f"at {now_us / SECOND:.3f} s"
+
+    run_seed = partial(_run_seed, program.launcher, plan, watch if engine is serial_engine else None)
+    chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
     try:
+        progress(totals)
         collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=lambda: progress(totals))
         if out is not None:
             for group in totals.groups.values():
-                if not totals.interrupted:
-                    totals.interrupted = not _shrink_group(program.launcher, group, shrink_progress)
+                repro = _build_repro(program, plan, seeds, group, totals)
                 path = out / _name_repro(program, group, file_suffix)
-                totals.write_error = _save(_build_repro(program, plan, seeds, group), path, group) or totals.write_error
+                totals.write_error = _save(repro, path, group) or totals.write_error
     except _Diverged as diverged:
         totals.divergence = diverged.args[0]
     except KeyboardInterrupt:
@@ -177,38 +224,57 @@ def sweep_program(
     return totals
 
 
-def _run_seed(launcher: Launcher, plan: SweepPlan, seed: int) -> ProgramOutcome:
-    return run_program(launcher, choose_setup(plan, seed))
+def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, seed: int) -> ProgramOutcome:
+    return run_program(launcher, replace(choose_setup(plan, seed), loop_stop="early"), watch=watch)
 
 
-def _shrink_group(launcher: Launcher, group: FailureGroup, progress: Callable[[FailureGroup], None]) -> bool:
-    """Shrink the group's run in place. Return False after Ctrl-C, which keeps the smallest run so far."""
+def _build_repro(
+    program: Program, plan: SweepPlan, seeds: range, group: FailureGroup, totals: ProgramTotals
+) -> ProgramRepro:
+    """Shrink and diagnose the group's run in place. After Ctrl-C, only record the smallest run so far."""
+    launcher = program.launcher
+    seed = group.smallest.setup.seed
 
     def keep(best: ProgramOutcome) -> None:
         group.smallest = best
-        progress(group)
+        setup = best.setup
+        totals.detail = (
+            f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
+        )
 
-    try:
-        group.smallest = shrink(launcher, group.smallest, group.kind, keep)
-    except KeyboardInterrupt:
-        return False
-    group.is_minimized = True
-    return True
+    def count_rerun(number: int, runs_max: int) -> None:
+        totals.detail = f"rerun {number}/{runs_max}"
 
-
-def _build_repro(program: Program, plan: SweepPlan, seeds: range, group: FailureGroup) -> ProgramRepro:
+    if not totals.interrupted:
+        with _interruptible(totals, f"shrinking seed {seed}"):
+            group.smallest = shrink(launcher, group.smallest, group.kind, keep)
+            group.is_minimized = True
     recorded: list[Event | HistoryLine] = []
-    if divergence := find_divergence(program.launcher, group.smallest, recorded.append):
+    if divergence := find_divergence(launcher, group.smallest, recorded.append):
         raise _Diverged(divergence)
+    group.diagnosis = skip_experiments(group.finding)
+    if not totals.interrupted:
+        with _interruptible(totals, f"explaining seed {seed}"):
+            group.diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun)
     return ProgramRepro(
         program=program.identity,
         finding=group.finding,
+        diagnosis=group.diagnosis,
         trace_hash=group.smallest.trace_hash,
         plan=plan,
         seeds=(seeds[0], seeds[-1]),
         setup=group.smallest.setup,
         recording=encode_recording(recorded),
     )
+
+
+@contextmanager
+def _interruptible(totals: ProgramTotals, activity: str) -> Iterator[None]:
+    totals.begin(activity)
+    try:
+        yield
+    except KeyboardInterrupt:
+        totals.interrupted = True
 
 
 def _save(repro: ProgramRepro, path: Path, group: FailureGroup) -> str:

@@ -91,6 +91,7 @@ class _SimCommand(ProgramCommand):
                 shared.show_default = option.show_default and not _PROGRAM_OPTIONS[option.name]
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        ctx.meta["arguments"] = tuple(args)  # a report can suggest a variant of this command
         has_program = bool(args) and not args[0].startswith("-")
         try:
             return super().parse_args(ctx, args)
@@ -123,7 +124,8 @@ class _SimCommand(ProgramCommand):
     metavar="LIST",
     help="Random faults to inject: all, none, or a comma-separated list of "
     f"{', '.join(map(display_fault_kind, FAULTS))}. "
-    "A PROGRAM gets partition, latency, loss and pause by default, and also accepts dup, reorder and crash.  "
+    "A PROGRAM gets partition, latency, loss and pause by default, and also accepts dup, reorder, crash "
+    "and power (a crash that loses unsynced data; not part of all).  "
     "[default: all; with --script, none]",
 )
 @click.option(
@@ -208,7 +210,7 @@ def command(
     """Run a simulated cluster under faults and check its invariants.
 
     Each seed is one deterministic run. Failing runs are saved as repro files; the first failure of each check is
-    minimized.
+    minimized. For a PROGRAM, experiments then find the messages and faults that cause it.
     """
     if engine and jobs > 1 and (program or not repro):
         print_error("--jobs: ignored, because --engine uses the scheduler's workers", GOOD)

@@ -7,11 +7,13 @@ have the bug.
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 import click
+from msgspec.structs import replace
 
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
@@ -23,14 +25,14 @@ from cluster.external.sim.plan import SweepPlan, build_plan
 from cluster.external.sim.report import build_program_report, derive_sweep_verdict
 from cluster.external.sim.repro import ProgramRepro, decode_program_repro, explain_difference, may_hide_failure
 from cluster.external.sim.setup import parse_commands
-from cluster.external.sim.sweep import FailureGroup, Program, ProgramTotals, open_program, sweep_program
+from cluster.external.sim.sweep import Program, ProgramTotals, open_program, sweep_program
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count
-from tui.cli.debug.sim_program_report import format_program_report
+from tui.cli.debug.sim_program_report import add_experiment_commands, format_program_report, format_strict_command
 from tui.cli.debug.sweep_progress import Progress, derive_exit_status
-from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_shared_options
 from tui.option_types import list_given_options
@@ -54,7 +56,8 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
     else:
         plan, script = _build_plan(ctx)
         with open_program(options["program"]) as program:
-            report = _sweep(options, program, plan, options["seeds"], engine, script)
+            report = _sweep(ctx, program, plan, options["seeds"], engine, script)
+    add_experiment_commands(report, options["program"])
     if report["exit_code"] != GOOD:
         print_error(report["reason"], report["exit_code"])
     print(
@@ -99,22 +102,27 @@ def _build_plan(ctx: click.Context) -> tuple[SweepPlan, list[ScriptLine]]:
 
 
 def _sweep(
-    options: dict[str, Any],
+    ctx: click.Context,
     program: Program,
     plan: SweepPlan,
     seed_range: tuple[int, int],
     engine: Engine,
     script: Sequence[ScriptLine] = (),
 ) -> dict[str, Any]:
+    options = ctx.params
     seeds = range(seed_range[0], seed_range[1] + 1)
-    progress = Progress(len(seeds), may_suggest_compile=False)
+    began_s = time.monotonic()
+    totals = ProgramTotals()
 
-    def show_shrinking(group: FailureGroup) -> None:
-        setup = group.smallest.setup
-        size = f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
-        progress.show_line(f"shrinking seed {setup.seed}: {size}")
+    def follow(running: ProgramTotals) -> None:
+        nonlocal totals
+        totals = running
 
-    try:
+    def describe_progress() -> str:
+        counts = f"{totals.seed_count}/{len(seeds)} seeds, {totals.failing_seeds} failing"
+        return ", ".join(filter(None, (counts, f"{time.monotonic() - began_s:.0f} s", totals.activity, totals.detail)))
+
+    with Progress(len(seeds)).refresh(describe_progress):
         totals = sweep_program(
             program,
             plan,
@@ -124,16 +132,17 @@ def _sweep(
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
             script=script,
-            progress=progress.show,
-            shrink_progress=show_shrinking,
+            progress=follow,
         )
-    finally:
-        progress.end()
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
     code, reason = derive_exit_status(totals, derive_sweep_verdict(totals)[1], len(seeds))
+    if code == INTERRUPTED:
+        reason += f", while {totals.activity}"
     report = build_program_report(program.identity, plan, totals) | {"exit_code": code, "reason": reason}
-    if code == VIOLATION and totals.seed_count < len(seeds):
+    if totals.strict_seed is not None and not options["repro"]:
+        report["strict_command"] = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
+    if code in (VIOLATION, UNKNOWN) and totals.divergence is None and totals.seed_count < len(seeds):
         report["notes"].append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report
 
@@ -151,9 +160,18 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
 def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine) -> dict[str, Any]:
     """Run the stored setup, and sweep again if it no longer fails. Return the report of whichever ran last."""
     outcome = run_program(program.launcher, repro.setup)
+    if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at once":
+        # In a changed program, the loop may end by itself.
+        outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"))
+    if outcome.verdict == "vacuous" and outcome.undecided is not None and outcome.find(repro.finding.kind):
+        outcome = replace(
+            outcome, verdict="unknown", reason=outcome.undecided.evidence
+        )  # shrinking left few operations
     totals = ProgramTotals(trace_hash=outcome.trace_hash, divergence=find_divergence(program.launcher, outcome))
     totals.add(outcome)
     difference = explain_difference(repro, program.identity, outcome)
+    if not difference and (group := totals.groups.get(repro.finding.kind)):
+        group.diagnosis = repro.diagnosis
     replay = {
         "file": ctx.params["repro"],
         "same": not difference,
@@ -169,7 +187,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         return report
     seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else repro.seeds
     print_error(f"the stored run no longer fails; sweeping seeds {seeds[0]}..{seeds[1]} again", GOOD)
-    return _sweep(ctx.params, program, repro.plan, seeds, engine) | {"replay": replay}
+    return _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replay}
 
 
 def _search(
@@ -179,7 +197,7 @@ def _search(
     first, last = repro.seeds
     seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else (first, max(last, first + _SEARCH_SEEDS_MIN - 1))
     print_error(f"the simulator has changed; searching seeds {seeds[0]}..{seeds[1]} for the stored failure", GOOD)
-    report = _sweep(ctx.params, program, repro.plan, seeds, engine) | {"replay": replayed["replay"] | {"swept": True}}
+    report = _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replayed["replay"] | {"swept": True}}
     if report["exit_code"] in (GOOD, UNKNOWN) and replayed["violations"]:
         return replayed
     if report["exit_code"] != GOOD:

@@ -1,4 +1,4 @@
-"""Formats the JSON report of `faultline sim PROGRAM` as text."""
+"""Formats the JSON report of `faultline sim PROGRAM` as text, and builds the commands that it suggests."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from cluster.check import violation
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
@@ -18,6 +19,7 @@ from tui.cli.script_report import Row, format_rows, script_rows, verdict_row, wa
 _SEEDS_SHOWN_MAX = 8
 _FAULTS_SHOWN_MAX = 8
 _WITNESS_LINES_MAX = 12
+_SWEEP_OPTIONS = ("--seeds", "--jobs", "--engine")
 
 
 def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str:
@@ -31,11 +33,14 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
     if is_sweep and report["seeds"]:
         rows += _summary_rows(report)
     rows += [*script_rows(report["script"] if report["seeds"] else ()), *warning_rows(report)]
-    for failure in report["violations"]:
+    if "strict_command" in report:
+        rows.append(("", f"to shrink a warning: {report['strict_command']}"))
+    failures = [*report["violations"], *report["unknowns"]]
+    for failure in failures:
         rows += _failure_rows(failure, is_sweep)
     if report["divergence"]:
         rows += _divergence_rows(report["divergence"])
-    elif repro := next(filter(None, (each["repro"] for each in report["violations"])), ""):
+    elif repro := next(filter(None, (each["repro"] for each in failures)), ""):
         rows += _command_rows(repro, argv)
     rows.append(_verdict_row(report))
     return "\n".join([mask_controls(heading), *format_rows(rows)])
@@ -68,7 +73,11 @@ def _summary_rows(report: Mapping[str, Any]) -> list[Row]:
 
 
 def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
-    rows = [("violation", f"{display_check(failure['monitor'])}: {failure['evidence']}")]
+    is_unknown = failure["monitor"] == violation.UNKNOWN
+    if is_unknown:
+        rows = [("unknown", failure["evidence"])]
+    else:
+        rows = [("violation", f"{display_check(failure['monitor'])}: {failure['evidence']}")]
     if is_sweep:
         seeds = ", ".join(map(str, failure["seeds"][:_SEEDS_SHOWN_MAX]))
         more = ", …" if failure["count"] > _SEEDS_SHOWN_MAX else ""
@@ -89,9 +98,21 @@ def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
         ("  shrunk" if failure["minimized"] else "  run", f"seed {failure['seed']}: {', '.join(size)}"),
         ("  setup", ", ".join(settings)),
         *_list_rows("  faults", failure["faults"], _FAULTS_SHOWN_MAX),
-        *_list_rows("  witness", failure["witness"], _WITNESS_LINES_MAX),
+        *_list_rows("  crashes", failure["crash_details"], _FAULTS_SHOWN_MAX),
+        *_list_rows("  cycle" if is_unknown else "  witness", failure["witness"], _WITNESS_LINES_MAX),
+        *_cause_rows(failure),
     ]
     return [*rows, ("  repro", failure["repro"] or "not written")] if is_sweep else rows
+
+
+def _cause_rows(failure: Mapping[str, Any]) -> list[Row]:
+    causes = failure["causes"]
+    rows = [(f"  cause {number}", cause["text"]) for number, cause in enumerate(causes, 1)]
+    if failure["experiments"]:
+        rows.append(("" if causes else "  cause", failure["experiments"]["text"]))
+    if causes and causes[0]["command"]:
+        rows.append(("  repeat", causes[0]["command"]))
+    return rows
 
 
 def _list_rows(label: str, lines: Sequence[str], count_max: int) -> list[Row]:
@@ -104,8 +125,36 @@ def _divergence_rows(divergence: Mapping[str, Any]) -> list[Row]:
     return [*runs, ("cause", f"probably {divergence['cause']}")]
 
 
+def add_experiment_commands(report: Mapping[str, Any], argv: Sequence[str]) -> None:
+    """Add to each cause the command that repeats its experiment, or "" if no repro was written."""
+    replay = report.get("replay")
+    for failure in (*report["violations"], *report["unknowns"]):
+        repro = replay["file"] if replay and not replay["swept"] else failure["repro"]
+        debug = f"{with_launcher_name('faultline debug')} {quote_path(repro)}"
+        for number, cause in enumerate(failure["causes"], 1):
+            cause["command"] = f"{debug} --do 'experiment {number}' {_quote_program(argv)}" if repro else ""
+
+
+def format_strict_command(arguments: Sequence[str], seed: int) -> str:
+    """Return the `sim` command with these arguments, changed to run one seed with `--strict`."""
+    words = iter(arguments)
+    kept = ["--strict", "--seeds", f"{seed}..{seed}"]
+    for word in words:
+        if word == "--":
+            kept += [word, *words]
+        elif word in _SWEEP_OPTIONS:
+            next(words, None)
+        elif word.partition("=")[0] not in _SWEEP_OPTIONS:
+            kept.append(word)
+    return f"{with_launcher_name('faultline sim')} {shlex.join(kept)}"
+
+
+def _quote_program(argv: Sequence[str]) -> str:
+    return shlex.join(["--", *argv] if any(word.startswith("-") for word in argv) else argv)
+
+
 def _command_rows(repro: str, argv: Sequence[str]) -> list[Row]:
-    program = shlex.join(["--", *argv] if any(word.startswith("-") for word in argv) else argv)
+    program = _quote_program(argv)
     return [
         ("explain", f"{with_launcher_name('faultline debug')} {quote_path(repro)} --do 'why violation'"),
         ("recheck", f"{with_launcher_name('faultline sim')} --repro {quote_path(repro)} {program}"),

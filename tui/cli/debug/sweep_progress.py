@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
+import threading
 import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from cluster.runtime import native
 from cluster.sweep.totals import BaseTotals
@@ -12,6 +15,7 @@ from cluster.telemetry.script.verdict import RunVerdict
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 
 _PROGRESS_INTERVAL_S = 2.0
+_TERMINAL_INTERVAL_S = 0.2
 # Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is about
 # twice as fast, so it then saves more time than compiling takes.
 SUGGEST_COMPILE_REMAINING_S = 240.0
@@ -20,15 +24,17 @@ SUGGEST_COMPILE_REMAINING_S = 240.0
 class Progress:
     """Shows a sweep's progress: one updating line on a terminal, and an occasional line on other streams."""
 
-    def __init__(self, seed_count: int, *, may_suggest_compile: bool = True) -> None:
+    def __init__(self, seed_count: int) -> None:
         self._seeds = seed_count
         self._shown_s = time.monotonic()
         self._line_shown = False
         self._is_terminal = sys.stderr.isatty()
-        self._advised = not may_suggest_compile or native.STATE in (native.USED, native.OFF)
+        self._advised = native.STATE in (native.USED, native.OFF)
 
     def _is_due(self) -> bool:
-        return time.monotonic() - self._shown_s >= (0.2 if self._is_terminal else _PROGRESS_INTERVAL_S * 5)
+        return time.monotonic() - self._shown_s >= (
+            _TERMINAL_INTERVAL_S if self._is_terminal else _PROGRESS_INTERVAL_S * 5
+        )
 
     def show(self, totals: BaseTotals) -> None:
         if not self._is_due():
@@ -55,6 +61,24 @@ class Progress:
         self._line_shown = self._is_terminal
         sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
         sys.stderr.flush()
+
+    @contextmanager
+    def refresh(self, describe: Callable[[], str]) -> Iterator[None]:
+        """Keep showing the result of `describe`, even while this thread waits for one long run."""
+        is_done = threading.Event()
+
+        def repeat() -> None:
+            while not is_done.wait(_TERMINAL_INTERVAL_S):
+                self.show_line(describe())
+
+        thread = threading.Thread(target=repeat, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_done.set()
+            thread.join()
+            self.end()
 
     def end(self) -> None:
         if self._line_shown:

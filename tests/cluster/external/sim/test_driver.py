@@ -142,7 +142,7 @@ def test_message_storm_stops_the_run_without_a_violation(monkeypatch):
     with open_planted("storm") as program:
         outcome = run_program(program.launcher, choose_setup(make_plan(rate=2), 0))
     assert (outcome.verdict, outcome.findings) == ("unknown", ())
-    assert outcome.reason.startswith("message storm: ")
+    assert outcome.reason.startswith("message loop: ")
     assert outcome.reason.endswith("mostly update")
 
 
@@ -166,6 +166,7 @@ def test_planted_bug_is_found_and_shrunk(defect, plan, needs, tmp_path):
     setup = group.smallest.setup
     assert len(setup.operations) <= 4
     assert setup.stalls_threads if needs == "thread stalls" else len(setup.faults) == 1
+    assert ("thread switch" if needs == "thread stalls" else "fault") in [each.kind for each in group.diagnosis.causes]
     with open_planted() as program:
         assert not run_program(program.launcher, setup).findings
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -12,7 +13,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.external.sim import driver
+from cluster.external.sim import driver, loops
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tests.cluster.external.sim import planted_node
 from tests.cluster.external.sim.programs import PYTHON
@@ -24,6 +25,16 @@ from tui.cli.own.sim_command import format_sim_command
 pytestmark = pytest.mark.processes
 NODE = (PYTHON, planted_node.__file__)
 SMALL = ("-w", "g-counter", "-n", "2", "--rate", "10", "--for", "2s", "--calm", "--faults", "partition")
+# Responds to its first echo request twice, and never to the second.
+REPEATING_ECHO = """
+import json, sys
+for number, line in enumerate(sys.stdin):
+    if number != 2:
+        request = json.loads(line)
+    body = request["body"]
+    body = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -46,6 +57,8 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
     assert (code, failure["monitor"], failure["seeds"]) == (1, "g-counter", [0, 1, 2])
     assert (failure["operations"], len(failure["faults"])) == (1, 1)
     repro = failure["repro"]
+    assert [cause["kind"] for cause in failure["causes"]] == ["lost", "fault"]
+    assert run(shlex.split(failure["causes"][0]["command"])[1:]) == 0
 
     code, out, _ = sim("--repro", repro, *NODE, "no retry")
     assert code == 1
@@ -103,6 +116,35 @@ def test_report_does_not_depend_on_the_number_of_jobs(sim):
     assert alone | {"wall_s": 0} == together | {"wall_s": 0}
 
 
+@pytest.mark.exhaustive
+def test_message_loop_is_shrunk_saved_and_explained(sim, monkeypatch, capsys):
+    monkeypatch.setattr(loops, "_LOOP_EXCESS_WITH_TIMERS", 500)
+    code, out, _ = sim(*NODE, "storm", *SMALL, "--faults", "none", "--for", "9s", "--stop", "1", "--json")
+    report = json.loads(out)
+    (loop,) = report["unknowns"]
+    assert (code, report["seeds"], report["violations"]) == (3, 1, [])
+    assert (loop["code"], loop["operations"], report["messages"] < 1_000) == ("message loop", 0, True)
+    run(["debug", loop["repro"], "--do", "why violation"])
+    assert capsys.readouterr().out.count('{"type":"update","total":0}') == 3
+
+
+@pytest.mark.exhaustive
+def test_unknown_seed_has_a_repro_and_a_warning_names_its_strict_command(sim):
+    Path("node.py").write_text(REPEATING_ECHO, encoding="utf-8")
+    node = (PYTHON, "node.py")
+    options = ("-w", "echo", "-n", "1", "--rate", "40", "--for", "1s", "--faults", "none")
+    report = json.loads(sim(*node, *options, "--seeds=4..5", "--json")[1])
+    (unknown,) = report["unknowns"]
+    assert (report["exit_code"], unknown["operations"]) == (3, 2)
+
+    code, out, _ = sim("--repro", unknown["repro"], *node)
+    assert (code, "the same run" in out, "verdict    UNKNOWN" in out) == (3, True, True)
+
+    code, out, _ = sim(*shlex.split(report["strict_command"])[2:])
+    (failure,) = json.loads(out)["violations"]
+    assert (code, failure["monitor"], failure["seeds"]) == (1, "strict", [4])
+
+
 def test_nondeterministic_program_exits_with_3_and_shows_both_messages(sim):
     code, out, err = sim(*NODE, "random leak", *SMALL)
     assert (code, err) == (3, "faultline: the program is not deterministic: two runs of seed 0 differ\n")
@@ -146,11 +188,12 @@ def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     variables = environment(tmp_path) | {"TMPDIR": str(temporary)}
     pipe = subprocess.PIPE
     with subprocess.Popen(command, env=variables, stdout=pipe, stderr=pipe, text=True, start_new_session=True) as sweep:
-        assert [sweep.stderr.readline().split()[0] for _ in range(2)] == ["0/1000000", "1/1000000"]
+        assert "running seed" in next(line for line in sweep.stderr if not line.startswith("0/1000000"))
         descendants = psutil.Process(sweep.pid).children(recursive=True)
         assert list(temporary.glob("faultline-sim-*"))
         (os.kill if ending == signal.SIGKILL else os.killpg)(sweep.pid, ending)
-        sweep.communicate()
+        _, err = sweep.communicate()
+    assert ending == signal.SIGKILL or "seeds, while running seed " in err
     assert sweep.returncode == (-ending if ending == signal.SIGKILL else 130)
     _, alive = psutil.wait_procs(descendants, timeout=120)
     assert not alive

@@ -20,7 +20,7 @@ QUERY_USAGES: Final = {
     "to": USAGES["to"],
     "find": "find 17 | 17 lost | gossip from n1 | leader …: list the matches after this step",
     "why": "why [m906 | lost 17 | leader | violation]: list the causes",
-    "show": "show [n1] [stderr]: show process states, or stderr up to this step",
+    "show": "show [n1] [stderr] | m906: show process states, stderr or a whole message",
     "export": USAGES["export"],
 }
 _MESSAGE_VERBS: Final = ("deliver", "drop", "dup", "delay", "late", "edit")

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD
-from cluster.causes.own.exchanges import find_turn_stderr
+from cluster.causes.own.exchanges import find_turn_stderr, is_truncated
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.own.rendering import format_alteration
 from cluster.causes.trace import RunTrace, TracedMessage
@@ -18,7 +18,7 @@ from cluster.commands import display_command
 from cluster.core.types import MS, Micros
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.observed import Delivered, ObservedMessage
-from cluster.telemetry.traffic import BODY_CHARS_MAX, MessageRecord, StderrLine
+from cluster.telemetry.traffic import MessageRecord, StderrLine
 from cluster.telemetry.turns import LostMessage, Turn
 from tui.modes.debugger.panes import message as debugger_message
 from tui.modes.debugger.panes import selection
@@ -118,7 +118,7 @@ def _labelled_rows(label: str, text: str, width: int, style: str = "text") -> li
 
 def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
     """Break the body into rows without changing its spaces. An ellipsis marks text that is cut off or not logged."""
-    text = record.body + (ELLIPSIS if len(record.body.encode()) >= BODY_CHARS_MAX else "")
+    text = record.body + (ELLIPSIS if is_truncated(record) else "")
     if len(text) > width * lines_max:
         text = text[: width * lines_max - 1] + ELLIPSIS
     return [((text[start : start + width], "text"),) for start in range(0, len(text), width)]

@@ -1,0 +1,170 @@
+"""Finds the causes of a failure, by running its setup again with one event undone at a time.
+
+An event is *decisive* if all of these hold:
+- Without it, the failure is gone, and no other one takes its place.
+- The operations of the witness still complete. A read that times out cannot be stale, but nothing was fixed.
+- If the change has a control, the control still fails. Otherwise any disturbance would have hidden the failure.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.causes.own.diagnosis import Cause, Diagnosis
+from cluster.check.violation import UNKNOWN, VIOLATED
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import Micros
+from cluster.external.sim.changes import Change, Edit, RunChanges, list_records
+from cluster.external.sim.driver import Finding, ProgramOutcome, run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.telemetry.events import CheckStatusChanged, Event
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged, RunChecked
+
+RUNS_MAX: Final = 60
+_MESSAGES_MAX = 200_000  # over all runs, so that a large run gets fewer experiments
+_CAUSES_MAX = 5
+_DECISIVE_MAX = {"fault": _CAUSES_MAX, "overtaken": 2, "late": 2}  # per family; 1 for the others
+
+# Identifies an operation across runs: its node, type, key, and start time, which is 0 for a final read.
+_OperationKey = tuple[str, str, str, Micros]
+
+
+class _Rerun(NamedTuple):
+    has_failure: bool
+    passes: bool
+
+
+def diagnose(
+    launcher: Launcher,
+    outcome: ProgramOutcome,
+    recorded: Sequence[Event | HistoryLine],
+    finding: Finding,
+    progress: Callable[[int, int], None] = lambda _number, _count: None,
+) -> Diagnosis:
+    """Find the decisive events of a recorded run. `progress` receives the number of each rerun, and the budget."""
+    return _Experiments(launcher, outcome, recorded, finding, progress).run()
+
+
+def skip_experiments(finding: Finding) -> Diagnosis:
+    """Return what is known about a finding without any rerun."""
+    return Diagnosis(finding.check, unknown=(finding.evidence, *finding.witness) if finding.check == UNKNOWN else ())
+
+
+class _Experiments:
+    def __init__(
+        self,
+        launcher: Launcher,
+        outcome: ProgramOutcome,
+        recorded: Sequence[Event | HistoryLine],
+        finding: Finding,
+        progress: Callable[[int, int], None],
+    ) -> None:
+        self._launcher = launcher
+        self._outcome = outcome
+        self._finding = finding
+        self._progress = progress
+        self._changes = RunChanges(outcome, recorded)
+        completed = _list_completed(recorded)
+        cited = {each.request_id for event in recorded if isinstance(event, RunChecked) for each in event.cited}
+        # Without a witness, the operations that shrinking has left stand in for it.
+        self._witness = {key for request, key in completed.items() if request in cited or not finding.witness}
+        reports = (event for event in recorded if isinstance(event, CheckStatusChanged) and event.state == VIOLATED)
+        self._failed_us = next((each.at_us for each in reports if each.check_name == finding.check), sys.maxsize)
+        self._runs_max = min(RUNS_MAX, _MESSAGES_MAX // max(1, outcome.messages, outcome.turns // 10))
+        self._runs = 0
+        self._untested = 0
+
+    def run(self) -> Diagnosis:
+        families = [
+            earlier
+            for family in self._changes.list_families()
+            if (earlier := [change for change in family if change.cause.at_us <= self._failed_us])
+        ]
+        found = []
+        if families and self._runs_max > 2 and self._rerun(()).has_failure:
+            # The small families go first, and leave the rest of their share of the budget to the large ones.
+            for index, family in enumerate(sorted(families, key=len)):
+                share = (self._runs_max - self._runs) // (len(families) - index)
+                found.append(self._search(family, self._runs + share))
+        else:
+            self._untested = sum(map(len, families))
+        empty = skip_experiments(self._finding)
+        return replace(empty, causes=_rank(found), runs=self._runs, runs_max=self._runs_max, untested=self._untested)
+
+    def _search(self, family: list[Change], runs_max: int) -> list[Cause]:
+        """Test ever larger batches of changes. If the failure survives a batch, none of its changes is tried alone."""
+        batches = [family[2**power // 2 : 2**power] for power in range((len(family) - 1).bit_length() + 1)]
+        found: list[Cause] = []
+        while batches and len(found) < _DECISIVE_MAX.get(family[0].cause.kind, 1):
+            if self._runs + 1 + bool(family[0].control) > runs_max:
+                self._untested += sum(map(len, batches))
+                break
+            batch = batches.pop(0)
+            rerun = self._rerun(change.undo for change in batch)
+            if rerun.has_failure:
+                continue
+            change = batch[0]
+            if middle := len(batch) // 2:
+                batches[:0] = [batch[:middle], batch[middle:]]
+            elif rerun.passes and (change.control is None or self._rerun([change.control]).has_failure):
+                found.append(self._narrow(change, runs_max).cause)
+        return found
+
+    def _narrow(self, change: Change, runs_max: int) -> Change:
+        """Bisect for the smallest variant of a decisive change that still passes."""
+        variants = self._changes.list_variants(change)
+        while (middle := len(variants) // 2) and self._runs < runs_max:
+            variants = variants[middle:] if self._rerun([variants[middle].undo]).passes else variants[:middle]
+        return variants[0]
+
+    def _rerun(self, edits: Iterable[Edit]) -> _Rerun:
+        self._runs += 1
+        self._progress(self._runs, self._runs_max)
+        setup = self._changes.setup
+        for edit in edits:
+            setup = edit(setup)
+        recorded: list[Event | HistoryLine] = []
+        try:
+            outcome = run_program(self._launcher, setup, recorded.append)
+        except EnvironmentFailed:  # a hang is another bug
+            return _Rerun(has_failure=False, passes=False)
+        passes = (
+            outcome.undecided is None
+            and all(each.check != self._finding.check and self._outcome.find(each.kind) for each in outcome.findings)
+            and self._witness <= set(_list_completed(recorded).values())
+        )
+        return _Rerun(outcome.find(self._finding.kind) is not None, passes)
+
+
+def _list_completed(recorded: Sequence[Event | HistoryLine]) -> dict[int, _OperationKey]:
+    """Return the operations that the nodes executed and responded to, by the ID of their request."""
+    records = list_records(recorded)
+    phases = (event for event in recorded if isinstance(event, PhaseChanged))
+    began_us = next((event.at_us for event in phases if event.phase == PHASE_RUNNING), 0)
+    invoked: dict[int, HistoryLine] = {}
+    completed = {}
+    for line in recorded:
+        if not isinstance(line, HistoryLine):
+            continue
+        if line.kind == "invoke":
+            invoked[line.process] = line
+        elif (line.kind == "ok" or line.error == NOT_SWAPPED) and (request := invoked[line.process].message_id):
+            started_us = 0 if line.is_final else records[request].sent_us - began_us
+            completed[request] = (line.node, line.f, line.key, started_us)
+    return completed
+
+
+def _rank(found: Sequence[Sequence[Cause]]) -> tuple[Cause, ...]:
+    """Order the causes: the first single event of each family, the faults, and then the rest."""
+    events = [family for family in found if family and family[0].kind != "fault"]
+    first = sorted((family[0] for family in events), key=lambda cause: cause.kind == "lost")
+    named = {number for cause in first for number in cause.messages[:1]}
+    faults = [cause for family in found for cause in family if cause.kind == "fault"]
+    # A fault adds nothing if the message that it affected is already listed.
+    faults.sort(key=lambda cause: not named.isdisjoint(cause.messages))
+    return (*first, *faults, *(cause for family in events for cause in family[1:]))[:_CAUSES_MAX]

@@ -1,0 +1,76 @@
+"""The detection of message loops, on two nodes that run inside the test."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.types import MS, SECOND
+from cluster.external.maelstrom.message import build_line, parse_line
+from cluster.external.sim.driver import HOP_US
+from cluster.external.sim.loops import LoopDetector
+
+PEER = {"n0": "n1", "n1": "n0"}
+
+
+def exchange(react, *, stop="early", has_timer=False, fault_until_us=0, messages_left=0, until_us=SECOND):
+    """Call `react(body, now_us)` for each input, and return the cycle if the detector stops the run."""
+    detector = LoopDetector(tuple(PEER), stop)
+    inputs = {"n0": [{"type": "relay", "value": 0}]}
+    count = 0
+    for now_us in range(HOP_US, until_us, HOP_US):
+        delivered, inputs = inputs, {}
+        for node, bodies in delivered.items():
+            detector.record_turn(node, now_us, now_us + 2 * HOP_US if has_timer else None)
+            if detector.should_stop(messages_left, 20 * SECOND, has_faults=now_us < fault_until_us):
+                return [line.split(" ", 1)[1] for line in detector.find_cycle()]
+            for body in (output for each in bodies for output in react(each, now_us)):
+                count += 1
+                message = parse_line(count, node, build_line(node, PEER[node], body))
+                detector.record_send(message, now_us)
+                message.due_us = now_us + HOP_US
+                inputs.setdefault(PEER[node], []).append(body)
+    return None
+
+
+def relay(body, _now_us):
+    return [body]
+
+
+def relay_and_acknowledge(body, now_us):
+    return [{"type": "ok", "in_reply_to": now_us}, body | {"msg_id": now_us}] if body["type"] == "relay" else []
+
+
+def flood(body, _now_us):
+    return [body, body]
+
+
+@pytest.mark.parametrize("react", [relay, relay_and_acknowledge, flood])
+def test_endless_loop_is_stopped_with_one_round_of_its_messages(react):
+    first, second, again = exchange(react)
+    assert {first[:7], second[:7]} == {"n0 → n1", "n1 → n0"}
+    assert again[:7] == first[:7]
+    assert all('"relay"' in line for line in (first, second, again))
+
+
+def test_long_transfer_with_identical_acknowledgements_is_no_loop():
+    def transfer(body, now_us):
+        return [{"type": "ok"} if body["type"] == "relay" else {"type": "relay", "value": now_us}]
+
+    assert exchange(transfer) is None
+
+
+def test_identical_messages_from_fast_timers_are_no_loop():
+    assert exchange(relay, stop="at once", until_us=100 * MS)
+    assert exchange(relay, stop="at once", until_us=100 * MS, has_timer=True) is None
+
+
+def test_polling_until_just_after_a_fault_is_not_stopped():
+    def poll(body, now_us):
+        return [body] if now_us < 810 * MS else []
+
+    assert exchange(poll, fault_until_us=800 * MS) is None
+
+
+@pytest.mark.parametrize("options", [{"messages_left": 1_000_000}, {"stop": "at the limit"}])
+def test_loop_continues_if_the_run_can_afford_it_or_is_from_an_older_repro(options):
+    assert exchange(relay, **options) is None
