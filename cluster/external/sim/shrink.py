@@ -41,7 +41,7 @@ def shrink(
             outcome = run_program(launcher, setup)
         except EnvironmentFailed:  # a hang is another bug
             return None
-        if outcome.undecided is not None:
+        if outcome.undecided is not None and (outcome.undecided.code or kind[0] == UNKNOWN):
             undecided_steps.append(max(outcome.messages, outcome.turns))
         return outcome if outcome.find(kind) else None
 

@@ -25,8 +25,9 @@ from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.determinism import Divergence, find_divergence
-from cluster.external.sim.driver import Finding, ProgramOutcome, TurnWatcher, run_program
+from cluster.external.sim.driver import Finding, ProgramOutcome, RunStopped, TurnWatcher, run_program
 from cluster.external.sim.experiments import diagnose, skip_experiments
+from cluster.external.sim.loops import LOOP
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, choose_setup
 from cluster.external.sim.process import Turn, stop_fork_servers
@@ -51,6 +52,7 @@ from cluster.text.phrases import format_count
 
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
+_SURGE_MESSAGES_PER_NODE_S = 500
 
 
 class Program(NamedTuple):
@@ -225,7 +227,33 @@ def sweep_program(
 
 
 def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, seed: int) -> ProgramOutcome:
-    return run_program(launcher, replace(choose_setup(plan, seed), loop_stop="early"), watch=watch)
+    """Run a seed. If its traffic surges with thread stalls, and it has a message loop without them, return that run.
+
+    Stalls make a loop slow to simulate, and hide which message caused which.
+    """
+    setup = replace(choose_setup(plan, seed), loop_stop="early")
+    messages = 0
+    loop: ProgramOutcome | None = None
+    should_probe = True
+
+    def probe(now_us: Micros, node: NodeId, turn: Turn) -> None:
+        nonlocal messages, loop, should_probe
+        if watch is not None:
+            watch(now_us, node, turn)
+        messages += len(turn.lines)
+        if (
+            should_probe
+            and turn.stalls
+            and messages > _SURGE_MESSAGES_PER_NODE_S * len(setup.nodes) * (1 + now_us / SECOND)
+        ):
+            should_probe = False
+            other = run_program(launcher, replace(setup, stalls_threads=False), watch=watch)
+            if other.find((UNKNOWN, LOOP)):
+                loop = other
+                raise RunStopped(LOOP)
+
+    outcome = run_program(launcher, setup, watch=probe)
+    return outcome if loop is None else loop
 
 
 def _build_repro(

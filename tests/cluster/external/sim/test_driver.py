@@ -147,6 +147,17 @@ def test_message_storm_stops_the_run_without_a_violation(monkeypatch):
 
 
 @pytest.mark.exhaustive
+def test_surge_with_thread_stalls_is_reported_as_the_loop_that_it_is_without_them(monkeypatch):
+    monkeypatch.setattr(driver, "_MESSAGES_PER_NODE_S_MAX", 5)
+    monkeypatch.setattr("cluster.external.sim.sweep._SURGE_MESSAGES_PER_NODE_S", 10)
+    plan = make_plan(rate=2)
+    seed = next(seed for seed in range(20) if choose_setup(plan, seed).stalls_threads)
+    with open_planted("storm") as program:
+        (group,) = sweep_program(program, plan, range(seed, seed + 1)).groups.values()
+    assert (group.finding.code, group.smallest.setup.stalls_threads) == ("message loop", False)
+
+
+@pytest.mark.exhaustive
 def test_node_that_never_becomes_idle_is_reported_with_its_seed_and_stack():
     with open_planted("spin") as program, pytest.raises(EnvironmentFailed, match=r"(?s)^seed 3, at .* in add\n"):
         run_program(program.launcher, choose_setup(make_plan(), 3))
