@@ -152,9 +152,6 @@ class FaultlineApp(App[None]):
             self.show_toast(warning, bad=True)
         if self._options.on_start is not None:
             self._options.on_start(self)
-        for mode in self.modes.modes:
-            if not mode.screens:  # it never becomes the current mode, which is when other controllers are created
-                self.context.controller_of(mode)
         self.context.start()
 
     def on_unmount(self) -> None:
@@ -199,6 +196,17 @@ class FaultlineApp(App[None]):
     def request_frame(self) -> None:
         if self._clock is not None:
             self._clock.request(counters_only=self.store.only_counters_changed)
+
+    def request_animation_frame(self) -> None:
+        """Repaint at once, or at the usual rate if the user prefers reduced motion."""
+        if isinstance(self._throttle, ReducedMotionThrottle):
+            self.request_frame()
+        elif self._clock is not None:
+            self._clock.request_for_response(urgent=True)
+
+    def replace_renderer(self, pane: str, renderer: PaneRenderer | None) -> None:
+        self.painter.replace_renderer(pane, renderer)
+        self.request_animation_frame()
 
     # ---- painting ---------------------------------------------------------------------------------------------------
 

@@ -164,7 +164,8 @@ class RunTrace:
             last = self.turns_of(node, step)
             if last:
                 reports = self.protocols.snapshot_state(self, node, step)
-                trimmed.add(Turn(step, last[-1].at_us, node, TRACE_STARTED, 0, Tick(), changed, (), (), reports))
+                snapshot = Turn(step, last[-1].at_us, node, TRACE_STARTED, 0, Tick(), changed, (), (), reports)
+                trimmed.add(msgspec.structs.replace(snapshot, clock_offset_us=last[-1].clock_offset_us))
             if last and (gap := self.gap_at(node, step)) is not None:
                 trimmed._gaps[node].append(Gap(node, gap.cause, step - 1, None))
         records: list[Turn | TraceInterrupted] = [
@@ -203,6 +204,15 @@ class RunTrace:
 
     def turns_after(self, step: int) -> Sequence[Turn]:
         return self.turns[bisect_right(self.turns, step, key=_step) :]
+
+    def turns_within(self, after_step: int, until_step: int) -> Sequence[Turn]:
+        turns = self.turns
+        return turns[bisect_right(turns, after_step, key=_step) : bisect_right(turns, until_step, key=_step)]
+
+    def next_turn_of(self, node: NodeId, after_step: int) -> Turn | None:
+        turns = self._turns_of_node.get(node, [])
+        position = bisect_right(turns, after_step, key=_step)
+        return turns[position] if position < len(turns) else None
 
     def events_at(self, step: int) -> Sequence[ExternalEvent]:
         """Return the faults, process changes and violations of one step."""

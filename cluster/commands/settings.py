@@ -80,6 +80,11 @@ def _format_value(field: str, value: bool | int | float | str) -> str:
     return format_exact_duration(int(value)) if field.endswith("_us") else format_number(value)
 
 
+def format_setting(policy: Policy, setting: str) -> str:
+    """Return a setting's value in `policy`, as the `set` command takes it."""
+    return _format_value(setting, getattr(getattr(policy, setting_sections()[setting]), setting))
+
+
 def with_setting(policy: Policy, setting: str, value: str) -> Policy:
     """Return a copy of `policy` with one setting changed. Raises `UsageError` for an invalid value."""
     section = setting_sections()[setting]

@@ -125,6 +125,7 @@ class TurnRecorder:
                     tuple(sent),
                     writes,
                     reports,
+                    self._ahead_us,
                 )
             )
         if self._records_after_turn:

@@ -120,6 +120,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
         writes: One token for each disk write that the node started. A token is a number that the node chooses. A later
             `DISK` input carries the token of the last completed write.
         reports: The protocol events that the node emitted, and the changes to its gossip and failure detector state.
+        clock_offset_us: The time on the node's own clock, minus `at_us`.
     """
 
     step: int
@@ -132,6 +133,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     sent: tuple[SentMessage, ...]
     writes: tuple[int, ...]
     reports: tuple[TraceReport, ...]
+    clock_offset_us: Micros = 0
 
     def change(self, field: str) -> FieldChange | None:
         """Return the change to `field`, or None if it did not change."""

@@ -35,13 +35,14 @@ from tui.cli.user_paths import pack_directories
 
 EXAMPLES = """\b
 Examples:
-  faultline live                     start five nodes and the dashboard
-  faultline live -n 50 --voters 5    start 50 nodes, five of them voters
-  faultline live --record run.flt    record a run
-  faultline replay run.flt           replay the recording
+  faultline                          start five nodes and the dashboard
+  faultline drill                    train on-call
+  faultline demo --talk raft         give a talk, or learn Raft
+  faultline pair stale-lock-holder   compare an incident with its fix
+  faultline debug 4 --calm           step through an election
+  faultline sim ./node.py            test your own nodes
+  faultline own db=127.0.0.1:5432    test your application and its server
   faultline live --lines             plain-text output for screen readers
-  faultline pair stale-lock-holder   compare broken and fixed runs
-  faultline live --headless --script faults.txt --json
   echo 'at 3 crash leader' | faultline live --headless --script -
 
 \b
@@ -63,7 +64,7 @@ HELP_SECTIONS = {
         "show": "Describe an incident: report, settings, faults and lesson.",
         "run": "Run an incident on real processes and check the results.",
         "pair": "Run an incident without and with its fix, and compare.",
-        "demo": "Present incidents to an audience.",
+        "demo": "Present incidents or a talk to an audience.",
         "matrix": "Test an incident's mitigations one at a time.",
         "meta": "Run variations of an incident and check their verdicts.",
         "verify": "Verify a finished incident run against its records.",
@@ -162,7 +163,10 @@ class LazyCommandGroup(click.Group):
 @click.group(cls=LazyCommandGroup, context_settings={"help_option_names": ["-h", "--help"]}, epilog=EXAMPLES)
 @click.version_option(__version__, prog_name="faultline")
 def faultline() -> None:
-    """A terminal chaos lab for distributed systems: run a real cluster, inject faults, and watch it react."""
+    """A terminal chaos lab for distributed systems.
+
+    Run Raft, gossip and phi accrual failure detection on real processes, inject faults, and watch them react.
+    """
 
 
 def main() -> None:

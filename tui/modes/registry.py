@@ -15,6 +15,7 @@ from tui.modes.demo.mode import DemoMode
 from tui.modes.drill.mode import DrillMode
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.lab.mode import LabMode
+from tui.modes.picture.mode import PictureMode
 from tui.shell.mode import Mode
 from tui.shell.mode_set import ModeSet
 
@@ -22,7 +23,7 @@ from tui.shell.mode_set import ModeSet
 def load_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the modes for a lab of faultline's built-in nodes."""
     # The first mode is the home mode, whose controller always runs. The help lists the keys of later modes first.
-    return ModeSet((LabMode(), DebuggerMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
+    return ModeSet((LabMode(), DebuggerMode(), PictureMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
 
 
 def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:

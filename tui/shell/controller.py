@@ -219,9 +219,16 @@ class Context:
 
     def start(self) -> None:
         """Start the existing controllers, and from now on each new one."""
+        self._create_needed_controllers()
+        self.store.listen(self._create_needed_controllers)
         self._is_started = True
         for controller in self.created_controllers:
             controller.start()
+
+    def _create_needed_controllers(self) -> None:
+        for mode in self.modes.modes:
+            if mode.needs_controller(self.store.ui):
+                self.controller_of(mode)
 
     async def close(self) -> None:
         for controller in self.created_controllers:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Protocol
 
+from tui.state import Row
+
 
 class PaneSize(Protocol):
     """The size of a pane's content area, in terminal cells."""
@@ -46,6 +48,12 @@ class Dashboard(Protocol):
 
     def request_frame(self) -> None:
         """Repaint soon. A change to the `Store` does this automatically."""
+
+    def request_animation_frame(self) -> None:
+        """Repaint at once. The caller sets the frame rate."""
+
+    def replace_renderer(self, pane: str, renderer: Callable[..., list[Row]] | None, /) -> None:
+        """Repaint a pane with another `rows` function, or with its own if `renderer` is None."""
 
     def copy(self, what: str) -> None:
         """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""

@@ -111,6 +111,10 @@ class Mode(Generic[ControllerT_co]):
         """Create the controller. The shell calls this once, when the mode is first used."""
         raise NotImplementedError
 
+    def needs_controller(self, ui: UiState) -> bool:
+        """Return whether the controller has work to do, even if none of the mode's screens or keys was used."""
+        return not self.screens
+
     def scopes(self, ui: UiState) -> frozenset[str]:
         """Return the scopes that decide which keys work while this mode is current.
 

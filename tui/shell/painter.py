@@ -59,6 +59,11 @@ class Painter:
         self._last[name] = (arguments, rows)
         return rows
 
+    def replace_renderer(self, name: str, renderer: PaneRenderer | None) -> None:
+        """Compute a pane's next rows with `renderer`, or with the pane's own renderer if that is None."""
+        self._renderers[name] = renderer or self.modes.load_renderer(name)
+        self._last.pop(name, None)
+
     def _call_renderer(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
         try:
             if name not in self._renderers:

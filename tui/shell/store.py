@@ -35,6 +35,9 @@ UNANSWERED_COMMANDS_MAX = 64
 _INFORMATIVE_GROUPS = ("data", "messages")
 _INFORMATIVE_VERBS = ("restart", "keep", "every", "expect", "remove", "replace")
 
+# The fields of `UiState` that leaving a screen resets.
+_PLACE_FIELDS = ("screen", "pane", "zoom", "scroll", "follow", "filter")
+
 # Given the UI state before and after a change, returns the state to keep.
 Reconciler = Callable[[UiState, UiState], UiState]
 _V = TypeVar("_V", bound=ModeView)
@@ -144,6 +147,10 @@ class Store:
         if ui != self.ui:
             self.ui = ui
             self._notify_listeners()
+
+    def return_to(self, place: UiState) -> None:
+        """Show the screen of `place`, with its focus, zoom, scroll position and filter."""
+        self.set_ui_fields(**{name: getattr(place, name) for name in _PLACE_FIELDS})
 
     def track_command(self, request: int, text: str) -> None:
         """Record a sent command under its request ID, so that its response can be matched to it."""

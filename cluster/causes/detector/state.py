@@ -42,7 +42,7 @@ def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None
     last_turn, last = updates[-1]
     newest = {snapshot.subject: (snapshot, update.now_us) for _, update in updates for snapshot in update.subjects}
     subjects = {
-        subject: _advance_snapshot(snapshot, last.now_us - at_us) for subject, (snapshot, at_us) in newest.items()
+        subject: advance_snapshot(snapshot, last.now_us - at_us) for subject, (snapshot, at_us) in newest.items()
     }
     return DetectorView(node, last_turn.step, last.now_us, subjects)
 
@@ -53,7 +53,12 @@ def is_suspected(snapshot: SubjectSnapshot) -> bool:
     return snapshot.convicted[DETECTORS.index(snapshot.decider)]
 
 
-def _advance_snapshot(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectSnapshot:
+def silence_limit_us(snapshot: SubjectSnapshot) -> Micros:
+    """Return the silence after which the deciding detector suspects the subject."""
+    return max(1, snapshot.silence_limits_us[DETECTORS.index(snapshot.decider)])
+
+
+def advance_snapshot(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectSnapshot:
     """Advance a snapshot by `elapsed_us`, assuming no heartbeat and no change of suspicion or settings meanwhile."""
     silence_us = snapshot.silence_us - snapshot.grace_us + elapsed_us  # negative during the grace period
     phi = phi_tenths(
@@ -86,7 +91,7 @@ def describe_snapshot(step: int, node: NodeId, snapshot: SubjectSnapshot) -> tup
         phi=None if snapshot.phi_tenths < 0 else snapshot.phi_tenths / 10,
         threshold=snapshot.threshold,
         silence_us=snapshot.silence_us,
-        limit_us=snapshot.silence_limits_us[DETECTORS.index(snapshot.decider)],
+        limit_us=silence_limit_us(snapshot),
         holdoff_remaining_us=snapshot.suspended_us,
         grace_us=snapshot.grace_us,
     )

@@ -205,11 +205,14 @@ class TraceMerger:
             [self._track_sent(step, now, node, to, message, is_heartbeat=is_heartbeat) for to, message in report.sent]
         )
         fields = self._fields.setdefault(node, FieldTracker())
-        changed = fields.update(report.raft_state, report.node_time_us - now) if report.raft_state else ()
+        offset_us = report.node_time_us - now
+        changed = fields.update(report.raft_state, offset_us) if report.raft_state else ()
         # If tracing begins or resumes at this turn, the trace lacks the turn in which the membership changed.
         membership = self._find_leader_membership(node, report) if kind == TRACE_STARTED else None
         reports = report.events if membership is None else (membership, *report.events)
-        self._on_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.write_tokens, reports))
+        self._on_record(
+            Turn(step, now, node, kind, trigger, input, changed, sent, report.write_tokens, reports, offset_us)
+        )
         for receiver in sorted({outgoing.receiver for outgoing in sent}):
             if self._processes.get(receiver) == "down":
                 self._write_in_flight_as_lost(receiver, step, now)

@@ -55,7 +55,10 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 
 
 @click.command("demo")
-@click.option("--list", "list_only", is_flag=True, help="Print the playlist and exit.")
+@click.option(
+    "--talk", metavar="NAME|FILE", help="Present a talk on a live cluster: raft, gossip, phi, or a TOML file."
+)
+@click.option("--list", "list_only", is_flag=True, help="Print the playlist or the talk's steps, and exit.")
 @click.option(
     "--only",
     default="",
@@ -75,16 +78,14 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
     type=click.IntRange(1),
     default=1,
     metavar="N",
-    help="Start at the Nth incident in the playlist.",
+    help="Start at the Nth incident in the playlist, or the Nth part of the talk.",
 )
 @click.option(
     "--rehearse",
     is_flag=True,
-    help="Run and record each incident without the UI, and report which incidents are ready to present.",
+    help="Run and record the incidents or the talk without the UI, and report what is ready to present.",
 )
-@click.option(
-    "--recorded", is_flag=True, help="Replay recorded runs (see --rehearse) instead of running the incidents."
-)
+@click.option("--recorded", is_flag=True, help="Replay recorded runs (see --rehearse) instead of running anything.")
 @click.option("--theme", default="", help="Color theme: deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
 @RUNS_OPTION
@@ -100,8 +101,9 @@ def command(
     ascii_only: bool,
     runs: str,
     share: ShareSettings | None,
+    talk: str | None = None,
 ) -> int:
-    """Present incidents to an audience.
+    """Present incidents, or a talk on Raft, gossip or failure detection.
 
     Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the
     current incident.
@@ -110,11 +112,16 @@ def command(
     from tui.modes.demo.state import DemoState
     from tui.state import UiState
 
+    if list_only or rehearse:
+        reject_share(share, "--list or --rehearse")
+    if talk is not None:
+        if only or minutes:
+            raise UsageError("--only and --minutes choose incidents, and cannot be combined with --talk")
+        ui = UiState(screen="talk", ascii=ascii_only, has_lab=not recorded)
+        return _run_talk(talk, runs, start_at, ui, theme, share, list_only=list_only, rehearse=rehearse)
     slugs, incident_duration_s = build_playlist(only, minutes)
     if start_at > len(slugs):
         raise UsageError(f"--at {start_at} is out of range: the playlist ends at position {len(slugs)}")
-    if list_only or rehearse:
-        reject_share(share, "--list or --rehearse")
     if list_only:
         _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
         return GOOD
@@ -139,6 +146,31 @@ def command(
             share,
         )
     )
+
+
+def _run_talk(
+    name: str,
+    runs: str,
+    part: int,
+    ui: UiState,
+    theme: str,
+    share: ShareSettings | None,
+    *,
+    list_only: bool,
+    rehearse: bool,
+) -> int:
+    from cluster.talks.loading import load_talk
+    from tui.cli.incident.talk import list_talk, present_talk, rehearse_talk
+
+    talk = load_talk(name)
+    if part > len(talk.part_starts):
+        raise UsageError(f"--at {part} is out of range: the talk ends with part {len(talk.part_starts)}")
+    if rehearse and (list_only or part > 1 or not ui.has_lab):
+        raise UsageError("--rehearse runs the whole talk, and cannot be combined with --list, --at or --recorded")
+    runs_dir = ensure_runs_dir(runs)
+    if list_only or rehearse:
+        return list_talk(talk, runs_dir) if list_only else rehearse_talk(talk, runs_dir)
+    return asyncio.run(present_talk(talk, runs_dir, part - 1, ui, theme, share))
 
 
 def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:

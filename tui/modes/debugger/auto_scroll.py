@@ -43,7 +43,7 @@ class AutoScroll:
         old = self._store.mode_view(DebugView)
         ui = self._store.ui
         state = selection.debugger_state(ui)
-        if new_view.branch is old.branch:
+        if new_view.branch is old.branch or not old.is_live:  # the screen may be explaining an instant replay
             return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
         is_following = at_end or self.is_paused

@@ -28,7 +28,7 @@ from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, selection, shown_nodes
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.why import explain_missing_causes
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.controller import LabController
@@ -40,6 +40,7 @@ from tui.shell.prompts import CommandLine
 from tui.state import PreviewLine, UiState
 
 if TYPE_CHECKING:
+    from cluster.causes.lab.recorded_run import RecordedRun
     from tui.modes.debugger.timeline_tab import TimelineTab
     from tui.modes.debugger.why_key import WhyKey
 
@@ -62,6 +63,8 @@ class DebuggerController(Controller):
         self._attached: DebugTarget | None = None
         self._timeline: TimelineTab | None = None
         self._why_key: WhyKey | None = None
+        # During `explain`: the target and the UI state to return to.
+        self._before_explanation: tuple[DebugTarget | None, UiState] | None = None
         self._navigator = navigator = self.navigator_class(store)
         self._search = navigator.search
         self._line = CommandLine(
@@ -112,7 +115,7 @@ class DebuggerController(Controller):
     def attach(self, target: DebugTarget) -> None:
         """Show `target`. The timeline tab calls this when it is first opened."""
         self._attached = target
-        target.on_change = self._on_view_changed
+        target.on_change = partial(self._on_view_changed, target)
         self._store.set_mode_view(target.view)
 
     @property
@@ -177,6 +180,28 @@ class DebuggerController(Controller):
         else:
             self._navigator.show_notice(f"{self._state.notice}. Press esc to go back.")
 
+    def explain(self, run: RecordedRun, step: int, topic: str) -> None:
+        """Answer `why TOPIC` at a step of another mode's run. Escape returns to that mode."""
+        from tui.modes.debugger.lab_timeline import build_timeline
+
+        self._before_explanation = (self._attached, self._store.ui)
+        self._store.dispatch(r.StateChanged(DebuggerState(source=RunSource.RECORDING)))
+        self.attach(build_timeline(run))
+        self._store.return_to(UiState(screen="timeline"))
+        answer = self._show_answer(step, f"why {topic}".strip(), "Press esc to go back.")
+        self._dashboard.run_in_background(answer, "timeline")
+
+    def end_explanation(self) -> bool:
+        """Return from `explain`, and return whether an explanation was shown."""
+        if self._before_explanation is None:
+            return False
+        self._attached, ui = self._before_explanation
+        self._before_explanation = None
+        self._store.return_to(ui)
+        self._store.dispatch(r.StateChanged(ui.mode_state(DebuggerState)))
+        self._store.set_mode_view(DebugView() if self._attached is None else self._attached.view)
+        return True
+
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Clear `ui.filter` when the user enters or leaves the debugger screen.
 
@@ -211,9 +236,10 @@ class DebuggerController(Controller):
         self._search.cancel_queued_jumps()
         self._navigator.show_notice("")
 
-    def _on_view_changed(self, view: DebugView) -> None:
-        self._store.set_mode_view(view)
-        self._search.run_queued_jumps()
+    def _on_view_changed(self, target: DebugTarget, view: DebugView) -> None:
+        if target is self._attached:
+            self._store.set_mode_view(view)
+            self._search.run_queued_jumps()
 
     # ---- panes --------------------------------------------------------------------------------------------------
 
@@ -255,6 +281,8 @@ class DebuggerController(Controller):
         elif self._store.ui.zoom:
             self._store.dispatch(r.FlagToggled("zoom"))
             self._focus_pane(DIAGRAM_PANE)
+        elif self._before_explanation is not None:
+            self.end_explanation()
         elif self._why_key is not None and self._why_key.go_back():
             self._target.clear_output()
             self._navigator.go_to_end()

@@ -16,6 +16,7 @@ _FOOTER_PRIORITIES = (
     {"create-partition": 3},  # only in the timeline tab
     {"select-previous-message": 3, "open-row": 3, "to-cause": 1, "to-effect": 2, "why-selected": 1, "next-match": 2},
     {
+        "replay-selection": 4,
         "search-run": 3,
         "freeze-or-resume": 0,
         "drop-message": 0,

@@ -11,7 +11,6 @@ The data passes through three stages:
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from itertools import takewhile
 from typing import Final
@@ -28,17 +27,13 @@ from cluster.core.types import MS, Micros
 from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.session.recording import Recording
 from cluster.session.rolling_trace import RollingTrace
-from cluster.telemetry.control import TraceBatch
+from cluster.session.trace_reader import TraceReader, create_run
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.target import Destination
 from tui.modes.debugger.view import Branch
 
-# On a busy machine, one node's reports can arrive this much later than another's.
-_REPORT_DELAY_MAX_US: Final[Micros] = 200 * MS
-# Reports that span this much lab time are merged in one go. Key presses are handled between two such slices.
-_MERGE_SLICE_US: Final[Micros] = 100 * MS
 # An excerpt continues for this long after the moment that it is about.
 _EXCERPT_TAIL_US: Final[Micros] = 2_000 * MS
 
@@ -79,16 +74,17 @@ class BuiltinLabTimeline(PollingTimeline):
         self._rolling_trace = rolling_trace
         self._get_cluster_view = get_cluster_view
         self._send = send_command
-        self._start = (0, 0)  # the arguments of `RollingTrace.find_segment`
-        self._until_us: Micros = 0
-        self._position = -1  # of the next item to read from `rolling_trace`; -1 starts a new trace
-        self._started_us: Micros = 0
-        self.merged_us: Micros = 0  # the host time up to which the trace is complete
-        super().__init__(_TimelineDebugger(_create_run(get_cluster_view()), _reject_file_write), is_shown)
+        self._reader = TraceReader(rolling_trace, 0, 0, 0)
+        super().__init__(_TimelineDebugger(create_run(get_cluster_view()), _reject_file_write), is_shown)
 
     @property
     def is_following(self) -> bool:
-        return self._until_us == END_OF_TIME_US
+        return self._reader.until_us == END_OF_TIME_US
+
+    @property
+    def merged_us(self) -> Micros:
+        """The host time up to which the trace is complete."""
+        return self._reader.merged_us
 
     async def load(self, at_us: Micros, lead_s: int, *, follows: bool) -> None:
         """Show the trace from `lead_s` seconds before the host time `at_us`, as an excerpt unless `follows` is set.
@@ -97,52 +93,21 @@ class BuiltinLabTimeline(PollingTimeline):
         """
         async with self._debugger_lock:
             segment = self._rolling_trace.find_segment(at_us, lead_s)
-            is_long_enough = self.is_following or (not follows and at_us < self._until_us)
+            is_long_enough = self.is_following or (not follows and at_us < self._reader.until_us)
             if not (is_long_enough and segment is not None and self._includes(segment.start_us)):
-                self._start = (at_us, lead_s)
-                self._until_us = END_OF_TIME_US if follows else at_us + _EXCERPT_TAIL_US
-                self._position = -1
+                until_us = END_OF_TIME_US if follows else at_us + _EXCERPT_TAIL_US
+                self._reader = TraceReader(self._rolling_trace, at_us, lead_s, until_us)
         await self.refresh()
 
     def _includes(self, host_us: Micros) -> bool:
         run = self._debugger.run
-        return self._started_us <= host_us and run.step_at_host_time(host_us) >= run.trace.first_step
+        return self._reader.started_us <= host_us and run.step_at_host_time(host_us) >= run.trace.first_step
 
     async def _extend_trace(self) -> None:
-        """Merge the stored reports and events into the trace. Start a new trace if some of them are gone."""
-        view = self._get_cluster_view()
-        # The newest reports stay queued, because earlier ones from other nodes may still arrive.
-        until_us = min(self._until_us, view.latest_event_us - (0 if view.closed else _REPORT_DELAY_MAX_US))
-        is_complete = self._position >= 0 and self.merged_us >= self._until_us
-        if is_complete or not (self._rolling_trace.has_position(self._position) or self._start_trace(view)):
-            return
-        while self.merged_us < until_us:
-            self.merged_us = min(self.merged_us + _MERGE_SLICE_US, until_us)
-            self._queue_items(self.merged_us + _REPORT_DELAY_MAX_US)
-            self._debugger.run.merge_until(self.merged_us)
-            await asyncio.sleep(0)
-
-    def _start_trace(self, view: ClusterView) -> bool:
-        """Start a new trace, and return True. Return False if no reports are stored yet."""
-        segment = self._rolling_trace.find_segment(*self._start)
-        if segment is None:
-            return False
-        self._debugger.run = _create_run(view)
-        self._debugger.step = 0
-        for event in segment.opening:
-            self._debugger.run.add_event(event)
-        self._position = segment.position
-        self._started_us = self.merged_us = segment.start_us
-        return True
-
-    def _queue_items(self, until_us: Micros) -> None:
-        while items := self._rolling_trace.read(self._position, until_us):
-            self._position += len(items)
-            for item in items:
-                if isinstance(item, TraceBatch):
-                    self._debugger.run.add_reports(item.node, item.body, item.dropped_count)
-                else:
-                    self._debugger.run.add_event(item)
+        await self._reader.extend(self._get_cluster_view())
+        if self._reader.run is not None and self._reader.run is not self._debugger.run:
+            self._debugger.run = self._reader.run
+            self._debugger.step = 0
 
     def _build_branch(self) -> Branch:
         """Return the trace so far with its diagram rows, as the `Branch` that the screen draws."""
@@ -157,7 +122,7 @@ class BuiltinLabTimeline(PollingTimeline):
             return "lab stopped"
         if view.frozen:
             return "lab frozen"
-        return "lab running" if self._rolling_trace.is_receiving or self._position < 0 else "tracing off"
+        return "lab running" if self._rolling_trace.is_receiving or self._reader.run is None else "tracing off"
 
     async def run_command(self, line: str, step: int) -> Destination | None:
         """Send a lab command or `undo` to the lab, or answer a query such as `why` about the trace at `step`.
@@ -170,12 +135,6 @@ class BuiltinLabTimeline(PollingTimeline):
         return await super().run_command(line, step)
 
 
-def _create_run(view: ClusterView) -> RecordedRun:
-    """Create an empty run whose clock starts with the lab's, so that its times match those of the event log."""
-    assert view.lab is not None, "the timeline opens only after the lab has started"
-    return RecordedRun(replace(view.lab, nodes=(*view.nodes, *view.forgotten)), over=False)
-
-
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
     """Hide the start events of the nodes that were up before the trace began. They look like restarts."""
     initial = list(takewhile(lambda row: row.events and not row.at_us, rows))
@@ -185,11 +144,16 @@ def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, .
     return (*(row for row in cleaned if row.events), *rows[len(initial) :])
 
 
+def build_timeline(run: RecordedRun) -> DebugRun:
+    """Build the timeline of a run as it is now."""
+    return DebugRun(ReadOnlyDebugger(run, _reject_file_write), "replay")
+
+
 def load_recorded_timeline(path: str) -> DebugRun:
     """Build the timeline of the recording at `path`. This can run in a thread while the recording is being played."""
     # Open the file again, so that no file handle is shared with the playback.
     recording = Recording(path)
     try:
-        return DebugRun(ReadOnlyDebugger(load_recorded_run(recording), _reject_file_write), "replay")
+        return build_timeline(load_recorded_run(recording))
     finally:
         recording.close()

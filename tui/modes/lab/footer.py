@@ -23,7 +23,17 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     },
     {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"why-suspected": 1, "mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **FOOTER_TAIL_PRIORITIES},
+    {
+        "why-suspected": 1,
+        "instant-replay": 3,
+        "moving-picture": 6,
+        "mark": 6,
+        "inspect": 7,
+        "detector": 7,
+        "command": 4,
+        "filter": 9,
+        **FOOTER_TAIL_PRIORITIES,
+    },
 )
 # The keys that matter more on the Gossip screen.
 _GOSSIP_PRIORITIES = {"detector": 1, "tune": 2, "rumour": 3}

@@ -6,7 +6,9 @@ from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import HeartbeatReport
-from tui.state import ModeState, StatusText
+from tui.state import ModeState, StatusText, UiState
+
+TOPOLOGY_PANE = 3  # on the Live screen, as in `UiState.pane`
 
 # The periods that the failure detector chart can show, in seconds. The first is the default.
 CHART_SPANS_S = (8, 16, 30, 4)
@@ -57,3 +59,7 @@ class LabState(ModeState, frozen=True):
     undo_description: StatusText = StatusText()
     unusable_actions: frozenset[str] = frozenset()
     episode_reports: EpisodeReports = EpisodeReports()
+
+
+def is_topology_maximized(ui: UiState) -> bool:
+    return ui.screen == "live" and ui.pane == TOPOLOGY_PANE and (ui.zoom or ui.presenting)

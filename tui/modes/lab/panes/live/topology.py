@@ -33,13 +33,13 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     positions = _place_nodes(ui, sides, canvas)
     _draw_links(view, ui, canvas, positions, states)
     for number in range(1, len(sides)):
-        _draw_partition_boundary(ui, canvas, _left_edge(number, sides, width))
+        _draw_partition_boundary(ui, canvas, left_edge(number, sides, width))
     for node, (x, y) in positions.items():
         _draw_node(view, ui, canvas, node, states[node], (x, y), numbers_only=len(view.nodes) > 24)
     return fit([*canvas.to_rows(), _render_side_captions(view, sides, width), *notes], width, height)
 
 
-def _left_edge(side_index: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> int:
+def left_edge(side_index: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> int:
     """Return the first column of side `side_index`. Larger sides get more room."""
     weights = [max(2.0, math.sqrt(len(side)) * 2) for side in sides]
     return round(width * sum(weights[:side_index]) / sum(weights))
@@ -48,18 +48,18 @@ def _left_edge(side_index: int, sides: Sequence[tuple[NodeId, ...]], width: int)
 def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) -> dict[NodeId, Point]:
     positions: dict[NodeId, Point] = {}
     for number, side in enumerate(sides):
-        left = _left_edge(number, sides, canvas.width) + (1 if number else 0)
-        right = _left_edge(number + 1, sides, canvas.width)
+        left = left_edge(number, sides, canvas.width) + (1 if number else 0)
+        right = left_edge(number + 1, sides, canvas.width)
         arrange = (
-            _place_on_ring
+            place_on_ring
             if ui.mode_state(LabState).layout == "ring" and len(side) <= 2 * (canvas.height + (right - left) // 6)
-            else _place_on_grid
+            else place_on_grid
         )
         positions |= arrange(side, left, right - left, canvas.height)
     return positions
 
 
-def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Point]:
+def place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Point]:
     """Place the nodes clockwise on a ring, starting at the top."""
     middle_x = left + (width - 1) / 2
     middle_y = (height - 1) / 2
@@ -74,7 +74,7 @@ def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int)
     return positions
 
 
-def _place_on_grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Point]:
+def place_on_grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Point]:
     """Place the nodes row by row."""
     cell = 5
     column_count = max(1, min(len(side), (width - 2) // cell))
@@ -144,8 +144,8 @@ def _render_side_captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]]
     for number, quorum in enumerate(shown):
         status = quorum.status
         style = QUORUM_STYLES[quorum.status]
-        left = _left_edge(number, sides, width) + 1
-        right = _left_edge(number + 1, sides, width)
+        left = left_edge(number, sides, width) + 1
+        right = left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""
         head = f"{letter}{quorum.usable_voter_count}/{len(voters_of(view))} "
         reason = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.reason

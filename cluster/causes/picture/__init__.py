@@ -1,0 +1,11 @@
+"""Turns the trace of the built-in cluster into the frames of a moving picture. `tui.modes.picture` draws them.
+
+Terms:
+- *Focus*: what a picture is about: Raft, one rumor, or the suspicion of one node.
+- *Clip*: a range of steps, each with a *screen time*: the second of the animation in which it is shown.
+- *Flight*: a message's journey on screen.
+- *Note*: a line of text about an important event in a clip.
+- *Frame*: the nodes, flights and notes at one screen time.
+
+Invariant: a frame contains only what the trace recorded, and a clip never changes the order of the steps.
+"""

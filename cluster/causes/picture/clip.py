@@ -1,0 +1,156 @@
+"""`Clip`: gives each step of a period a screen time, so that a person can follow the messages.
+
+A message takes well under a millisecond, and an election timeout takes hundreds. In slow motion, a clip therefore
+*stretches* a flight: it postpones the step that receives the message, and every later step, until the message has
+crossed the screen. If that would take too long, the lightest messages are omitted, unless they are lost.
+
+In real time, nothing is stretched, so a flight stays on screen after its message has arrived. To keep flights that are
+not stretched readable, only one of each weight is drawn per link and flight time. `Clip.omitted` has the others.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Collection, Iterator, Sequence
+from math import inf
+from typing import Final, NamedTuple
+
+import msgspec
+
+from cluster.causes.picture.focus import Focus, Label, Weight
+from cluster.causes.trace import Gap, RunTrace
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry.turns import LostMessage, SentMessage, Turn
+
+LOSS_SHOWN_S: Final = 0.6
+REAL_TIME_FLIGHT_S: Final = 0.5
+_WAITING_S: Final = 5.0  # the screen time of a slow-motion clip, apart from its stretched flights
+_STRETCHED_MAX_S: Final = 22.0
+_STRETCHED_WEIGHTS: Final = (Weight.VOTE, Weight.DATA, Weight.HEARTBEAT)
+_BACKGROUND_NODES_MAX: Final = 9  # with more nodes, background messages are drawn only if they are lost
+
+
+class Footage(NamedTuple):
+    """The steps after `first_step`, up to `last_step`, of a traced run."""
+
+    trace: RunTrace
+    nodes: tuple[NodeId, ...]
+    time_of_step: Callable[[int], Micros]
+    first_step: int
+    last_step: int
+
+    def list_turns(self) -> Sequence[Turn]:
+        return self.trace.turns_within(self.first_step, self.last_step)
+
+
+class Flight(msgspec.Struct, frozen=True):
+    """A message on screen. It moves until `arrived_s`, and then waits until it is received or lost at `ended_s`."""
+
+    sent: SentMessage
+    label: Label
+    lost: LostMessage | None
+    began_s: float
+    arrived_s: float
+    ended_s: float
+
+    def is_visible(self, screen_s: float) -> bool:
+        return self.began_s <= screen_s < self.ended_s + (LOSS_SHOWN_S if self.lost else 0)
+
+    def progress(self, screen_s: float) -> float:
+        """Return the share of the journey that is over. A lost message's journey ends where it is lost."""
+        return min(1.0, (screen_s - self.began_s) / (self.arrived_s - self.began_s))
+
+
+class _Message(NamedTuple):
+    sent: SentMessage
+    label: Label
+    outcome: Turn | LostMessage | None
+
+
+class Clip:
+    """The screen times and flights of `footage`. Without slow motion, screen time is the trace's time in seconds."""
+
+    def __init__(self, footage: Footage, focus: Focus, *, is_slow_motion: bool = True) -> None:
+        self.footage = footage
+        self.focus = focus
+        self.is_slow_motion = is_slow_motion
+        self._times_us = [footage.time_of_step(step) for step in range(footage.first_step, footage.last_step + 1)]
+        self._screen_s = [at_us / SECOND for at_us in self._times_us]
+        self.flights: list[Flight] = []
+        self.omitted: list[Flight] = []
+        messages = list(self._list_messages())
+        self._add_flights(messages, self._slow_down(messages) if is_slow_motion else ())
+
+    @property
+    def end_s(self) -> float:
+        """The screen time by which the last step's messages have stopped moving."""
+        return self._screen_s[-1] + Weight.VOTE.value + LOSS_SHOWN_S
+
+    def screen_time(self, step: int) -> float:
+        index = max(0, step - self.footage.first_step)
+        return self._screen_s[index] if index < len(self._screen_s) else inf
+
+    def locate(self, screen_s: float) -> tuple[int, Micros]:
+        """Return the last step that is shown by a screen time, and the true time then."""
+        index = max(0, bisect_right(self._screen_s, screen_s) - 1)
+        at_us = self._times_us[index]
+        if self._screen_s[0] < screen_s < self._screen_s[-1]:
+            share = (screen_s - self._screen_s[index]) / (self._screen_s[index + 1] - self._screen_s[index])
+            at_us += int(share * (self._times_us[index + 1] - at_us))
+        return self.footage.first_step + index, at_us
+
+    def _list_messages(self) -> Iterator[_Message]:
+        """Yield the messages in focus that are sent or received in the clip, unless a gap hides their outcome."""
+        trace = self.footage.trace
+        turns = self.footage.list_turns()
+        numbers = {turn.trigger for turn in turns} | {sent.number for turn in turns for sent in turn.sent}
+        last_step = max(trace.last_step, trace.losses[-1].step if trace.losses else 0)
+        for message in filter(None, map(trace.find_message, sorted(numbers))):
+            label = self.focus.label(message)
+            if label is not None and not isinstance(outcome := trace.message_outcome(message, last_step), Gap):
+                yield _Message(message.sent, label, outcome)
+
+    def _slow_down(self, messages: Sequence[_Message]) -> Collection[Weight]:
+        """Compute slow-motion screen times, and return the weights of the messages that they stretch."""
+        present = {message.label.weight for message in messages}
+        weights = [weight for weight in _STRETCHED_WEIGHTS if weight in present]
+        self._stretch(messages, weights)
+        while self._screen_s[-1] > _STRETCHED_MAX_S and (len(weights) > 1 or weights == [Weight.HEARTBEAT]):
+            weights.pop()
+            self._stretch(messages, weights)
+        return weights
+
+    def _stretch(self, messages: Sequence[_Message], weights: Collection[Weight]) -> None:
+        arrivals: dict[int, list[_Message]] = {}
+        for message in messages:
+            if isinstance(message.outcome, Turn) and message.label.weight in weights:
+                arrivals.setdefault(message.outcome.step, []).append(message)
+        times_us = self._times_us
+        seconds_per_us = max(1 / SECOND, _WAITING_S / max(1, times_us[-1] - times_us[0]))
+        self._screen_s = [0.0]
+        for index in range(1, len(times_us)):
+            screen_s = self._screen_s[-1] + (times_us[index] - times_us[index - 1]) * seconds_per_us
+            for message in arrivals.get(self.footage.first_step + index, ()):
+                screen_s = max(screen_s, self.screen_time(message.sent.step) + message.label.weight.value)
+            self._screen_s.append(screen_s)
+
+    def _add_flights(self, messages: Sequence[_Message], stretched: Collection[Weight]) -> None:
+        taken_slots = set()
+        is_crowded = len(self.footage.nodes) > _BACKGROUND_NODES_MAX
+        for sent, label, outcome in messages:
+            flight_s = label.weight.value if self.is_slow_motion else REAL_TIME_FLIGHT_S
+            began_s = self.screen_time(sent.step) if self.is_slow_motion else sent.at_us / SECOND
+            ended_s = max(began_s + flight_s, inf if outcome is None else self.screen_time(outcome.step))
+            lost = outcome if isinstance(outcome, LostMessage) else None
+            is_stretched = isinstance(outcome, Turn) and label.weight in stretched and ended_s < inf
+            flight = Flight(sent, label, lost, began_s, ended_s if is_stretched else began_s + flight_s, ended_s)
+            slot = (sent.sender, sent.receiver, label.weight, lost is None, began_s // flight_s)
+            if label.weight is Weight.BACKGROUND:
+                is_clutter = is_crowded
+            else:
+                is_clutter = self.is_slow_motion and label.weight not in stretched
+            if (is_clutter and lost is None) or (slot in taken_slots and not is_stretched):
+                self.omitted.append(flight)
+            else:
+                self.flights.append(flight)
+                taken_slots.add(slot)

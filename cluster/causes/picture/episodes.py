@@ -1,0 +1,88 @@
+"""Chooses the period and the focus of an instant replay: an election, a suspicion or a rumor with what led to it."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from typing import Final
+
+from cluster.causes.picture.clip import Clip, Footage
+from cluster.causes.picture.focus import RUMOUR, SUSPICION, Focus
+from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.gossip.ready import RumourReceived
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.turns import Turn
+
+_MARGIN_US: Final[Micros] = 10 * MS
+_ROUTINE_US: Final[Micros] = 100 * MS  # shown after a step that belongs to no episode
+_EPISODE_MAX_US: Final[Micros] = 12 * SECOND
+
+
+def clip_episode(run: Footage, step: int, peer: NodeId = "") -> Clip:
+    """Return the clip that shows `step` of a whole run. `peer` chooses among several suspicions in that step."""
+    for turn in run.trace.turns_at(step):
+        for verdict in reports_of(turn, VerdictChanged):
+            if peer in ("", verdict.subject):
+                return _clip_suspicion(run, turn, verdict)
+        if rumours := reports_of(turn, RumourReceived):
+            return clip_rumour(run, rumours[-1])
+        if run.trace.value(turn.node, "leader", step) is None or turn.change("role"):
+            return _clip_election(run, turn)
+    at_us = run.time_of_step(step)
+    return Clip(_narrow(run, at_us - _MARGIN_US, at_us + _ROUTINE_US), Focus())
+
+
+def find_newest_rumour(trace: RunTrace, until_step: int) -> RumourReceived | None:
+    """Return the last rumor that a node started up to a step."""
+    for turn in reversed(trace.turns_within(0, until_step)):
+        if not turn.sender and (rumours := reports_of(turn, RumourReceived)):
+            return rumours[-1]
+    return None
+
+
+def clip_rumour(run: Footage, rumour: RumourReceived) -> Clip:
+    """Return the clip in which a rumor spreads. The run must include a node that learns it."""
+    focus = Focus(RUMOUR, rumour=rumour)
+    learned_us: dict[NodeId, Micros] = {}
+    for turn in filter(focus.learns_rumour, run.trace.turns):
+        learned_us.setdefault(turn.node, turn.at_us)
+    began_us = min(learned_us.values())
+    # If some nodes never got the rumor, go on for long enough to show why.
+    tail_us = 0 if len(learned_us) == len(run.nodes) else 5 * _ROUTINE_US
+    ended_us = min(max(learned_us.values()) + tail_us, began_us + 2 * _EPISODE_MAX_US)
+    return Clip(_narrow(run, began_us - _MARGIN_US, ended_us), focus)
+
+
+def _clip_suspicion(run: Footage, turn: Turn, verdict: VerdictChanged) -> Clip:
+    silence_us = min(verdict.silence_us, _EPISODE_MAX_US)
+    # The silence is measured on the node's clock, which `pace` slows down.
+    since_us = turn.at_us + turn.clock_offset_us - silence_us - _ROUTINE_US
+    earlier = (each.at_us for each in run.trace.turns_before(turn) if each.at_us + each.clock_offset_us <= since_us)
+    return Clip(_narrow(run, next(earlier, 0), turn.at_us + 2 * _ROUTINE_US), Focus(SUSPICION, verdict.subject))
+
+
+def _clip_election(run: Footage, turn: Turn) -> Clip:
+    """Return the clip from the node's last contact with a leader until the next leader's first commit."""
+    trace = run.trace
+    contact = trace.last_change(turn.node, "leader_heard_us", turn.step - 1)
+    began_us = max(contact.at_us if contact is not None else 0, turn.at_us - _EPISODE_MAX_US)
+    winner = ""
+    ended_us = turn.at_us + _ROUTINE_US
+    for later in trace.turns_within(turn.step - 1, run.last_step):
+        if later.at_us > turn.at_us + _EPISODE_MAX_US:
+            break
+        if not winner and (role := later.change("role")) is not None and role.after == "leader":
+            winner = later.node
+            ended_us = later.at_us + _ROUTINE_US
+        if later.node == winner and later.change("commit"):
+            ended_us = later.at_us
+            break
+    return Clip(_narrow(run, began_us - _MARGIN_US, ended_us), Focus())
+
+
+def _narrow(run: Footage, since_us: Micros, until_us: Micros) -> Footage:
+    steps = range(run.first_step, run.last_step + 1)
+    first = bisect_left(steps, since_us, key=run.time_of_step)
+    last = bisect_left(steps, until_us + 1, key=run.time_of_step)
+    return run._replace(first_step=steps[max(0, first - 1)], last_step=steps[max(0, last - 1)])

@@ -1,0 +1,120 @@
+"""`Focus`: selects the messages that a picture shows, and labels them."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Final
+
+import msgspec
+
+from cluster.causes.gossip.state import endpoints_at
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.turn_queries import reports_of
+from cluster.core.gossip.ready import RumourReceived
+from cluster.core.types import NodeId
+from cluster.telemetry import input_kinds as kinds
+from cluster.telemetry.gossip_trace import DetectorUpdate
+from cluster.telemetry.turns import SentMessage, Turn
+
+RAFT: Final = "raft"
+RUMOUR: Final = "rumor"
+SUSPICION: Final = "suspicion"
+PROTOCOL_NAMES: Final = (RAFT, RUMOUR, SUSPICION)
+
+
+class Weight(Enum):
+    """How much attention a message deserves. The value is its shortest flight, in seconds of screen time."""
+
+    VOTE = 1.2
+    DATA = 0.6
+    HEARTBEAT = 0.4
+    BACKGROUND = 0.3  # never slows a clip down
+
+
+class Label(msgspec.Struct, frozen=True):
+    """The word that stands for a message, and its explanation in the legend."""
+
+    text: str
+    meaning: str
+    weight: Weight
+    is_rejection: bool = False
+
+
+_RAFT_LABELS: Final = {
+    kinds.PRE_VOTE: Label("pre?", "pre-vote request", Weight.VOTE),
+    kinds.PRE_VOTE_RESPONSE: Label("ok", "pre-vote granted", Weight.VOTE),
+    kinds.REQUEST_VOTE: Label("vote?", "vote request", Weight.VOTE),
+    kinds.VOTE_RESPONSE: Label("yes", "vote granted", Weight.VOTE),
+    kinds.TIMEOUT_NOW: Label("lead!", "leadership transfer", Weight.VOTE),
+    kinds.APPEND: Label("entry", "new log entries", Weight.DATA),
+    kinds.APPEND_RESPONSE: Label("ack", "stored", Weight.DATA),
+    kinds.SNAPSHOT: Label("snap", "snapshot", Weight.DATA),
+    kinds.SNAPSHOT_RESPONSE: Label("ack", "stored", Weight.DATA),
+    kinds.HEARTBEAT: Label("hb", "heartbeat", Weight.HEARTBEAT),
+    kinds.HEARTBEAT_RESPONSE: Label("re", "heartbeat reply", Weight.HEARTBEAT),
+}
+_REJECTED_VOTE: Final = Label("no", "vote rejected", Weight.VOTE, is_rejection=True)
+_REJECTED_APPEND: Final = Label("nack", "wrong term or log", Weight.DATA, is_rejection=True)
+_RUMOUR: Final = Label("rumor", "gossip that delivers the rumor", Weight.DATA)
+_PEER_HEARTBEAT: Final = Label("hb", "gossip with the peer's new heartbeat", Weight.HEARTBEAT)
+_GOSSIP: Final = Label("g", "other gossip", Weight.BACKGROUND)
+LABELS: Final = tuple(
+    dict.fromkeys((*_RAFT_LABELS.values(), _REJECTED_VOTE, _REJECTED_APPEND, _RUMOUR, _PEER_HEARTBEAT, _GOSSIP))
+)
+
+
+class Focus(msgspec.Struct, frozen=True):
+    """The subject of a picture.
+
+    Attributes:
+        protocol: One of `PROTOCOL_NAMES`.
+        peer: For `SUSPICION`, the node that the others monitor.
+        rumour: For `RUMOUR`, any node's report of the rumor, or None if there is no rumor.
+    """
+
+    protocol: str = RAFT
+    peer: NodeId = ""
+    rumour: RumourReceived | None = None
+
+    def label(self, message: TracedMessage) -> Label | None:
+        """Return a message's label, or None if the message belongs to another subject."""
+        sent = message.sent
+        if (sent.kind == kinds.GOSSIP) == (self.protocol == RAFT):
+            return None
+        if self.protocol == RAFT:
+            return _label_raft_message(sent)
+        if self.protocol == RUMOUR:
+            return _RUMOUR if message.received is not None and self.learns_rumour(message.received) else _GOSSIP
+        updates = () if message.received is None else reports_of(message.received, DetectorUpdate)
+        if any(self.peer in update.arrivals for update in updates):
+            return _PEER_HEARTBEAT
+        return _GOSSIP if self.peer in (sent.sender, sent.receiver) else None
+
+    def learns_rumour(self, turn: Turn) -> bool:
+        return any(
+            self._is_rumour(report.origin, report.key, report.version, report.text)
+            for report in reports_of(turn, RumourReceived)
+        )
+
+    def has_rumour(self, trace: RunTrace, node: NodeId, step: int) -> bool | None:
+        """Return whether a node's gossip state includes the rumor, or None if the trace lacks that state."""
+        endpoints = endpoints_at(trace, node, step)
+        if not endpoints:
+            return None
+        return any(
+            self._is_rumour(origin, entry.key, entry.version, entry.value)
+            for origin, endpoint in endpoints.items()
+            for entry in endpoint.keys
+        )
+
+    def _is_rumour(self, origin: NodeId, key: str, version: int, text: str) -> bool:
+        own = self.rumour
+        return own is not None and (own.origin, own.key, own.version, own.text) == (origin, key, version, text)
+
+
+def _label_raft_message(sent: SentMessage) -> Label:
+    if not getattr(sent.message, "granted", True):
+        return _REJECTED_VOTE
+    if not getattr(sent.message, "accepted", True):
+        return _REJECTED_APPEND
+    return _RAFT_LABELS[sent.kind]

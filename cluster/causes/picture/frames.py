@@ -1,0 +1,156 @@
+"""`Film`: computes the frame of a clip at any screen time."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+
+import msgspec
+
+from cluster.causes.picture.clip import Clip, Flight
+from cluster.causes.picture.focus import RAFT, RUMOUR, Focus, Weight
+from cluster.causes.picture.node_states import PicturedNode, read_detector, read_process, read_raft_state
+from cluster.causes.picture.notes import Note, list_notes
+from cluster.causes.trace import RunTrace
+from cluster.commands import model, parse
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import FaultBegan, FaultEnded
+from cluster.telemetry.input_kinds import START
+
+Sides = tuple[tuple[NodeId, ...], ...]
+
+
+class Frame(msgspec.Struct, frozen=True, kw_only=True):
+    """What a picture shows at one screen time.
+
+    Attributes:
+        began_us: The true time at which a slow-motion clip begins; None in real time.
+        groups: How to arrange the nodes. In slow motion, they stay in place when a partition starts or ends.
+        sides: The sides of the partition at this moment, or a single side.
+        timer_max_us: The election timeout that fills a timer's bar.
+        omitted_count: The number of messages that are in flight on screen, but not in `flights`.
+    """
+
+    focus: Focus
+    screen_s: float
+    step: int
+    at_us: Micros
+    began_us: Micros | None
+    nodes: tuple[PicturedNode, ...]
+    groups: Sides
+    sides: Sides
+    timer_max_us: Micros
+    flights: tuple[Flight, ...]
+    omitted_count: int
+    notes: tuple[Note, ...]
+
+
+class Film:
+    """The frames of a clip. `earlier_notes` are shown before the clip's own."""
+
+    def __init__(self, clip: Clip, earlier_notes: Sequence[Note] = ()) -> None:
+        self.clip = clip
+        trace, nodes, _, first_step, last_step = clip.footage
+        self.notes = [*(note for note in earlier_notes if note.step <= first_step), *list_notes(clip)]
+        self._nodes = nodes
+        if clip.focus.protocol == RAFT:
+            active = {node for flight in clip.flights for node in (flight.sent.sender, flight.sent.receiver)}
+            self._nodes = tuple(
+                node for node in nodes if node in active or trace.value(node, "role", last_step) != "observer"
+            )
+        event_steps = [event.step for event in trace.events if first_step < event.step <= last_step]
+        self._sides = {step: find_sides(trace, self._nodes, step) for step in (first_step, *event_steps)}
+        self._timer_max_us = self._find_longest_timer()
+        self._rumour_states = self._list_rumour_states() if clip.focus.protocol == RUMOUR else {}
+
+    def frame_at(self, screen_s: float) -> Frame:
+        clip = self.clip
+        step, at_us = clip.locate(screen_s)
+        sides = self._sides[max(since for since in self._sides if since <= step)]
+        partitions = [each for each in self._sides.values() if len(each) > 1]
+        return Frame(
+            focus=clip.focus,
+            screen_s=screen_s,
+            step=step,
+            at_us=at_us,
+            began_us=clip.locate(0.0)[1] if clip.is_slow_motion else None,
+            nodes=tuple(self._read_node(node, step, at_us) for node in self._nodes),
+            groups=partitions[0] if clip.is_slow_motion and partitions and len(sides) == 1 else sides,
+            sides=sides,
+            timer_max_us=self._timer_max_us,
+            flights=tuple(flight for flight in clip.flights if flight.is_visible(screen_s)),
+            omitted_count=sum(flight.is_visible(screen_s) for flight in clip.omitted),
+            notes=tuple(note for note in self.notes if note.step <= step),
+        )
+
+    def list_stops(self) -> list[float]:
+        """Return the screen times to step through: each note, and the middle of each important flight."""
+        clip = self.clip
+        stops = {clip.screen_time(note.step) for note in self.notes}
+        for flight in clip.flights:
+            if flight.label.weight is not Weight.BACKGROUND:
+                stops.add(flight.ended_s if flight.lost else flight.began_s + flight.label.weight.value / 2)
+        return [0.0, *sorted(stop for stop in stops if stop < clip.end_s), clip.end_s]
+
+    def _read_node(self, node: NodeId, step: int, at_us: Micros) -> PicturedNode:
+        trace = self.clip.footage.trace
+        focus = self.clip.focus
+        if focus.protocol == RAFT:
+            return read_raft_state(trace, node, step, at_us)
+        process = read_process(trace, node, step)
+        if focus.protocol == RUMOUR:
+            has_rumour = next(state for since, state in reversed(self._rumour_states[node]) if since <= step)
+            return PicturedNode(node, process, has_rumour=has_rumour if process in ("up", "paused") else None)
+        return PicturedNode(node, process, detector=read_detector(trace, node, focus.peer, step, at_us))
+
+    def _list_rumour_states(self) -> dict[NodeId, list[tuple[int, bool | None]]]:
+        """Return, for each node, the steps from which it has or lacks the rumor."""
+        trace, nodes, _, first_step, _ = self.clip.footage
+        focus = self.clip.focus
+        states = {node: [(first_step, focus.has_rumour(trace, node, first_step))] for node in nodes}
+        for turn in self.clip.footage.list_turns():
+            history = states[turn.node]
+            if focus.learns_rumour(turn):
+                history.append((turn.step, True))
+            elif turn.input_kind == START or history[-1][1] is None:
+                history.append((turn.step, focus.has_rumour(trace, turn.node, turn.step)))
+        return states
+
+    def _find_longest_timer(self) -> Micros:
+        trace, _, _, first_step, _ = self.clip.footage
+        earlier = [trace.last_change(node, "election_due_us", first_step) for node in self._nodes]
+        timeouts = [
+            change.after - turn.at_us
+            for turn in (*filter(None, earlier), *self.clip.footage.list_turns())
+            if turn.changed and (change := turn.change("election_due_us")) and isinstance(change.after, int)
+        ]
+        return max([1, *timeouts])
+
+
+def find_sides(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Sides:
+    """Return the groups of nodes that the active faults separate completely, in order of their first node."""
+    active = {}
+    for record in trace.events:
+        if record.step <= step and isinstance(record.event, FaultBegan):
+            active[record.event.id] = record.event.text
+        elif record.step <= step and isinstance(record.event, FaultEnded):
+            active.pop(record.event.id, None)
+    splits = [side for text in active.values() for side in _list_separated_groups(text, nodes)]
+    sides: dict[tuple[bool, ...], list[NodeId]] = {}
+    for node in nodes:
+        sides.setdefault(tuple(node in side for side in splits), []).append(node)
+    return tuple(map(tuple, sides.values()))
+
+
+@lru_cache(maxsize=64)
+def _list_separated_groups(fault_text: str, nodes: tuple[NodeId, ...]) -> Sides:
+    try:
+        fault = parse(fault_text)
+    except UsageError:
+        return ()  # a fault of another release; its losses are still drawn
+    if isinstance(fault, model.Isolate):
+        return tuple((node,) for node in fault.targets)
+    if isinstance(fault, model.Partition) and not fault.one_way:
+        return fault.sides if all(any(node in side for side in fault.sides) for node in nodes) else ()
+    return ()

@@ -1,0 +1,117 @@
+"""Reads what a picture shows of each node from the trace: its role, timer, votes and log, or its gossip state."""
+
+from __future__ import annotations
+
+from itertools import chain
+
+import msgspec
+
+from cluster.causes.detector.state import advance_snapshot
+from cluster.causes.raft.log_replay import EMPTY_LOG, LogReplay, LogState
+from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of, take_until_process_start
+from cluster.core.detect.events import SubjectSnapshot
+from cluster.core.raft.ready import RoleChanged, VoteResponseReceived
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.gossip_trace import DetectorUpdate
+from cluster.telemetry.input_kinds import TRACE_STARTED
+
+
+class PicturedNode(msgspec.Struct, frozen=True):
+    """A node at one moment. Only the fields that the picture's focus needs are set.
+
+    Attributes:
+        process: "up", "paused", "down" or "starting"; "unknown" in a gap of the trace.
+        timer_us: What remains of the election timeout, if the timer is running.
+        responses: The voters whose responses the node has counted in its campaign, and whether each granted its vote.
+        detector: The state of the node's failure detector for the monitored peer.
+    """
+
+    node: NodeId
+    process: str
+    role: str = ""
+    term: int = 0
+    vote: NodeId = ""
+    timer_us: Micros | None = None
+    responses: tuple[tuple[NodeId, bool], ...] = ()
+    log: LogState = EMPTY_LOG
+    commit: int = 0
+    has_rumour: bool | None = None
+    detector: SubjectSnapshot | None = None
+
+
+def read_process(trace: RunTrace, node: NodeId, step: int) -> str:
+    process = trace.process_state(node, step)
+    if process in ("down", "paused"):
+        return process
+    if trace.gap_at(node, step) is not None:
+        return "unknown"
+    return "up" if next(trace.turns_back_from(node, step), None) else "starting"
+
+
+def read_raft_state(trace: RunTrace, node: NodeId, step: int, at_us: Micros) -> PicturedNode:
+    """Return a node's Raft state at the time `at_us`, which lies between `step` and the next step."""
+    process = read_process(trace, node, step)
+    if trace.gap_at(node, step) is not None:
+        return PicturedNode(node, process)
+    role = str(trace.value(node, "role", step))
+    has_timer = process == "up" and role in ("follower", "precandidate", "candidate")
+    return PicturedNode(
+        node,
+        process,
+        role,
+        term=trace.int_value(node, "term", step),
+        vote=str(trace.value(node, "vote", step) or ""),
+        timer_us=_read_timer(trace, node, step, at_us) if has_timer else None,
+        responses=read_vote_responses(trace, node, step),
+        log=trace.protocol_index(LogReplay).state_at(node, step),
+        commit=trace.int_value(node, "commit", step),
+    )
+
+
+def read_vote_responses(trace: RunTrace, node: NodeId, step: int) -> tuple[tuple[NodeId, bool], ...]:
+    """Return the responses that a candidate has counted so far, or with which a leader was elected."""
+    role = trace.value(node, "role", step)
+    changed = trace.last_change(node, "role", step)
+    if role not in ("precandidate", "candidate", "leader") or changed is None or changed.input_kind == TRACE_STARTED:
+        return ()
+    turns = chain([changed], trace.turns_before(changed)) if role == "leader" else trace.turns_back_from(node, step)
+    responses = {}
+    for report in (report for turn in turns for report in reversed(turn.reports)):
+        if isinstance(report, RoleChanged) and report.role != "leader":
+            break  # the start of the campaign
+        if isinstance(report, VoteResponseReceived):
+            responses[report.voter] = report.granted
+    return tuple(reversed(responses.items()))
+
+
+def read_detector(trace: RunTrace, node: NodeId, peer: NodeId, step: int, at_us: Micros) -> SubjectSnapshot | None:
+    """Return the state of `node`'s failure detector for `peer` at the time `at_us`, or None if it is not known."""
+    if node == peer or read_process(trace, node, step) != "up":
+        return None
+    for turn in take_until_process_start(trace.turns_back_from(node, step)):
+        for update in reports_of(turn, DetectorUpdate):
+            snapshot = next((snapshot for snapshot in update.subjects if snapshot.subject == peer), None)
+            if snapshot is not None and trace.find_gap(node, turn.step, step) is None:
+                return advance_snapshot(snapshot, max(0, _read_clock(trace, node, step, at_us) - update.now_us))
+            if update.is_complete:
+                return None
+    return None
+
+
+def _read_timer(trace: RunTrace, node: NodeId, step: int, at_us: Micros) -> Micros | None:
+    started = trace.last_change(node, "election_due_us", step)
+    if started is None:
+        return None
+    due_us = trace.int_value(node, "election_due_us", step) + started.clock_offset_us
+    return max(0, due_us - _read_clock(trace, node, step, at_us))
+
+
+def _read_clock(trace: RunTrace, node: NodeId, step: int, at_us: Micros) -> Micros:
+    """Interpolate a node's own clock between its turns. With `pace` or `drift`, it differs from the trace's clock."""
+    before = next(trace.turns_back_from(node, step))
+    after = trace.next_turn_of(node, step)
+    if after is None or after.at_us == before.at_us:
+        return before.at_us + before.clock_offset_us
+    share = (at_us - before.at_us) / (after.at_us - before.at_us)
+    return at_us + before.clock_offset_us + round(share * (after.clock_offset_us - before.clock_offset_us))

@@ -1,0 +1,114 @@
+"""Lists the notes of a clip: faults, timeouts, votes, suspicions and the other events that its picture is about."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from operator import attrgetter
+from typing import Final, NamedTuple
+
+from cluster.causes.picture.clip import Clip
+from cluster.causes.picture.focus import RAFT, RUMOUR, Focus, Weight
+from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
+from cluster.commands.verbs import display_command
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.raft.ready import RoleChanged, VoteDecided
+from cluster.core.raft.roles import RoleEvent
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
+from cluster.telemetry.input_kinds import START, TRACE_STARTED
+from cluster.telemetry.turns import ExternalEvent, Turn
+
+_COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
+_TIMEOUTS: Final = (RoleEvent.ELECTION_TIMEOUT, RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE)
+
+
+class Note(NamedTuple):
+    """An event in words. `is_trouble` marks a fault, a loss, a suspicion or a violation."""
+
+    step: int
+    at_us: Micros
+    text: str
+    is_trouble: bool = False
+
+
+def list_notes(clip: Clip) -> list[Note]:
+    """Return a clip's notes in the order of their steps."""
+    footage = clip.footage
+    turns = [turn for turn in footage.list_turns() if turn.input_kind not in (START, TRACE_STARTED)]
+    notes = [note for turn in turns for note in _describe_turn(turn, clip.focus)]
+    for event in footage.trace.events:
+        if footage.first_step < event.step <= footage.last_step:
+            notes += _describe_event(footage.trace, event)
+    if clip.focus.protocol == RAFT and clip.is_slow_motion:
+        commits = [
+            Note(turn.step, turn.at_us, f"{turn.node} commits entry {change.after}")
+            for turn in turns
+            if (change := turn.change("commit")) and footage.trace.value(turn.node, "role", turn.step) == "leader"
+        ]
+        notes += commits if len(commits) <= _COMMITS_MAX else []
+    return sorted([*notes, *_describe_lost_votes(clip)], key=attrgetter("step"))
+
+
+def times_out(turn: Turn) -> bool:
+    """Return whether the node's election timer expired in a turn."""
+    return any(report.cause is not None and report.cause.code in _TIMEOUTS for report in reports_of(turn, RoleChanged))
+
+
+def _describe_turn(turn: Turn, focus: Focus) -> Iterator[Note]:
+    if focus.protocol == RAFT:
+        for text in _describe_raft_turn(turn) if turn.reports else ():
+            yield Note(turn.step, turn.at_us, f"{turn.node} {text}")
+    elif focus.protocol == RUMOUR:
+        if focus.learns_rumour(turn):
+            action = f"gets it from {turn.sender}" if turn.sender else "starts the rumor"
+            yield Note(turn.step, turn.at_us, f"{turn.node} {action}")
+    else:
+        for verdict in reports_of(turn, VerdictChanged):
+            if verdict.subject == focus.peer:
+                action = "suspects" if verdict.convicted else "clears"
+                yield Note(turn.step, turn.at_us, f"{turn.node} {action} {focus.peer}", verdict.convicted)
+
+
+def _describe_raft_turn(turn: Turn) -> Iterator[str]:
+    if times_out(turn):
+        yield "times out"
+    if (role := turn.change("role")) is not None and role.before == "leader":
+        yield "steps down"
+    for report in reports_of(turn, RoleChanged):
+        if report.role in ("candidate", "leader"):
+            yield f"{'leads' if report.role == 'leader' else 'starts'} term {report.term}"
+    for vote in reports_of(turn, VoteDecided):
+        if not vote.granted:
+            yield f"rejects {vote.candidate}"
+        elif not vote.is_pre_vote:
+            yield f"votes for {vote.candidate}"
+    if turn.truncated_range is not None:
+        first, last = turn.truncated_range
+        yield f"deletes entry {first}" if first == last else f"deletes entries {first}-{last}"
+
+
+def _describe_event(trace: RunTrace, record: ExternalEvent) -> Iterator[Note]:
+    event = record.event
+    if isinstance(event, FaultBegan):
+        yield Note(record.step, event.at_us, display_command(event.text), is_trouble=True)
+    elif isinstance(event, CheckStatusChanged):
+        yield Note(record.step, event.at_us, f"{display_check(event.check_name)} violated", is_trouble=True)
+    elif isinstance(event, FaultEnded):
+        faults = {each.event.id: each.event.text for each in trace.events if isinstance(each.event, FaultBegan)}
+        yield Note(record.step, event.at_us, f"end of {display_command(faults.get(event.id, 'a fault'))}")
+
+
+def _describe_lost_votes(clip: Clip) -> Iterator[Note]:
+    """Yield one note for the lost copies of each vote request or response."""
+    receivers: dict[tuple[int, NodeId, str], list[NodeId]] = {}
+    last_losses = {}
+    for flight in (*clip.flights, *clip.omitted):
+        if flight.lost is not None and flight.label.weight is Weight.VOTE:
+            key = (flight.sent.step, flight.sent.sender, flight.label.text)
+            receivers.setdefault(key, []).append(flight.sent.receiver)
+            last_losses[key] = flight.lost
+    for key, lost in last_losses.items():
+        _, sender, label = key
+        yield Note(lost.step, lost.at_us, f"lost {label} {sender}>{','.join(receivers[key])}", is_trouble=True)

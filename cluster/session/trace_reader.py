@@ -1,0 +1,81 @@
+"""`TraceReader`: merges a period of a `RollingTrace` into a run that the debugger or the moving picture can query."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.lab.recorded_run import STEPS_MAX, RecordedRun
+from cluster.core.types import MS, Micros
+from cluster.session.rolling_trace import RollingTrace
+from cluster.telemetry.control import TraceBatch
+from cluster.telemetry.view import ClusterView
+
+# On a busy machine, one node's reports can arrive this much later than another's.
+REPORT_DELAY_MAX_US: Final[Micros] = 200 * MS
+# Reports that span this much lab time are merged in one go. Key presses are handled between two such slices.
+_MERGE_SLICE_US: Final[Micros] = 100 * MS
+
+
+class TraceReader:
+    """Reads from `lead_s` seconds before the host time `at_us`, up to the host time `until_us`.
+
+    Attributes:
+        run: The trace so far, or None while no reports are stored.
+        started_us, merged_us: The host times between which the trace is complete.
+    """
+
+    def __init__(
+        self, rolling_trace: RollingTrace, at_us: Micros, lead_s: int, until_us: Micros, steps_max: int = STEPS_MAX
+    ) -> None:
+        self._rolling_trace = rolling_trace
+        self._start = (at_us, lead_s)
+        self._steps_max = steps_max
+        self._position = -1  # of the next item to read
+        self.until_us = until_us
+        self.run: RecordedRun | None = None
+        self.started_us: Micros = 0
+        self.merged_us: Micros = 0
+
+    async def extend(self, view: ClusterView) -> None:
+        """Merge the stored reports and events into the trace. Start a new trace if some of them are gone."""
+        # The newest reports stay queued, because earlier ones from other nodes may still arrive.
+        until_us = min(self.until_us, view.latest_event_us - (0 if view.closed else REPORT_DELAY_MAX_US))
+        is_complete = self.run is not None and self.merged_us >= self.until_us
+        if is_complete or not (self._rolling_trace.has_position(self._position) or self._start_trace(view)):
+            return
+        assert self.run is not None, "a trace has started"
+        while self.merged_us < until_us:
+            self.merged_us = min(self.merged_us + _MERGE_SLICE_US, until_us)
+            self._queue_items(self.run, self.merged_us + REPORT_DELAY_MAX_US)
+            self.run.merge_until(self.merged_us)
+            await asyncio.sleep(0)
+
+    def _start_trace(self, view: ClusterView) -> bool:
+        """Start a new trace, and return True. Return False if no reports are stored yet."""
+        segment = self._rolling_trace.find_segment(*self._start)
+        if segment is None:
+            return False
+        self.run = create_run(view, self._steps_max)
+        for event in segment.opening:
+            self.run.add_event(event)
+        self._position = segment.position
+        self.started_us = self.merged_us = segment.start_us
+        return True
+
+    def _queue_items(self, run: RecordedRun, until_us: Micros) -> None:
+        while items := self._rolling_trace.read(self._position, until_us):
+            self._position += len(items)
+            for item in items:
+                if isinstance(item, TraceBatch):
+                    run.add_reports(item.node, item.body, item.dropped_count)
+                else:
+                    run.add_event(item)
+
+
+def create_run(view: ClusterView, steps_max: int = STEPS_MAX) -> RecordedRun:
+    """Create an empty run whose clock starts with the lab's, so that its times match those of the event log."""
+    assert view.lab is not None, "a trace is read only after the lab has started"
+    return RecordedRun(replace(view.lab, nodes=(*view.nodes, *view.forgotten)), over=False, steps_max=steps_max)

@@ -1,0 +1,135 @@
+"""Finds, reads and checks a talk's file. An error is one line that names the step, the key and the cause."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from cluster.causes.pattern_parser import ROLES
+from cluster.commands import model, parse
+from cluster.commands.command import check_resolvable
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from cluster.core.types import NodeId
+from cluster.supervisor.profiles import check_spec, nodes_of
+from cluster.talks.conditions import Condition
+from cluster.talks.talk import Step, Talk
+from cluster.talks.values import VALUES, Lookup, Value, fill
+from cluster.text.documents import DocumentError, parse_toml
+from cluster.text.input_files import read_text
+from cluster.text.input_limits import SCRIPT_BYTES_MAX
+from cluster.text.schema import SchemaCheck
+
+SHIPPED_TALKS: Final = ("raft", "gossip", "phi")
+TEXT_CHARS_MAX: Final = 280  # four lines at 80 columns
+_RESERVED_COMMANDS: Final = (model.Freeze, model.Thaw, model.RunTo, model.Messages, model.Keep)
+
+
+def load_talk(name_or_path: str) -> Talk:
+    """Load a shipped talk or a file. Raise `UsageError` if there is none, or if it is invalid."""
+    name = name_or_path.strip().lower()
+    path = str(Path(__file__).with_name(f"{name}.toml")) if name in SHIPPED_TALKS else name_or_path
+    if re.fullmatch(r"\w{0,40}", path) and not Path(path).is_file():
+        choices = ", ".join(SHIPPED_TALKS)
+        raise UsageError(f"unknown talk {path!r}{did_you_mean(name, SHIPPED_TALKS)}; choose from {choices}, or a file")
+    try:
+        document = parse_toml(read_text(path, SCRIPT_BYTES_MAX))
+    except DocumentError as error:
+        raise UsageError(f"{error.location(path)}: {error.reason}") from None
+    with _locate_errors(path):
+        for key, message in SchemaCheck(document, Talk, errors_max=1).errors:
+            place = re.sub(r"^step\[(\d+)\]\.?", lambda match: f"step {int(match[1]) + 1}: ", key)
+            raise UsageError(f"{place.removesuffix(': ')}: {message}")
+        talk = msgspec.convert(document, Talk)
+        _check_talk(talk)
+    return talk
+
+
+@contextmanager
+def _locate_errors(place: str) -> Iterator[None]:
+    try:
+        yield
+    except UsageError as error:
+        raise UsageError(f"{place}: {error}") from None
+
+
+def _read_example(name: str) -> Value:
+    return VALUES[name].example
+
+
+def _check_talk(talk: Talk) -> None:
+    spec = talk.build_lab_spec()
+    check_spec(spec)
+    if not talk.steps:
+        raise UsageError("a talk needs at least one [[step]]")
+    nodes = list(nodes_of(spec))
+    earlier: dict[str, Lookup] = {}
+    for number, step in enumerate(talk.steps, 1):
+        if step.part:
+            earlier = {}
+        with _locate_errors(f"step {number}"):
+            _check_step(step, nodes, earlier)
+            if step.id and (step.id.lower() in earlier or not step.id.isidentifier()):
+                raise UsageError(f"id: expected a word that no other step of this part uses, not {step.id[:40]!r}")
+        if step.id:
+            earlier[step.id.lower()] = _read_example
+
+
+def _check_step(step: Step, nodes: list[NodeId], earlier: Mapping[str, Lookup]) -> None:
+    """Check a step, and append the nodes that it adds to `nodes`."""
+    for key, lines in (("prepare", step.prepare), ("do", step.do)):
+        for line in lines:
+            with _locate_errors(f"{key} {line[:40]!r}"):
+                _check_command(line, nodes, earlier)
+    for key, texts in (("until", [step.until] if step.until else []), ("expect", step.expect)):
+        for text in texts:
+            with _locate_errors(f"{key} {text[:40]!r}"):
+                _check_text(text, {**earlier, "": _read_example})
+                _check_condition(Condition(text, earlier), nodes, is_until=key == "until")
+    with _locate_errors("peer"):
+        _check_node(fill(step.peer, earlier).lower(), nodes)
+    with _locate_errors("question"):
+        _check_text(step.question, earlier)
+    with _locate_errors("caption"):
+        _check_text(step.caption, {**earlier, "": _read_example})
+
+
+def _check_command(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]) -> None:
+    _check_text(line, earlier)
+    command = parse(fill(line, earlier))
+    if isinstance(command.command if isinstance(command, model.Repeat) else command, _RESERVED_COMMANDS):
+        raise UsageError("a talk freezes, resumes, traces and stops the lab itself; use `until` to stop at an event")
+    if isinstance(command, model.Add):
+        nodes += [node for node in command.nodes if node not in nodes]
+    elif isinstance(command, model.Replace):
+        nodes += [command.node] if command.node not in nodes else []
+    elif line == fill(line, earlier):  # example values could make two different nodes look the same
+        check_resolvable(command, nodes)
+
+
+def _check_condition(condition: Condition, nodes: list[NodeId], *, is_until: bool) -> None:
+    if condition.pattern is None:
+        condition.compare(_read_example)
+        return
+    if is_until and condition.is_negated:
+        raise UsageError("a step cannot stop at the absence of an event; give a duration, and move this to `expect`")
+    for target in condition.pattern.nodes:
+        _check_node(target, [*nodes, *ROLES])
+
+
+def _check_node(name: str, known: list[NodeId]) -> None:
+    if name not in known:
+        raise UsageError(f"the lab has no node {name[:40]!r}")
+
+
+def _check_text(text: str, steps: Mapping[str, Lookup]) -> None:
+    filled = fill(" ".join(text.split()), steps)
+    if len(filled) > TEXT_CHARS_MAX:
+        raise UsageError(f"{len(filled)} characters exceed the limit of {TEXT_CHARS_MAX}")
+    if "{" in filled or "}" in filled:
+        raise UsageError("a brace has no partner; write a value as {leader}")

@@ -1,0 +1,168 @@
+"""Reads a talk's values from the trace, and substitutes them for placeholders such as `{leader}`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from typing import Final, NamedTuple
+
+from cluster.causes.detector.state import is_suspected, silence_limit_us
+from cluster.causes.patterns import resolve_targets
+from cluster.causes.picture.clip import Footage
+from cluster.causes.picture.episodes import find_newest_rumour
+from cluster.causes.picture.focus import RUMOUR, Focus
+from cluster.causes.picture.node_states import read_detector, read_vote_responses
+from cluster.causes.picture.notes import times_out
+from cluster.causes.raft.log_replay import LogReplay
+from cluster.causes.turn_queries import reports_of
+from cluster.causes.violations import list_violations
+from cluster.commands.words import did_you_mean
+from cluster.core.detect.events import SubjectSnapshot, VerdictChanged
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, NodeId, sorted_by_number
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.input_kinds import GOSSIP
+from cluster.text.durations import format_duration
+from cluster.text.phrases import join_words
+
+PLACEHOLDER: Final = re.compile(r"\{\s*([^{}]*?)\s*\}")
+
+
+class Duration(int):
+    """A number of microseconds that prints as `420 ms`."""
+
+    def __str__(self) -> str:
+        return format_duration(self)
+
+
+Value = int | str
+Lookup = Callable[[str], Value | None]  # None: the run has no such value, such as a leader during an election
+
+
+class Observation:
+    """The values at the end of a take's footage. `peer` is the node whose suspicion the step is about."""
+
+    def __init__(self, footage: Footage, peer: NodeId) -> None:
+        self._footage = footage
+        self._trace = footage.trace
+        self._step = footage.last_step
+        self._running = [node for node in footage.nodes if self._trace.process_state(node, self._step) == "up"]
+        self.peer = peer
+
+    def __call__(self, name: str) -> Value | None:
+        return VALUES[name].read(self)
+
+    def elapsed(self) -> Duration:
+        return Duration(self._footage.time_of_step(self._step) - self._footage.time_of_step(self._footage.first_step))
+
+    def last_node(self) -> NodeId | None:
+        return next((turn.node for turn in self._trace.turns_at(self._step)), None)
+
+    def in_role(self, role: str) -> NodeId | None:
+        return next(iter(resolve_targets(self._trace, (role,), self._running, self._step)), None)
+
+    def highest(self, field: str) -> int | None:
+        return max((self._trace.int_value(node, field, self._step) for node in self._running), default=None)
+
+    def list_voters(self) -> list[NodeId]:
+        leader = self.in_role("leader")
+        if leader is None:
+            return []
+        responses = read_vote_responses(self._trace, leader, self._step)
+        return sorted_by_number([leader, *(voter for voter, granted in responses if granted)])
+
+    def first_to_time_out(self) -> NodeId | None:
+        return next((turn.node for turn in self._footage.list_turns() if times_out(turn)), None)
+
+    def count_copies(self) -> int:
+        leader = self.in_role("leader")
+        if leader is None:
+            return 0
+        index, term = (self._trace.int_value(leader, field, self._step) for field in ("last_index", "last_term"))
+        logs = self._trace.protocol_index(LogReplay)
+        return sum(logs.state_at(node, self._step).has_synced(index, term) for node in self._running)
+
+    def count_lost(self) -> int:
+        return sum(self._footage.first_step < lost.step <= self._step for lost in self._trace.losses)
+
+    def gossip_rate(self) -> int:
+        sent = sum(sent.kind == GOSSIP for turn in self._footage.list_turns() for sent in turn.sent)
+        return round(sent * SECOND / max(1, self.elapsed()))
+
+    def count_reached(self) -> int:
+        focus = Focus(RUMOUR, rumour=find_newest_rumour(self._trace, self._step))
+        return sum(focus.has_rumour(self._trace, node, self._step) is True for node in self._running)
+
+    def list_detectors(self) -> list[SubjectSnapshot]:
+        at_us = self._footage.time_of_step(self._step)
+        return list(filter(None, (read_detector(self._trace, n, self.peer, self._step, at_us) for n in self._running)))
+
+    def mean_limit(self) -> Duration | None:
+        limits_us = list(map(silence_limit_us, self.list_detectors()))
+        return Duration(sum(limits_us) // len(limits_us)) if limits_us else None
+
+    def first_suspected_silence(self) -> Duration | None:
+        verdicts = (verdict for turn in self._footage.list_turns() for verdict in reports_of(turn, VerdictChanged))
+        return next((Duration(v.silence_us) for v in verdicts if v.convicted and v.subject == self.peer), None)
+
+    def list_failed_checks(self) -> list[str]:
+        return [
+            display_check(check.check_name)
+            for step, check in list_violations(self._trace)
+            if self._footage.first_step < step <= self._step
+        ]
+
+
+class ValueType(NamedTuple):
+    """A value. `example` stands in for it while a talk's file is checked."""
+
+    example: Value
+    read: Callable[[Observation], Value | None]
+
+
+VALUES: Final = {
+    "elapsed": ValueType(Duration(SECOND), Observation.elapsed),
+    "node": ValueType("n1", Observation.last_node),
+    "lost": ValueType(1, Observation.count_lost),
+    "violations": ValueType(1, lambda run: len(run.list_failed_checks())),
+    "check": ValueType("name", lambda run: next(iter(run.list_failed_checks()), None)),
+    "leader": ValueType("n1", lambda run: run.in_role("leader")),
+    "follower": ValueType("n2", lambda run: run.in_role("followers")),
+    "first": ValueType("n1", Observation.first_to_time_out),
+    "term": ValueType(1, lambda run: run.highest("term")),
+    "commit": ValueType(1, lambda run: run.highest("commit")),
+    "votes": ValueType(1, lambda run: len(run.list_voters())),
+    "voters": ValueType("n1, n2 and n3", lambda run: join_words(run.list_voters()) or None),
+    "copies": ValueType(1, Observation.count_copies),
+    "reached": ValueType(1, Observation.count_reached),
+    "gossip_rate": ValueType(1, Observation.gossip_rate),
+    "suspecting": ValueType(1, lambda run: sum(map(is_suspected, run.list_detectors()))),
+    "silence": ValueType(Duration(SECOND), Observation.first_suspected_silence),
+    "limit": ValueType(Duration(SECOND), Observation.mean_limit),
+}
+
+
+def look_up(placeholder: str, steps: Mapping[str, Lookup]) -> Value | None:
+    """Return the value `NAME` or `ID.NAME`. In `steps`, the current step has the ID "" once it has run."""
+    step_id, _, name = placeholder.lower().rpartition(".")
+    if name not in VALUES:
+        raise UsageError(f"unknown value {name[:40]!r}{did_you_mean(name, VALUES)}; choose from {', '.join(VALUES)}")
+    if not step_id and step_id not in steps:
+        raise UsageError(
+            f"{{{name}}} is not known before the step runs; give an earlier step an id, and use {{ID.{name}}}"
+        )
+    if step_id not in steps:
+        raise UsageError(f"no earlier step in this part has the id {step_id[:40]!r}{did_you_mean(step_id, steps)}")
+    return steps[step_id](name)
+
+
+def fill(text: str, steps: Mapping[str, Lookup]) -> str:
+    """Replace the placeholders in `text`. Raise `UsageError` if one has no value."""
+
+    def replace(match: re.Match[str]) -> str:
+        value = look_up(match[1], steps)
+        if value is None:
+            raise UsageError(f"the run has no value for {match[0]}")
+        return str(value)
+
+    return PLACEHOLDER.sub(replace, text)

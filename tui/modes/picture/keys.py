@@ -1,0 +1,140 @@
+"""The keys that open the moving picture, and those that control a clip. Talks also use the scope "clip"."""
+
+from __future__ import annotations
+
+from tui.shell.action import Action
+from tui.shell.mode import Footer
+
+HELP_HEADING_BY_GROUP = {"picture": "Instant replay"}
+SCOPES = frozenset({"global", "tools", "present", "clip", "picture"})
+FOOTER = Footer(
+    (
+        {"play-clip": 0, "clip-back": 1, "clip-slower": 3, "clip-start": 4},
+        {"why-clip": 1, "next-clip": 2, "close-clip": 0},
+        {"help": 0, "quit": 2},
+    )
+)
+
+ACTIONS = (
+    Action(
+        name="instant-replay",
+        scope="lab",
+        keys=("m",),
+        key_label="m",
+        group="look",
+        label="Slow-mo",
+        description="Replay the selected or latest election, suspicion or rumor in slow motion. The lab keeps running.",
+        keywords="instant replay",
+    ),
+    Action(
+        name="moving-picture",
+        scope="lab",
+        keys=("M", "shift+m"),
+        key_label="M",
+        group="look",
+        label="Messages",
+        description="Maximize TOPOLOGY, which shows Raft's messages in flight. Press M again for the latest rumor, "
+        "or for the suspicion of the selected node.",
+        keywords="moving picture, animation",
+    ),
+    Action(
+        name="replay-selection",
+        scope="debugger",
+        keys=("m",),
+        key_label="m",
+        group="debugger",
+        label="Slow-mo",
+        description="Replay the selected row in slow motion, with its election, suspicion or rumor.",
+        keywords="instant replay",
+    ),
+    Action(
+        name="play-clip",
+        scope="clip",
+        keys=("space",),
+        key_label="space",
+        group="picture",
+        label="Pause",
+        description="Pause or play. At the end, play again.",
+    ),
+    Action(
+        name="clip-back",
+        scope="clip",
+        keys=("comma", "left"),
+        key_label=", .",
+        group="picture",
+        label="Step",
+        description="Step to the previous (comma) or next (period) message or event.",
+    ),
+    Action(
+        name="clip-on",
+        scope="clip",
+        keys=("full_stop", "right"),
+        key_label=".",
+        group="picture",
+        label="Step forward",
+        description="Step to the next message or event.",
+    ),
+    Action(
+        name="clip-slower",
+        scope="clip",
+        keys=("left_square_bracket", "minus"),
+        key_label="[ ]",
+        group="picture",
+        label="Speed",
+        description="Play slower or faster.",
+    ),
+    Action(
+        name="clip-faster",
+        scope="clip",
+        keys=("right_square_bracket", "plus", "equals_sign"),
+        key_label="]",
+        group="picture",
+        label="Faster",
+        description="Play faster.",
+    ),
+    Action(
+        name="clip-start",
+        scope="clip",
+        keys=("home",),
+        key_label="home",
+        group="picture",
+        label="Start",
+        description="Go to the start.",
+    ),
+    Action(
+        name="clip-end",
+        scope="clip",
+        keys=("end",),
+        key_label="end",
+        group="picture",
+        label="End",
+        description="Go to the end.",
+    ),
+    Action(
+        name="why-clip",
+        scope="clip",
+        keys=("W", "shift+w"),
+        key_label="W",
+        group="picture",
+        label="Why",
+        description="Explain the replayed event. Press esc to come back.",
+    ),
+    Action(
+        name="next-clip",
+        scope="picture",
+        keys=("m",),
+        key_label="m",
+        group="picture",
+        label="Next",
+        description="Replay the next event.",
+    ),
+    Action(
+        name="close-clip",
+        scope="picture",
+        keys=("escape",),
+        key_label="esc",
+        group="picture",
+        label="Back",
+        description="Leave the instant replay.",
+    ),
+)

@@ -1,0 +1,48 @@
+"""Registers the moving picture with the dashboard shell."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from tui.modes.lab.state import is_topology_maximized
+from tui.modes.picture import keys
+from tui.shell.controller import Context
+from tui.shell.mode import Footer, Mode, ModeHelp
+from tui.state import UiState
+
+if TYPE_CHECKING:
+    from tui.modes.picture.controller import PictureController
+
+
+class PictureMode(Mode["PictureController"]):
+    """Animates the lab's maximized TOPOLOGY pane, and shows instant replays on a screen of its own."""
+
+    name = "picture"
+    screens = {"picture": "tui.modes.picture.screen:PictureScreen"}
+    panes = {
+        "picture": "tui.modes.picture.panes.picture",
+        "picture_narrator": "tui.modes.picture.panes.narrator",
+        "picture_progress": "tui.modes.picture.panes.progress",
+        "picture_title": "tui.modes.picture.panes.title",
+    }
+    actions = keys.ACTIONS
+    topics = keys.HELP_HEADING_BY_GROUP
+
+    def create_controller(self, context: Context) -> PictureController:
+        from tui.modes.picture.controller import PictureController
+
+        return PictureController(context)
+
+    def needs_controller(self, ui: UiState) -> bool:
+        return is_topology_maximized(ui)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.SCOPES
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.FOOTER
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.picture.legend import LEGEND
+
+        return ModeHelp(LEGEND)

@@ -1,0 +1,1 @@
+"""Draws a frame: the nodes and messages, and beside them the logs and notes."""

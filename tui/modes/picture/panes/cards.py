@@ -1,0 +1,80 @@
+"""Renders a node of the moving picture as a *card* of up to three lines, or as a short label in a crowded picture."""
+
+from __future__ import annotations
+
+from cluster.causes.detector.state import is_suspected, silence_limit_us
+from cluster.causes.picture.focus import RAFT, RUMOUR
+from cluster.causes.picture.frames import Frame
+from cluster.causes.picture.node_states import PicturedNode
+from cluster.core.detect.events import SubjectSnapshot
+from tui.state import Row, Span
+from tui.widgets.drawing.node_glyphs import STATE_NAMES, node_glyph
+from tui.widgets.drawing.spans import draw_bar
+
+CARD_WIDTH = 9
+CARD_HEIGHT = 3
+_RESPONSES_NAMED_MAX = 2
+_STATE_BY_PROCESS = {"down": "dead", "paused": "paused", "starting": "starting", "unknown": "starting"}
+
+
+def render_label(frame: Frame, node: PicturedNode) -> Span:
+    """Return a node's glyph and name, in the style of its state."""
+    if node.process != "up" or frame.focus.protocol == RAFT:
+        state = _display_state(frame, node)
+        return node_glyph(state, ascii=False) + node.node, f"{state}+bold"
+    if frame.focus.protocol == RUMOUR:
+        if node.has_rumour is None:
+            return f"◌{node.node}", "dim"
+        return (f"◉{node.node}", "good+inverse") if node.has_rumour else (f"○{node.node}", "dim")
+    if node.detector is not None and is_suspected(node.detector):
+        return f"!{node.node}", "bad"
+    return (f"◉{node.node}", "title") if node.node == frame.focus.peer else (f"●{node.node}", "follower")
+
+
+def render_card(frame: Frame, node: PicturedNode, *, ascii: bool) -> list[Row]:
+    heading: Row = (render_label(frame, node),)
+    if node.role:
+        heading += ((f" T{node.term}", f"term.{node.term % 6}"),)
+    if node.process != "up":
+        return [heading, ((node.process, _STATE_BY_PROCESS[node.process]),)]
+    if frame.focus.protocol == RAFT:
+        state = _display_state(frame, node)
+        if node.timer_us is None:
+            return [heading, (("stale" if state == "stale" else STATE_NAMES[state], state),), _render_votes(node)]
+        return [heading, render_gauge(node.timer_us / frame.timer_max_us, state, ascii=ascii), _render_votes(node)]
+    if node.detector is not None:
+        style = "bad" if is_suspected(node.detector) else "warn"
+        gauge = render_gauge(node.detector.silence_us / silence_limit_us(node.detector), style, ascii=ascii)
+        return [heading, gauge, (("suspects", "bad") if style == "bad" else (format_phi(node.detector), "text"),)]
+    return (
+        [heading, (("peer", "dim"),)] if frame.focus.protocol != RUMOUR and node.node == frame.focus.peer else [heading]
+    )
+
+
+def render_gauge(share: float, style: str, width: int = CARD_WIDTH, *, ascii: bool) -> Row:
+    filled = draw_bar(share, width, ascii=ascii).rstrip()
+    return (filled, style), ("░" * (width - len(filled)), "line")
+
+
+def format_phi(detector: SubjectSnapshot) -> str:
+    """Return φ, or "" for a fixed timeout and before the first heartbeat."""
+    return "" if detector.decider == "timeout" or detector.phi_tenths < 0 else f"φ {detector.phi_tenths / 10:.1f}"
+
+
+def _display_state(frame: Frame, node: PicturedNode) -> str:
+    if node.process != "up":
+        return _STATE_BY_PROCESS[node.process]
+    if node.role == "leader" and any(other.role == "leader" and other.term > node.term for other in frame.nodes):
+        return "stale"
+    return "candidate" if node.role == "precandidate" else node.role
+
+
+def _render_votes(node: PicturedNode) -> Row:
+    if len(node.responses) > _RESPONSES_NAMED_MAX:
+        granted = sum(is_granted for _, is_granted in node.responses)
+        return (f"{granted} yes ", "good"), (f"{len(node.responses) - granted} no", "bad")
+    if node.responses:
+        return tuple((f"+{voter} ", "good") if granted else (f"-{voter} ", "bad") for voter, granted in node.responses)
+    if node.role in ("precandidate", "candidate"):
+        return (("pre-vote" if node.role == "precandidate" else "candidate", "candidate"),)
+    return ((f"voted {node.vote}", "dim"),) if node.vote not in ("", node.node) else ()

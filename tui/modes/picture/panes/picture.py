@@ -1,0 +1,59 @@
+"""The moving picture: the network on the left, the sidebar on the right, and a legend of what is in flight below."""
+
+from __future__ import annotations
+
+from itertools import zip_longest
+
+from cluster.causes.picture.focus import LABELS, RAFT, RUMOUR, SUSPICION
+from cluster.causes.picture.frames import Frame
+from cluster.core.types import NodeId
+from tui.modes.picture.panes.network import NetworkDrawing, label_style
+from tui.modes.picture.panes.sidebar import render_sidebar
+from tui.modes.picture.view import PictureView
+from tui.state import Line, Row, UiState
+from tui.widgets.drawing.spans import count, fit, width_of
+
+_SIDEBAR_WIDTH_MIN = 28
+_SIZE_MIN = (50, 5)
+_SYMBOLS = {
+    RAFT: (("█░", "follower", "election timer"), ("T2", "term.2", "term"), ("1┃", "commit", "committed")),
+    RUMOUR: (("◉", "good", "has the rumor"),),
+    SUSPICION: (("█░", "warn", "silence, up to the limit"),),
+}
+
+
+def rows(view: PictureView, ui: UiState, width: int, height: int) -> list[Row]:
+    return [] if view.frame is None else render_frame(view.frame, ui, width, height)
+
+
+def render_frame(frame: Frame, ui: UiState, width: int, height: int, selected: NodeId = "") -> list[Row]:
+    if width < _SIZE_MIN[0] or height < _SIZE_MIN[1]:
+        return fit([[(" too small for the moving picture", "dim")]], width, height, ascii=ui.ascii)
+    sidebar_width = max(_SIDEBAR_WIDTH_MIN, width * 3 // 10)
+    network_width = width - sidebar_width - 2
+    network = NetworkDrawing(frame, network_width, height - 1, ascii=ui.ascii, selected=selected)
+    sidebar = render_sidebar(frame, sidebar_width, height - 1, ascii=ui.ascii)[: height - 1]
+    body = [
+        (*left, (" " * (network_width - width_of(left)) + "│ ", "line"), *right)
+        for left, right in zip_longest(network.to_rows(), sidebar, fillvalue=())
+    ]
+    return fit([*body, _render_legend(frame, network, width)], width, height, ascii=ui.ascii)
+
+
+def _render_legend(frame: Frame, network: NetworkDrawing, width: int) -> Line:
+    """Explain the labels on screen as far as there is room, and say what is not drawn."""
+    missing = {
+        "message": frame.omitted_count + len(frame.flights) - len(network.drawn),
+        "node": len(network.hidden_nodes),
+    }
+    counts = ", ".join(count(number, noun) for noun, number in missing.items() if number)
+    notice = f"{counts} not drawn " if counts else ""
+    shown = {flight.label for flight, _, _ in network.drawn}
+    entries = [("✗", "bad", "lost")] if any(flight.lost for flight in frame.flights) else []
+    entries += [(label.text, label_style(label), label.meaning) for label in LABELS if label in shown]
+    line: Line = [(" ", "")]
+    for symbol, style, meaning in (*entries, *_SYMBOLS[frame.focus.protocol]):
+        entry = [(symbol, style), (f" {meaning}  ", "dim")]
+        if width_of([*line, *entry]) + len(notice) <= width:
+            line += entry
+    return [*line, (notice.rjust(width - width_of(line)), "dim")]

@@ -1,0 +1,80 @@
+"""The column beside the moving picture: the true time, a table of the nodes' state, and the latest notes."""
+
+from __future__ import annotations
+
+from cluster.causes.descriptions import format_seconds
+from cluster.causes.detector.state import is_suspected, silence_limit_us
+from cluster.causes.picture.focus import RAFT, RUMOUR
+from cluster.causes.picture.frames import Frame
+from cluster.causes.picture.node_states import PicturedNode
+from cluster.core.types import MS, SECOND
+from tui.modes.picture.panes.cards import format_phi, render_gauge
+from tui.state import Line, Row
+from tui.widgets.drawing.spans import merge_spans
+
+_NOTES_MIN = 3
+_LOG_COLUMN = 12
+
+
+def render_sidebar(frame: Frame, width: int, height: int, *, ascii: bool) -> list[Row]:
+    clock: Row = (("time ", "dim"), (format_seconds(frame.at_us), "title"))
+    if frame.began_us is not None:
+        clock += ((f"  +{(frame.at_us - frame.began_us) / MS:.1f} ms", "accent"),)
+    if frame.focus.protocol == RAFT:
+        table = _render_logs(frame, width)
+    elif frame.focus.protocol == RUMOUR:
+        table = _render_spread(frame, width, ascii=ascii)
+    else:
+        table = _render_silences(frame)
+    room = max(3, height - _NOTES_MIN - 2)
+    if len(table) > room:
+        table = [*table[: room - 1], ((f"and {len(table) - room + 1} more nodes", "dim"),)]
+    rows: list[Row] = [clock, *table, (("─" * width, "line"),)]
+    for note in frame.notes[-max(1, height - len(rows)) :]:
+        when = f"{note.at_us / SECOND:.2f}" if frame.began_us is None else f"+{(note.at_us - frame.began_us) // MS}"
+        rows.append(((f"{when:>5} ", "dim"), (note.text, "bad" if note.is_trouble else "text")))
+    return rows
+
+
+def _render_logs(frame: Frame, width: int) -> list[Row]:
+    """Return each node's timer and the terms of its newest entries, aligned by index."""
+    count = max(1, (width - _LOG_COLUMN) // 2)
+    first = max(1, max(node.log.last_index for node in frame.nodes) - count + 1)
+    rows: list[Row] = [((f"{'timer ':>{_LOG_COLUMN}}log from #{first}", "axis"),)]
+    for node in frame.nodes:
+        timer = "" if node.timer_us is None else f"{node.timer_us // MS} ms"
+        rows.append(((f"{node.node:<4}", "title"), (f"{timer:>7} ", "text"), *_render_log(node, first)))
+    return rows
+
+
+def _render_log(node: PicturedNode, first: int) -> Line:
+    if not node.role:
+        return [("unknown", "dim")]
+    if node.log.last_index < first:
+        return [(f"ends at #{node.log.last_index}" if node.log.last_index else "empty", "dim")]
+    cells = []
+    for index in range(first, node.log.last_index + 1):
+        term = node.log.term_at(index) or 0
+        style = f"term.{term % 6}{'+inverse' if index <= node.commit else ''}"
+        cells += [(str(term % 10) if term else "?", style), ("┃", "commit") if index == node.commit else (" ", style)]
+    return merge_spans(cells)
+
+
+def _render_spread(frame: Frame, width: int, *, ascii: bool) -> list[Row]:
+    if frame.focus.rumour is None:
+        return [(("no rumor yet", "dim"),)]
+    reached = sum(node.has_rumour is True for node in frame.nodes)
+    return [
+        (("rumor ", "dim"), (frame.focus.rumour.text, "text")),
+        ((f"{reached} of {len(frame.nodes)}", "title"), (" nodes have it", "dim")),
+        render_gauge(reached / len(frame.nodes), "good", width, ascii=ascii),
+    ]
+
+
+def _render_silences(frame: Frame) -> list[Row]:
+    rows: list[Row] = [((f"{frame.focus.peer} is silent for / limit", "axis"),)]
+    for node in frame.nodes:
+        if (detector := node.detector) is not None:
+            reading = f"{detector.silence_us // MS:>5} /{silence_limit_us(detector) // MS:>5} ms {format_phi(detector)}"
+            rows.append(((f"at {node.node:<3}", "title"), (reading, "bad" if is_suspected(detector) else "text")))
+    return rows

@@ -1,0 +1,14 @@
+"""The title row of an instant replay."""
+
+from __future__ import annotations
+
+from tui.modes.picture.view import PictureView
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit
+
+
+def rows(view: PictureView, ui: UiState, width: int, height: int) -> list[Row]:
+    title = [(" ╱╱ ", "accent"), ("faultline", "title"), (" │ ", "line"), ("INSTANT REPLAY", "badge")]
+    if ui.has_lab and ui.mode == "LIVE":
+        title.append((" the lab is not affected", "dim"))
+    return fit([title], width, height, ascii=ui.ascii)

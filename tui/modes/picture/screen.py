@@ -1,0 +1,20 @@
+"""The instant replay screen."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+
+from tui.modes.picture.view import PictureView
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
+
+
+class PictureScreen(ModeScreen):
+    PANES = (Pane("picture", "TOPOLOGY"),)
+    VIEW = PictureView
+    TITLE_BAR_ID = "picture_title"
+    SUMMARY_BAR_ID = "picture_progress"
+    NARRATION_BAR_ID = "picture_narrator"
+
+    def body(self) -> ComposeResult:
+        yield self.framed("picture")

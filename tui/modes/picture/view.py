@@ -1,0 +1,19 @@
+"""The data that the instant replay screen shows."""
+
+from __future__ import annotations
+
+from cluster.causes.picture.frames import Frame
+from tui.state import ModeView
+
+
+class PictureView(ModeView, frozen=True, eq=False, kw_only=True):
+    """A frame and the state of its playback. `progress` goes from 0 to 1."""
+
+    frame: Frame | None = None
+    caption: str = ""
+    progress: float = 0.0
+    speed: float = 1.0
+    is_paused: bool = False
+
+    def urgent_parts(self) -> tuple[object, ...]:
+        return self.caption, self.is_paused

@@ -1,0 +1,45 @@
+"""Registers a talk with the dashboard shell."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tui.modes.demo.mode import DemoMode
+from tui.modes.picture.legend import LEGEND
+from tui.modes.talk import keys
+from tui.modes.talk.controller import Presentation, TalkController
+from tui.shell.controller import Context
+from tui.shell.mode import Footer, Mode, ModeHelp
+from tui.state import UiState
+
+
+class TalkMode(Mode[TalkController]):
+    """Takes the place of the demo mode, whose keys it shares. Only `demo --talk` imports it."""
+
+    name = DemoMode.name
+    screens = {"talk": "tui.modes.talk.screen:TalkScreen"}
+    for_audience = True
+    panes = {
+        "talk_caption": "tui.modes.talk.panes.caption",
+        "talk_progress": "tui.modes.talk.panes.progress",
+        "talk_stage": "tui.modes.talk.panes.stage",
+        "talk_title": "tui.modes.talk.panes.title",
+    }
+    stylesheet = Path(__file__).with_name("styles.tcss")
+    actions = keys.ACTIONS
+    topics = keys.HELP_HEADING_BY_GROUP
+
+    def __init__(self, presentation: Presentation) -> None:
+        self._presentation = presentation
+
+    def create_controller(self, context: Context) -> TalkController:
+        return TalkController(context, self._presentation)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return keys.SCOPES
+
+    def footer(self, ui: UiState) -> Footer:
+        return keys.FOOTER if ui.has_lab else keys.FOOTER._replace(hidden=("leave-script", "recorded"))
+
+    def help(self, ui: UiState) -> ModeHelp:
+        return ModeHelp(LEGEND)

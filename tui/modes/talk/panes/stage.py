@@ -1,0 +1,46 @@
+"""The main pane of a talk: the moving picture, one of the lab's panes, or the list of parts."""
+
+from __future__ import annotations
+
+from tui.modes.lab.panes import events
+from tui.modes.lab.panes.detector import chart
+from tui.modes.lab.panes.gossip import rumour_rounds
+from tui.modes.lab.panes.live import nodes
+from tui.modes.lab.panes.raft import logs
+from tui.modes.lab.state import LabState
+from tui.modes.picture.panes import picture
+from tui.modes.talk.view import TalkView
+from tui.shell.privacy import redact_view
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit, window_around
+
+LAB_PANES = {
+    "nodes": nodes.rows,
+    "logs": logs.rows,
+    "spread": rumour_rounds.rows,
+    "phi": chart.rows,
+    "events": events.rows,
+}
+
+
+def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
+    scene = view.scene
+    if scene is None or view.agenda_cursor >= 0:
+        return fit(_render_parts(view, height), width, height, ascii=ui.ascii)
+    if scene.step.view not in LAB_PANES:
+        return picture.rows(view.picture, ui, width, height)
+    peer = scene.focus.peer
+    observer = next((name for name, node in scene.cluster.nodes.items() if name != peer and node.process == "up"), "")
+    lab_ui = UiState(ascii=ui.ascii, colour=ui.colour, presenting=True)
+    lab_ui = lab_ui.with_mode_fields(LabState, selected_node=peer, observer_node=observer)
+    return LAB_PANES[scene.step.view](redact_view(scene.cluster), lab_ui, width, height)
+
+
+def _render_parts(view: TalkView, height: int) -> list[Row]:
+    starts = view.talk.part_starts
+    selected = view.part_number if view.agenda_cursor < 0 else view.agenda_cursor
+    lines: list[Row] = [()] * max(0, (height - len(starts)) // 2)
+    for number in window_around(len(starts), selected, height):
+        marker, style = ("▸", "title") if number == selected else (" ", "dim")
+        lines.append(((f"    {marker} ", "accent"), (f"{number + 1}. {view.talk.part_title(starts[number])}", style)))
+    return lines

@@ -1,0 +1,32 @@
+"""The talk screen: one stage, with a caption below it."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+
+from tui.modes.talk.panes.caption import render_status
+from tui.modes.talk.view import TalkView
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.shell.screen import ModeScreen
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit
+
+
+class TalkScreen(ModeScreen):
+    PANES = (Pane("talk_stage", ""),)
+    VIEW = TalkView
+    TITLE_BAR_ID = "talk_title"
+    SUMMARY_BAR_ID = "talk_progress"
+    NARRATION_BAR_ID = "talk_caption"
+
+    def body(self) -> ComposeResult:
+        yield self.framed("talk_stage")
+
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
+        assert isinstance(view, TalkView)
+        return ((view.talk.part_title(view.index), "title"),)
+
+    def status(self, view: View, ui: UiState, width: int) -> list[Row]:
+        assert isinstance(view, TalkView)
+        return fit([render_status(view)], width, 1, ascii=ui.ascii)
