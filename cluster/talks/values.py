@@ -21,7 +21,7 @@ from cluster.core.detect.events import SubjectSnapshot, VerdictChanged
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, NodeId, sorted_by_number
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.input_kinds import GOSSIP
+from cluster.telemetry.input_kinds import GOSSIP, START
 from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 
@@ -91,7 +91,15 @@ class Observation:
 
     def count_reached(self) -> int:
         focus = Focus(RUMOUR, rumour=find_newest_rumour(self._trace, self._step))
-        return sum(focus.has_rumour(self._trace, node, self._step) is True for node in self._running)
+        has_rumour: dict[NodeId, bool] = {}
+        for turn in reversed(self._trace.turns_within(0, self._step)):
+            if turn.input_kind == START:
+                has_rumour.setdefault(turn.node, False)
+            elif turn.node not in has_rumour and focus.learns_rumour(turn):
+                has_rumour[turn.node] = True
+                if not turn.sender:
+                    break  # the rumor's origin
+        return sum(has_rumour.get(node, False) for node in self._running)
 
     def list_detectors(self) -> list[SubjectSnapshot]:
         at_us = self._footage.time_of_step(self._step)

@@ -25,6 +25,7 @@ FOLDER = Path(__file__).parent
 STOPS = ("stale-lock-holder", "election-storm")
 RECORDING = str(FOLDER / "drill.flt")
 PHI_RECORDING = str(FOLDER / "phi.flt")
+ELECTION_REPLAY = ("n", "n", "n", "m", "space", "end", *["comma"] * 8)
 SIZES = ((80, 24), (120, 36), (200, 50))
 
 
@@ -68,6 +69,8 @@ SCENES = (
     Scene("gossip-lag", 4.0, ("3", "tab", "tab"), ((80, 24),)),
     Scene("gossip-bands", 4.0, ("3", "tab", "tab", "tab"), ((80, 24),)),
     Scene("faults", 4.0, ("6",)),
+    Scene("picture-election", 0, ELECTION_REPLAY, debug=True),
+    Scene("picture-ascii", 0, ELECTION_REPLAY, SIZES[:1], debug=True, ascii=True),
     Scene("detector-pause", 9.0, ("7",), recording=PHI_RECORDING),
     Scene("phi-replay", 16.0, ("7", "down", "v"), SIZES[1:2], replay=True, recording=PHI_RECORDING),
     Scene("detector-tuning", 11.0, ("7", "s", "down"), SIZES[:1], recording=PHI_RECORDING),

@@ -156,8 +156,8 @@ class Animation(NamedTuple):
 
 ANIMATION = Animation(
     "live",
-    ("live", "-n", "5", "--rate", "80"),
+    ("live", "-n", "5"),
     MEDIUM,
-    (TypedKeys(1.5, ":partition leader,followers.1 | rest"), TypedKeys(4.8, "\r"), TypedKeys(9.5, "H")),
-    13.0,
+    (TypedKeys(2.0, "p"), TypedKeys(3.0, "\r"), TypedKeys(6.0, "m")),
+    26.0,
 )

@@ -9,6 +9,7 @@ and "time" keys move through the message timeline of `debug --live` (measured wi
 from __future__ import annotations
 
 import random
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -58,7 +59,9 @@ PARAMETERS: list[click.Parameter] = [
 SCREEN_NAMES_BY_KEY = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
 # A heading near the bottom of each screen. Once it is visible, most of the screen has been drawn.
 SCREEN_HEADINGS_BY_KEY = {"1": "METRICS", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
-_COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s"}
+_COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s", "frames_per_s": "frames/s"}
+PICTURE_LABEL = "1 moving picture"
+_PICTURE_TIME_ROW = 3
 SETTLE_S = 2.0
 # The range of the random delay between presses, so that they are not synchronized with frames.
 KEY_PAUSE_RANGE_S = (0.15, 0.45)
@@ -68,6 +71,8 @@ TARGET_READY_MS = 3_000.0  # median time from launch until all nodes and a leade
 TARGET_CPU_PERCENT_SMALL = 10.0
 TARGET_CPU_PERCENT_LARGE = 25.0
 TARGET_CPU_PERCENT_KEY_HELD = 15.0
+TARGET_CPU_PERCENT_PICTURE = 25.0
+TARGET_FRAME_MS = 50.0
 TARGET_KEY_P50_MS = 60.0
 TARGET_KEY_P99_MS = 150.0
 SMALL_CLUSTER_NODES_MAX = 5
@@ -93,6 +98,9 @@ def measure(
         keys = _measure_keys(progress, pilot, nodes, presses)
         if keys:
             cpu["keys"] = cpu_percent_by_role(before, processes.read_cpu_usage())
+        if nodes <= SMALL_CLUSTER_NODES_MAX:
+            progress("moving picture")
+            cpu[PICTURE_LABEL] = _measure_picture(pilot, processes, for_us / SECOND)
     finally:
         pilot.quit()
     if nodes <= SMALL_CLUSTER_NODES_MAX:
@@ -132,6 +140,24 @@ def _measure_cpu(
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
         results[f"{digit} {name}"] = {**cpu_percent_by_role(before, after), "kB_per_s": round(written, 1)}
     return {name: results[name] for name in sorted(results)}
+
+
+def _measure_picture(pilot: Pilot, processes: DashboardProcesses, duration_s: float) -> dict[str, float]:
+    """Measure the moving picture's CPU use, and count its frames by the different times that it shows."""
+    times: set[str] = set()
+
+    def note_time(screen: Screen) -> bool:
+        times.update(re.findall(r"time ([\d.]+) s", screen.row(_PICTURE_TIME_ROW)))
+        return False
+
+    if pilot.time_key_press("M", lambda screen: note_time(screen) or bool(times)) is None:
+        raise EnvironmentFailed(f"the moving picture did not appear within {EFFECT_TIMEOUT_S:g} s")
+    pilot.terminal.read_for(SETTLE_S)
+    times.clear()
+    before = processes.read_cpu_usage()
+    pilot.terminal.until(note_time, duration_s)
+    after = processes.read_cpu_usage()
+    return {**cpu_percent_by_role(before, after), "frames_per_s": round((len(times) - 1) / duration_s, 1)}
 
 
 def _shows_screen(screen_key: str) -> ScreenCondition:
@@ -225,7 +251,7 @@ def _format_tables(
     yield "Startup time, ms"
     yield from table(heading, [_format_row(name.removesuffix("_ms"), each) for name, each in startup.items()])
     yield "CPU, % of a core"
-    columns = (*ROLES, "bench", "others", "kB_per_s")
+    columns = (*ROLES, "bench", "others", "kB_per_s", "frames_per_s")
     yield from table(
         ("screen", *(_COLUMN_LABELS.get(column, column) for column in columns)),
         [(name, *(_format_optional(by_role.get(column)) for column in columns)) for name, by_role in cpu.items()],
@@ -259,11 +285,15 @@ def _build_targets(
         yield Target("median time until a leader is shown", TARGET_LEADER_MS, startup["leader_ms"].p50, "ms")
     yield Target("median time until all nodes and a leader are shown", TARGET_READY_MS, startup["ready_ms"].p50, "ms")
     limit = TARGET_CPU_PERCENT_SMALL if few else TARGET_CPU_PERCENT_LARGE
+    own_limits = {KEY_HELD_LABEL: TARGET_CPU_PERCENT_KEY_HELD, PICTURE_LABEL: TARGET_CPU_PERCENT_PICTURE}
+    if PICTURE_LABEL in cpu:
+        frame_ms = 1_000 / max(1.0, cpu[PICTURE_LABEL]["frames_per_s"])
+        yield Target("mean time between frames of the moving picture", TARGET_FRAME_MS, frame_ms, "ms")
     for screen, by_role in cpu.items():
         if screen != "keys":
             yield Target(
                 f"dashboard CPU usage on screen {screen}",
-                TARGET_CPU_PERCENT_KEY_HELD if screen == KEY_HELD_LABEL else limit,
+                own_limits.get(screen, limit),
                 by_role["front"],
                 "%",
             )

@@ -1,0 +1,75 @@
+"""Reading a talk's file."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.errors import UsageError
+from cluster.talks.loading import SHIPPED_TALKS, load_talk
+from cluster.talks.recorded import recording_path
+
+FIRST = 'title = "T"\n[[step]]\nid = "a"\ncaption = "{leader} führt"\n'
+
+
+def load(tmp_path, text, encoding="utf-8"):
+    (tmp_path / "t.toml").write_text(text, encoding=encoding)
+    return load_talk(str(tmp_path / "t.toml"))
+
+
+@pytest.mark.parametrize("name", SHIPPED_TALKS)
+def test_every_shipped_caption_has_an_expectation(name):
+    assert all(step.expect for step in load_talk(name.upper()).steps)
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ('untill = "2s"', r"untill: unknown key \(did you mean 'until'"),
+        ('do = "crash n1"', "do: expected an array of strings"),
+        ('do = ["crsh n1"]', "do 'crsh n1': .*crash"),
+        ('do = ["crash n9"]', "do 'crash n9': .*n9"),
+        ('prepare = ["freeze"]', "prepare 'freeze': a talk freezes"),
+        ('do = ["crash {leader}"]', "do .* is not known before the step runs"),
+        ('do = ["crash {b.leader}"]', "do .*no earlier step in this part has the id 'b'"),
+        ('part = "P"\nquestion = "{a.leader}?"', "question: no earlier step in this part"),
+        ('until = "role king"', "until 'role king': .*king"),
+        ('until = "no role"', "until 'no role': a step cannot stop at the absence"),
+        ('expect = ["no crash of n7"]', "expect .*the lab has no node 'n7'"),
+        ('expect = ["{vote} = 3"]', "expect .*unknown value 'vote'.*votes"),
+        ('expect = ["{elapsed} < 3"]', "expect .*cannot compare a duration with a whole number"),
+        ('expect = ["{leader} < n3"]', "expect .*names have no order"),
+        ('question = "{a.leader?"', "question: a brace has no partner"),
+        (f'question = "{"x" * 281}"', "question: 281 characters exceed the limit of 280"),
+        ('view = "rafts"', "view: expected one of .*did you mean 'raft'"),
+        ('peer = "n6"', "peer: the lab has no node 'n6'"),
+        ('id = "A"', "id: expected a word that no other step"),
+    ],
+)
+def test_error_is_one_line_with_the_step_and_the_cause(tmp_path, line, message):
+    with pytest.raises(UsageError, match=rf"\A.*t\.toml: step 2: {message}.*\Z"):
+        load(tmp_path, f'{FIRST}[[step]]\ncaption = "c"\n{line}\n')
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("title = ", r"t\.toml:1: "),
+        ('title = "T"\nstep = []', "at least one"),
+        (f"nodes = 1000000000\n{FIRST}", "1 to 100 nodes"),
+        (f"set = {{ fanout = 0 }}\n{FIRST}", "invalid fanout"),
+    ],
+)
+def test_error_outside_the_steps_names_its_cause(tmp_path, text, message):
+    with pytest.raises(UsageError, match=message):
+        load(tmp_path, text)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_encoding_and_line_ends_do_not_matter(tmp_path, encoding):
+    assert load(tmp_path, FIRST.replace("\n", "\r\n"), encoding) == load(tmp_path, FIRST)
+
+
+def test_recording_survives_a_new_caption_but_not_a_new_command(tmp_path):
+    path = recording_path(load(tmp_path, FIRST), tmp_path)
+    assert recording_path(load(tmp_path, FIRST.replace("führt", "leads")), tmp_path) == path
+    assert recording_path(load(tmp_path, FIRST + 'do = ["crash n1"]'), tmp_path) != path

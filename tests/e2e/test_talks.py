@@ -1,0 +1,122 @@
+"""The moving picture, instant replay and talks, on real labs."""
+
+from __future__ import annotations
+
+import os
+import re
+import signal
+from contextlib import closing
+
+import pytest
+
+from cluster.talks.loading import SHIPPED_TALKS, load_talk
+from tests.e2e.terminal import Terminal
+from tui.cli.incident.talk import rehearse_talk
+
+pytestmark = [pytest.mark.terminal, pytest.mark.exhaustive]
+
+TALK = """
+title = "Failover [b]"
+nodes = 3
+[[step]]
+id = "old"
+caption = "{leader} leads."
+[[step]]
+question = "Who follows {old.leader}?"
+do = ["crash leader"]
+until = "role leader"
+expect = ["{votes} = 2"]
+caption = "{leader} replaces {old.leader}."
+[[step]]
+do = ["heal"]
+until = "{copies} = 3"
+view = "logs"
+caption = "All {copies} logs match."
+"""
+
+
+@pytest.fixture
+def terminal(runtime):
+    with closing(Terminal(runtime, 120, 36)) as opened:
+        yield opened
+
+
+def test_election_is_shown_live_in_an_instant_replay_and_from_the_recording(terminal, runtime):
+    recording = str(runtime / "run.flt")
+    terminal.start("live", "--profile", "lan", "--messages", "--record", recording)
+    terminal.until("★", "METRICS")
+    terminal.press("M")
+    terminal.until("hb[→↓↑]|←hb", r"n\d +\d+ ms")
+    terminal.type_line(":isolate leader")
+    terminal.until(r"(?s)isolate n\d.*n\d leads term")
+    terminal.press("m")
+    winner = re.search(r"why (n\d) became", terminal.until(r"Replaying why n\d became leader"))[1]
+    terminal.press("Space", "End")
+    terminal.until("‖ end", f"votes for {winner}", f"{winner} leads term")
+    terminal.press("W")
+    terminal.until("WHY", "Press esc to go back")
+    terminal.press("Escape")
+    terminal.until("INSTANT REPLAY")
+    terminal.press("Home", ".")
+    terminal.until("‖ paused", gone=f"{winner} leads term")
+    terminal.press("Escape")
+    terminal.until("LIVE", "election timer")
+    terminal.press("M", "M")
+    terminal.until("n1 is silent for")
+    terminal.press("q", "q")
+    assert "over 0" in terminal.wait_for_exit()
+
+    terminal.start("replay", recording)
+    terminal.until("REPLAY")
+    terminal.press("M", "S-Right")
+    terminal.until(r"time 1\.0000 s")
+    terminal.press("End", "m")
+    terminal.until(r"Replaying why n\d became leader", "slow motion")
+
+
+def test_speaker_leaves_the_script_returns_and_switches_to_the_recording(terminal, runtime):
+    (runtime / "talk.toml").write_text(TALK)
+    arguments = ("demo", "--talk", str(runtime / "talk.toml"), "--runs", str(runtime / "runs"))
+    terminal.start(*arguments, "--rehearse")
+    rehearsed = re.search(r"n\d replaces n\d", terminal.until("over 0", within_s=120))[0]
+    terminal.start(*arguments)
+    terminal.until(r"Failover \[b\]", r"n\d leads\.", within_s=60)
+    terminal.press("1")
+    terminal.until("0 Talk", "LIVE t")
+    terminal.type_line(":crash follower")  # with the talk's own crash, this would leave no quorum
+    terminal.until("1 fault")
+    terminal.press("0", "n")
+    terminal.until(r"Who follows n\d", "Press n to find out", within_s=60)
+    terminal.press("n")
+    terminal.until(r"n\d replaces n\d", "LIVE step 2", within_s=60)
+    terminal.press("V")
+    terminal.until(rehearsed, "RECORDED step 2")
+    terminal.press("n")
+    terminal.until("All 3 logs match")
+    terminal.press("q", "q")
+    assert "over 0" in terminal.wait_for_exit()
+
+    terminal.start(*arguments)
+    terminal.until(r"n\d leads\.", within_s=60)
+    terminal.press("n")
+    terminal.until("Press n to find out")
+    os.kill(terminal.supervisor(), signal.SIGKILL)
+    terminal.press("n")
+    terminal.until(rehearsed, "RECORDED step 2")
+
+
+def test_rehearsal_fails_on_a_false_claim_and_keeps_no_fallback(terminal, runtime):
+    (runtime / "talk.toml").write_text(TALK.replace("{votes} = 2", "{votes} = 3"))
+    arguments = ("demo", "--talk", str(runtime / "talk.toml"), "--runs", str(runtime / "runs"))
+    terminal.start(*arguments, "--rehearse")
+    text = terminal.until(r"over \d", within_s=120)
+    assert "step 2 failed: expect: '{votes} = 3' does not hold (votes: 2)" in text
+    assert "over 1" in text
+    assert "replaces" not in text
+    terminal.start(*arguments, "--recorded")
+    terminal.until("has no recording", "over 2")
+
+
+@pytest.mark.parametrize("name", SHIPPED_TALKS)
+def test_shipped_talk_passes_its_rehearsal(name, tmp_path):
+    assert rehearse_talk(load_talk(name), tmp_path) == 0

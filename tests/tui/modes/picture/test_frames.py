@@ -1,0 +1,203 @@
+"""Compares what the moving picture draws with a rerun that observes the simulated nodes directly."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from cluster.causes.picture import node_states
+from cluster.causes.picture.clip import Clip, Footage
+from cluster.causes.picture.episodes import clip_episode, find_newest_rumour
+from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Focus, Weight
+from cluster.causes.picture.frames import Film
+from cluster.causes.trace import RunTrace
+from cluster.core.gossip.messages import GossipMessage
+from cluster.core.raft import messages as raft
+from cluster.core.types import MS
+from cluster.sim.setup import Setup
+from tests.cluster.causes.ground_truth import GroundTruth
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
+from tui.modes.picture.panes.network import NetworkDrawing
+from tui.modes.picture.panes.picture import render_frame
+from tui.state import UiState
+from tui.widgets.drawing.spans import width_of
+
+SCHEDULE = (
+    "at 0.5 loss all 20% for 400ms",
+    "at 0.6 rumor x",
+    "at 1 pause leader for 600ms",
+    "at 1.1 latency n2 40ms for 500ms",
+    "at 1.8 crash leader for 700ms",
+    "at 2 isolate n1,n2 for 600ms",
+)
+STORMY = Setup(seed=9, nodes=5, clients=1, steps=4_500, uniform_environment=True, fault_kinds=(), schedule=SCHEDULE)
+LARGE = replace(STORMY, nodes=9, clients=0, schedule=("at 0.4 rumor x", "at 0.41 partition n1-n4 | rest"), steps=1_500)
+SIZES = st.sampled_from([(58, 9), (78, 14), (118, 28), (198, 42)])
+
+
+@cache
+def observe(setup):
+    truth = GroundTruth(setup)
+    trace = traced_run(setup)[0]
+    return Footage(trace, tuple(sorted(trace.nodes)), truth.times.__getitem__, 0, len(truth.times) - 1), truth
+
+
+@st.composite
+def frames(draw, protocols=(RAFT, RAFT, RUMOUR, SUSPICION)):
+    run, truth = observe(draw(st.sampled_from([PARTITIONED, STORMY, LARGE])))
+    rng = draw(st.randoms(use_true_random=True))
+    first = rng.randrange(run.last_step - 400)
+    footage = run._replace(first_step=first, last_step=first + rng.randint(1, 400))
+    focus = Focus(rng.choice(protocols), rng.choice(run.nodes), find_newest_rumour(run.trace, run.last_step))
+    clip = Clip(footage, focus, is_slow_motion=draw(st.booleans()))
+    screen_s = rng.uniform(clip.screen_time(first), clip.screen_time(footage.last_step))
+    return clip, Film(clip).frame_at(screen_s), truth
+
+
+def lines_of(rows):
+    return ["".join(text for text, _ in row) for row in rows]
+
+
+def expected_labels(payload):
+    match payload:
+        case raft.RequestVote():
+            return {"pre?" if payload.pre else "vote?"}
+        case raft.RequestVoteResponse():
+            return {("ok" if payload.pre else "yes") if payload.granted else "no"}
+        case raft.AppendEntries():
+            return {"entry" if payload.entries else "hb"}
+        case raft.AppendEntriesResponse():
+            return {"ack", "re"} if payload.accepted else {"nack"}
+        case raft.InstallSnapshot() | raft.InstallSnapshotResponse():
+            return {"snap", "ack"}
+    return {"g", "hb", "rumor"}
+
+
+@settings(max_examples=300, deadline=None)
+@given(frames(), SIZES)
+def test_every_drawn_message_and_loss_really_happened(sample, size):
+    clip, frame, truth = sample
+    drawing = NetworkDrawing(frame, size[0] - 30, size[1] - 1, ascii=False)
+    lines = lines_of(drawing.to_rows())
+    assert len(re.findall("[←→↑↓✗]", "".join(lines))) == len(drawing.drawn)
+    for flight, (x, y), text in drawing.drawn:
+        real = truth.messages[flight.sent.number]
+        assert lines[y][x : x + len(text)] == text
+        assert text.strip("←→↑↓✗") in expected_labels(real.payload)
+        assert real.turn.step <= frame.step
+        (from_x, from_y), (to_x, to_y) = drawing.positions[real.sender], drawing.positions[real.receiver]
+        assert min(from_x, to_x) - 4 <= x + len(text) // 2 <= max(from_x, to_x) + 4
+        assert min(from_y, to_y) - 2 <= y <= max(from_y, to_y) + 2
+        directions = {"→": to_x > from_x, "←": to_x <= from_x, "↓": to_y > from_y, "↑": to_y < from_y}
+        assert all(is_true for arrow, is_true in directions.items() if arrow in text)
+        if "✗" in text:
+            assert real.received is None
+            assert real.lost_step <= frame.step
+        elif clip.is_slow_motion and real.received is not None and flight.label.weight is not Weight.BACKGROUND:
+            assert real.is_pending_after(frame.step)
+
+
+@settings(max_examples=200, deadline=None)
+@given(frames((RAFT,)), SIZES)
+def test_every_message_in_flight_is_drawn_or_counted(sample, size):
+    clip, frame, truth = sample
+    pending = {
+        real.id
+        for real in truth.messages.values()
+        if real.turn.step > clip.footage.first_step
+        and real.is_pending_after(frame.step)
+        and not isinstance(real.payload, GossipMessage)
+    }
+    on_screen = {flight.sent.number for flight in (*clip.flights, *clip.omitted) if flight.is_visible(frame.screen_s)}
+    assert pending <= on_screen
+    *picture, legend = lines_of(render_frame(frame, UiState(), *size))
+    left_out = re.search(r"(\d+) messages?(, .*)? not drawn", legend)
+    assert len(re.findall("[←→↑↓✗]", "".join(picture))) + (int(left_out[1]) if left_out else 0) == len(on_screen)
+
+
+@settings(max_examples=300, deadline=None)
+@given(frames((RAFT,)))
+def test_timers_terms_votes_and_logs_are_those_of_the_nodes(sample):
+    _, frame, truth = sample
+    assert truth.times[frame.step] <= frame.at_us <= truth.times[min(frame.step + 1, truth.steps)]
+    text = "\n".join(lines_of(render_frame(frame, UiState(), 198, 42)))
+    for node in frame.nodes:
+        turns = truth.turns_until(node.node, frame.step)
+        if not turns or node.process != "up":
+            assert node.timer_us is None
+            continue
+        real = turns[-1].after
+        assert f"{node.node} T{real.term}" in text
+        assert (node.role, node.vote, node.commit) == (real.role, real.vote or "", real.commit)
+        assert tuple(map(node.log.term_at, range(1, node.log.last_index + 1))) == real.terms
+        if real.role in ("precandidate", "candidate"):
+            assert dict(node.responses) == {voter: vote for voter, vote in real.votes.items() if voter != node.node}
+        timer = re.search(rf"│ {node.node} +(\d+) ms", text)
+        if real.role == "leader":
+            assert timer is None
+        elif truth.turns[node.node][-1].step > frame.step:
+            now_us = turns[-1].local_us + frame.at_us - turns[-1].at_us
+            assert int(timer[1]) == max(0, real.election_due_us - now_us) // MS
+
+
+@settings(max_examples=150, deadline=None)
+@given(frames((RUMOUR, SUSPICION)))
+def test_rumors_and_suspicions_are_those_of_the_nodes(sample):
+    _, frame, truth = sample
+    text = "\n".join(lines_of(render_frame(frame, UiState(), 198, 42)))
+    for node in (node.node for node in frame.nodes if node.process == "up"):
+        real = truth.turns_until(node, frame.step)[-1].gossip
+        if frame.focus.protocol == RUMOUR:
+            has_it = any("rumour" in str(endpoint.keys) for endpoint in real.endpoints.values())
+            assert (f"◉{node}" in text) == has_it
+        elif frame.focus.peer in real.monitors:
+            assert (f"!{node}" in text) == real.suspects(frame.focus.peer)
+
+
+@settings(max_examples=100, deadline=None)
+@given(frames(), st.integers(1, 200), st.integers(1, 45))
+def test_picture_fits_any_pane_in_ascii(sample, width, height):
+    rows = render_frame(sample[1], UiState(ascii=True), width, height)
+    assert len(rows) <= height
+    assert all(width_of(row) <= width for row in rows)
+    assert "".join(lines_of(rows)).isascii()
+
+
+def test_election_replay_runs_from_the_partition_to_the_first_commit():
+    run, _ = observe(PARTITIONED)
+    won = election_wins(run.trace)[1]
+    film = Film(clip_episode(run, won.step))
+    story = "; ".join(note.text for note in film.notes)
+    n = won.node
+    assert re.search(
+        rf"partition .*{n} times out; lost pre\? {n}>.*votes for {n}.*{n} leads term 2.*{n} commits", story
+    )
+    votes = [flight for flight in film.clip.flights if flight.label.weight is Weight.VOTE]
+    assert len(votes) >= 12
+    assert min(flight.arrived_s - flight.began_s for flight in votes) == pytest.approx(1.2)
+    lost = next(flight for flight in votes if flight.lost)
+    drawing = NetworkDrawing(film.frame_at(lost.ended_s), 80, 27, ascii=False)
+    x, text = next((x, text) for flight, (x, _), text in drawing.drawn if flight is lost)
+    assert text == "✗pre?"
+    assert x <= lines_of(drawing.to_rows())[0].index("┃") < x + len(text)
+
+
+def test_timer_follows_a_slowed_clock():
+    run, _ = observe(PARTITIONED)
+    slowed = RunTrace(run.trace.protocols)
+    for turn in run.trace.turns:  # as with `pace 1/10`
+        late_us = 9 * turn.at_us
+        changed = [replace(c, after=c.after + late_us) if c.field == "election_due_us" else c for c in turn.changed]
+        slowed.add(
+            replace(turn, at_us=10 * turn.at_us, changed=tuple(changed), clock_offset_us=turn.clock_offset_us - late_us)
+        )
+    won = election_wins(run.trace)[1]
+    for step in range(won.step - 100, won.step):
+        at_us = run.time_of_step(step)
+        expected = node_states.read_raft_state(run.trace, won.node, step, at_us).timer_us
+        assert node_states.read_raft_state(slowed, won.node, step, 10 * at_us).timer_us == expected
