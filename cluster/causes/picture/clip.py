@@ -94,7 +94,9 @@ class Clip:
         """Return the last step that is shown by a screen time, and the true time then."""
         index = max(0, bisect_right(self._screen_s, screen_s) - 1)
         at_us = self._times_us[index]
-        if self._screen_s[0] < screen_s < self._screen_s[-1]:
+        if not self.is_slow_motion:
+            at_us = max(at_us, round(screen_s * SECOND))
+        elif self._screen_s[0] < screen_s < self._screen_s[-1]:
             share = (screen_s - self._screen_s[index]) / (self._screen_s[index + 1] - self._screen_s[index])
             at_us += int(share * (self._times_us[index + 1] - at_us))
         return self.footage.first_step + index, at_us

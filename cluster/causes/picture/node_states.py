@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from itertools import chain
+from itertools import chain, takewhile
 
 import msgspec
 
 from cluster.causes.detector.state import advance_snapshot
+from cluster.causes.picture.notes import times_out
 from cluster.causes.raft.log_replay import EMPTY_LOG, LogReplay, LogState
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of, take_until_process_start
@@ -15,6 +16,7 @@ from cluster.core.raft.ready import RoleChanged, VoteResponseReceived
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.gossip_trace import DetectorUpdate
 from cluster.telemetry.input_kinds import TRACE_STARTED
+from cluster.telemetry.turns import Turn
 
 
 class PicturedNode(msgspec.Struct, frozen=True):
@@ -76,13 +78,15 @@ def read_vote_responses(trace: RunTrace, node: NodeId, step: int) -> tuple[tuple
     if role not in ("precandidate", "candidate", "leader") or changed is None or changed.input_kind == TRACE_STARTED:
         return ()
     turns = chain([changed], trace.turns_before(changed)) if role == "leader" else trace.turns_back_from(node, step)
-    responses = {}
-    for report in (report for turn in turns for report in reversed(turn.reports)):
-        if isinstance(report, RoleChanged) and report.role != "leader":
-            break  # the start of the campaign
-        if isinstance(report, VoteResponseReceived):
-            responses[report.voter] = report.granted
+    responses: dict[NodeId, bool] = {}
+    for turn in takewhile(lambda turn: not _starts_campaign(turn), turns):
+        for response in reports_of(turn, VoteResponseReceived):
+            responses.setdefault(response.voter, response.granted)
     return tuple(reversed(responses.items()))
+
+
+def _starts_campaign(turn: Turn) -> bool:
+    return times_out(turn) or any(report.role != "leader" for report in reports_of(turn, RoleChanged))
 
 
 def read_detector(trace: RunTrace, node: NodeId, peer: NodeId, step: int, at_us: Micros) -> SubjectSnapshot | None:

@@ -17,7 +17,7 @@ from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
-from cluster.telemetry.input_kinds import START, TRACE_STARTED
+from cluster.telemetry.input_kinds import PRE_VOTE, START, TRACE_STARTED
 from cluster.telemetry.turns import ExternalEvent, Turn
 
 _COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
@@ -53,12 +53,14 @@ def list_notes(clip: Clip) -> list[Note]:
 
 def times_out(turn: Turn) -> bool:
     """Return whether the node's election timer expired in a turn."""
+    if turn.change("election_due_us") and any(sent.kind == PRE_VOTE for sent in turn.sent):
+        return True  # a repeated pre-vote changes no role
     return any(report.cause is not None and report.cause.code in _TIMEOUTS for report in reports_of(turn, RoleChanged))
 
 
 def _describe_turn(turn: Turn, focus: Focus) -> Iterator[Note]:
     if focus.protocol == RAFT:
-        for text in _describe_raft_turn(turn) if turn.reports else ():
+        for text in _describe_raft_turn(turn) if turn.reports or turn.changed else ():
             yield Note(turn.step, turn.at_us, f"{turn.node} {text}")
     elif focus.protocol == RUMOUR:
         if focus.learns_rumour(turn):

@@ -45,8 +45,6 @@ def test_false_claim_is_caught(true, false, miss):
 
 def test_step_stops_where_the_comparison_becomes_true():
     run, truth = observe(STORMY)
-    learned = sorted(
-        next(turn.step for turn in turns if "rumour" in str(turn.gossip.endpoints)) for turns in truth.turns.values()
-    )
+    learned = sorted(next(turn.step for turn in turns if turn.gossip.has_rumour("x")) for turns in truth.turns.values())
     footage = run._replace(last_step=learned[-1] + 50)
     assert [Condition(f"{{reached}} >= {n}", {}).find_stop(footage, "n1") for n in range(1, 7)] == [*learned, None]

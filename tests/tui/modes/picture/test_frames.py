@@ -153,8 +153,7 @@ def test_rumors_and_suspicions_are_those_of_the_nodes(sample):
     for node in (node.node for node in frame.nodes if node.process == "up"):
         real = truth.turns_until(node, frame.step)[-1].gossip
         if frame.focus.protocol == RUMOUR:
-            has_it = any("rumour" in str(endpoint.keys) for endpoint in real.endpoints.values())
-            assert (f"◉{node}" in text) == has_it
+            assert (f"◉{node}" in text) == real.has_rumour("x")
         elif frame.focus.peer in real.monitors:
             assert (f"!{node}" in text) == real.suspects(frame.focus.peer)
 
