@@ -81,7 +81,8 @@ def read_vote_responses(trace: RunTrace, node: NodeId, step: int) -> tuple[tuple
     responses: dict[NodeId, bool] = {}
     for turn in takewhile(lambda turn: not _starts_campaign(turn), turns):
         for response in reports_of(turn, VoteResponseReceived):
-            responses.setdefault(response.voter, response.granted)
+            if response.term >= trace.int_value(node, "term", step):  # an outdated rejection is not counted
+                responses.setdefault(response.voter, response.granted)
     return tuple(reversed(responses.items()))
 
 

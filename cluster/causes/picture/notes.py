@@ -13,7 +13,6 @@ from cluster.causes.turn_queries import reports_of
 from cluster.commands.verbs import display_command
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import RoleChanged, VoteDecided
-from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
@@ -21,7 +20,6 @@ from cluster.telemetry.input_kinds import PRE_VOTE, START, TRACE_STARTED
 from cluster.telemetry.turns import ExternalEvent, Turn
 
 _COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
-_TIMEOUTS: Final = (RoleEvent.ELECTION_TIMEOUT, RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE)
 
 
 class Note(NamedTuple):
@@ -53,9 +51,11 @@ def list_notes(clip: Clip) -> list[Note]:
 
 def times_out(turn: Turn) -> bool:
     """Return whether the node's election timer expired in a turn."""
-    if turn.change("election_due_us") and any(sent.kind == PRE_VOTE for sent in turn.sent):
-        return True  # a repeated pre-vote changes no role
-    return any(report.cause is not None and report.cause.code in _TIMEOUTS for report in reports_of(turn, RoleChanged))
+    if turn.sender or not turn.change("election_due_us") or turn.input_kind in (START, TRACE_STARTED):
+        return False
+    # A node that repeats a pre-vote or an election reports no change of role.
+    is_campaign = any(report.role in ("precandidate", "candidate") for report in reports_of(turn, RoleChanged))
+    return is_campaign or bool(turn.change("term")) or any(sent.kind == PRE_VOTE for sent in turn.sent)
 
 
 def _describe_turn(turn: Turn, focus: Focus) -> Iterator[Note]:
@@ -76,6 +76,8 @@ def _describe_turn(turn: Turn, focus: Focus) -> Iterator[Note]:
 def _describe_raft_turn(turn: Turn) -> Iterator[str]:
     if times_out(turn):
         yield "times out"
+        if (term := turn.change("term")) is not None and not turn.change("role"):
+            yield f"starts term {term.after}"
     if (role := turn.change("role")) is not None and role.before == "leader":
         yield "steps down"
     for report in reports_of(turn, RoleChanged):

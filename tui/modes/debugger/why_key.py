@@ -18,8 +18,6 @@ TRACING_WAS_OFF = (
     "tracing was off, which is the default in a large or busy lab. It is on now: repeat the event, then press W"
 )
 OBSERVER_CANNOT_TRACE = "cannot explain: tracing is off; an operator can start it by pressing 4"
-# The fields of `UiState` that leaving a screen resets.
-_PLACE_FIELDS = ("screen", "pane", "zoom", "scroll", "follow", "filter")
 
 
 class WhyKey:
@@ -67,7 +65,7 @@ class WhyKey:
         origin = self._origin
         self.forget()
         if origin is not None:
-            self._store.set_ui_fields(**{name: getattr(origin, name) for name in _PLACE_FIELDS})
+            self._store.return_to(origin)
         return origin is not None
 
     def forget(self) -> None:

@@ -37,6 +37,9 @@ SCHEDULE = (
 )
 STORMY = Setup(seed=9, nodes=5, clients=1, steps=4_500, uniform_environment=True, fault_kinds=(), schedule=SCHEDULE)
 LARGE = replace(STORMY, nodes=9, clients=0, schedule=("at 0.4 rumor x", "at 0.41 partition n1-n4 | rest"), steps=1_500)
+NO_PRE_VOTE = replace(
+    PARTITIONED, schedule=("at 0.5 set pre_vote off", "at 0.6 crash n5 for 100ms", "at 0.6 isolate n5")
+)
 SIZES = st.sampled_from([(58, 9), (78, 14), (118, 28), (198, 42)])
 
 
@@ -49,7 +52,7 @@ def observe(setup):
 
 @st.composite
 def frames(draw, protocols=(RAFT, RAFT, RUMOUR, SUSPICION)):
-    run, truth = observe(draw(st.sampled_from([PARTITIONED, STORMY, LARGE])))
+    run, truth = observe(draw(st.sampled_from([PARTITIONED, STORMY, LARGE, NO_PRE_VOTE])))
     rng = draw(st.randoms(use_true_random=True))
     first = rng.randrange(run.last_step - 400)
     footage = run._replace(first_step=first, last_step=first + rng.randint(1, 400))
@@ -184,6 +187,15 @@ def test_election_replay_runs_from_the_partition_to_the_first_commit():
     x, text = next((x, text) for flight, (x, _), text in drawing.drawn if flight is lost)
     assert text == "✗pre?"
     assert x <= lines_of(drawing.to_rows())[0].index("┃") < x + len(text)
+
+
+@pytest.mark.parametrize("setup", [STORMY, NO_PRE_VOTE])
+def test_every_timeout_has_a_note(setup):
+    run, truth = observe(setup)
+    noted = [(note.step, note.text) for note in Film(Clip(run, Focus())).notes if "times out" in note.text]
+    expired = [turn for turns in truth.turns.values() for turn in turns if turn.timer_expired]
+    assert any(turn.before.role == turn.after.role for turn in expired)
+    assert noted == sorted((turn.step, f"{turn.node} times out") for turn in expired)
 
 
 def test_timer_follows_a_slowed_clock():

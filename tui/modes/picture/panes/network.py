@@ -44,6 +44,7 @@ class NetworkDrawing:
 
     def __init__(self, frame: Frame, width: int, height: int, *, ascii: bool, selected: NodeId = "") -> None:
         self._frame = frame
+        self._down_arrow = " ↓" if ascii else "↓"  # in ASCII it is a letter
         self._canvas = Canvas(width, height)
         self.positions, self._has_cards = _lay_out(frame.groups, width, height)
         self._walls = [left_edge(number, frame.sides, width) for number in range(1, len(frame.sides))]
@@ -107,7 +108,7 @@ class NetworkDrawing:
         end = self.positions[flight.sent.receiver]
         text = flight.label.text
         if abs(end[0] - start[0]) < 2 * abs(end[1] - start[1]):  # a cell is twice as high as it is wide
-            return f"{text}↓" if end[1] > start[1] else f"{text}↑"
+            return text + self._down_arrow if end[1] > start[1] else f"{text}↑"
         return f"{text}→" if end[0] > start[0] else f"←{text}"
 
     def _has_room(self, x: int, y: int, length: int) -> bool:
@@ -129,8 +130,12 @@ def _lay_out(groups: Sides, width: int, height: int) -> tuple[dict[NodeId, Point
         left = left_edge(number, groups, width) + 1
         room = left_edge(number + 1, groups, width) - left
         ring = place_on_ring(group, left, room, height)
-        margin = max(CARD_WIDTH // 2, room // 5 if len(groups) > 1 else room // 10)
-        with_cards |= _spread(ring, (left + margin, 1), (left + room - 2 - CARD_WIDTH // 2, height - 2))
+        shape = ring
+        if len(groups) > 1 and len(group) > 2:
+            # Turn the ring's tip away from the partition, so that no node is in the way of another's messages.
+            shape = {node: (-y if number else y, x) for node, (x, y) in place_on_ring(group, 0, 201, 201).items()}
+        margin = max(CARD_WIDTH // 2, room // 4 if number else room // 10)
+        with_cards |= _spread(shape, (left + margin, 1), (left + room - 2 - CARD_WIDTH // 2, height - 2))
         if _overlap(ring, _LABEL_WIDTH + 1, 1):
             ring = place_on_grid(group, 0, min(room, 5 * round((1.3 * len(group)) ** 0.5) + 2), height)
             ring = ring if not _overlap(ring, _LABEL_WIDTH, 1) else place_on_grid(group, 0, room, height)
