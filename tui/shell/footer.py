@@ -66,7 +66,7 @@ def _lay_out_keys(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[st
     """Lay out the current mode's keys. Return the row, and the columns of each action."""
     mode = modes.current(ui)
     footer = mode.footer(ui)
-    for added in (other.footer(ui) for other in modes.modes if not other.screens):
+    for added in (other.shared_footer(ui) for other in modes.modes):
         footer = footer._replace(groups=(*footer.groups, *added.groups), labels={**footer.labels, **added.labels})
     scopes = mode.scopes(ui)
     keys = []

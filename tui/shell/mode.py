@@ -124,8 +124,12 @@ class Mode(Generic[ControllerT_co]):
         return SHELL_SCOPES | {self.name}
 
     def footer(self, ui: UiState) -> Footer:
-        """Return the mode's footer. If the mode has no screens, its keys are appended to every other mode's footer."""
+        """Return the mode's footer."""
         return Footer((FOOTER_TAIL_PRIORITIES,))
+
+    def shared_footer(self, ui: UiState) -> Footer:
+        """Return the keys to append to every mode's footer. For a mode without screens, that is its own footer."""
+        return Footer(()) if self.screens else self.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
         """Return the legend and the other additions to the help screen."""

@@ -24,7 +24,6 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {
-        "talk": 0,
         "why-suspected": 1,
         "instant-replay": 3,
         "moving-picture": 6,
@@ -43,7 +42,7 @@ _DETECTOR_FOOTER_GROUPS = (
     {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
     {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
     {"next-observer": 6, "chart-span": 3, "why-suspected": 1},
-    {"talk": 0, "command": 8, **FOOTER_TAIL_PRIORITIES},
+    {"command": 8, **FOOTER_TAIL_PRIORITIES},
 )
 
 

@@ -41,5 +41,8 @@ class TalkMode(Mode[TalkController]):
     def footer(self, ui: UiState) -> Footer:
         return keys.FOOTER if ui.has_lab else keys.FOOTER._replace(hidden=("leave-script", "recorded"))
 
+    def shared_footer(self, ui: UiState) -> Footer:
+        return Footer(({"talk": 0},))
+
     def help(self, ui: UiState) -> ModeHelp:
         return ModeHelp(LEGEND)
