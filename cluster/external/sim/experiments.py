@@ -39,6 +39,19 @@ class _Rerun(NamedTuple):
     passes: bool
 
 
+class _Family:
+    """The search among similar changes. `batches` holds the untested ones, in batches that double in size."""
+
+    def __init__(self, changes: list[Change]) -> None:
+        self.batches = [changes[2**power // 2 : 2**power] for power in range((len(changes) - 1).bit_length() + 1)]
+        self.found: list[Cause] = []
+        self._found_max = _DECISIVE_MAX.get(changes[0].cause.kind, 1)
+
+    @property
+    def is_done(self) -> bool:
+        return not self.batches or len(self.found) >= self._found_max
+
+
 def diagnose(
     launcher: Launcher,
     outcome: ProgramOutcome,
@@ -77,33 +90,31 @@ class _Experiments:
         self._failed_us = next((each.at_us for each in reports if each.check_name == finding.check), sys.maxsize)
         self._runs_max = min(RUNS_MAX, _MESSAGES_MAX // max(1, outcome.messages, outcome.turns // 10))
         self._runs = 0
-        self._untested = 0
 
     def run(self) -> Diagnosis:
-        families = [
-            earlier
-            for family in self._changes.list_families()
-            if (earlier := [change for change in family if change.cause.at_us <= self._failed_us])
-        ]
-        found = []
+        candidates = (
+            [change for change in changes if change.cause.at_us <= self._failed_us]
+            for changes in self._changes.list_families()
+        )
+        families = [_Family(changes) for changes in sorted(candidates, key=len) if changes]
         if families and self._runs_max > 2 and self._rerun(()).has_failure:
-            # The small families go first, and leave the rest of their share of the budget to the large ones.
-            for index, family in enumerate(sorted(families, key=len)):
-                share = (self._runs_max - self._runs) // (len(families) - index)
-                found.append(self._search(family, self._runs + share))
-        else:
-            self._untested = sum(map(len, families))
-        empty = skip_experiments(self._finding)
-        return replace(empty, causes=_rank(found), runs=self._runs, runs_max=self._runs_max, untested=self._untested)
+            # Each family gets an equal share of the remaining budget, and then whatever the others have left.
+            for index, family in enumerate(families):
+                self._search(family, self._runs + (self._runs_max - self._runs) // (len(families) - index))
+            for family in families:
+                self._search(family, self._runs_max)
+        return replace(
+            skip_experiments(self._finding),
+            causes=_rank([family.found for family in families]),
+            runs=self._runs,
+            runs_max=self._runs_max,
+            untested=sum(len(batch) for family in families if not family.is_done for batch in family.batches),
+        )
 
-    def _search(self, family: list[Change], runs_max: int) -> list[Cause]:
-        """Test ever larger batches of changes. If the failure survives a batch, none of its changes is tried alone."""
-        batches = [family[2**power // 2 : 2**power] for power in range((len(family) - 1).bit_length() + 1)]
-        found: list[Cause] = []
-        while batches and len(found) < _DECISIVE_MAX.get(family[0].cause.kind, 1):
-            if self._runs + 1 + bool(family[0].control) > runs_max:
-                self._untested += sum(map(len, batches))
-                break
+    def _search(self, family: _Family, runs_max: int) -> None:
+        """Test the family's batches. If the failure survives a batch, none of its changes is tried alone."""
+        batches = family.batches
+        while not family.is_done and self._runs + bool(batches[0][0].control) < runs_max:
             batch = batches.pop(0)
             rerun = self._rerun(change.undo for change in batch)
             if rerun.has_failure:
@@ -112,8 +123,7 @@ class _Experiments:
             if middle := len(batch) // 2:
                 batches[:0] = [batch[:middle], batch[middle:]]
             elif rerun.passes and (change.control is None or self._rerun([change.control]).has_failure):
-                found.append(self._narrow(change, runs_max).cause)
-        return found
+                family.found.append(self._narrow(change, runs_max).cause)
 
     def _narrow(self, change: Change, runs_max: int) -> Change:
         """Bisect for the smallest variant of a decisive change that still passes."""
