@@ -77,7 +77,7 @@ class Condition:
         """Say what the run shows instead."""
         if self.pattern is not None:
             return f"'{self.pattern.text}' {'occurred' if self.is_negated else 'did not occur'}"
-        steps = {**self._earlier, "": Observation(footage, peer)}
+        steps: dict[str, Lookup] = {**self._earlier, "": Observation(footage, peer)}
         values = {name: look_up(name, steps) for name in PLACEHOLDER.findall(self.text) or ["elapsed"]}
         found = ", ".join(f"{name}: {'none' if value is None else str(value)}" for name, value in values.items())
         return f"'{self.text}' does not hold ({found})"

@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.clock.monotonic import now_us
 from cluster.commands import model, parse
 from cluster.commands.settings import format_setting
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -124,12 +125,16 @@ class LivePerformance(LabCommander):
 
     async def _require(self, line: str) -> CommandDone:
         """Run a command, and wait until it is in effect. Raise `UsageError` if it fails."""
+        command = parse(line)
+        sent_us = now_us()
         done = await self.execute(line)
         if not done.ok and done.outcome is not CommandOutcome.NEEDLESS:
             raise UsageError(f"{line}: {done.answer}")
-        if isinstance(parse(line), model.Reset):
+        if isinstance(command, model.Reset):
             await self.wait_until(self._has_settled, APPLY_TIMEOUT_S)
-        elif isinstance(parse(line), CHANGES_FAULTS):
+        elif isinstance(command, model.Rumour):
+            await self.wait_until(lambda: any(each.began_us >= sent_us for each in self.view.rumours), APPLY_TIMEOUT_S)
+        elif isinstance(command, CHANGES_FAULTS):
             await self.wait_until(self.are_faults_applied, APPLY_TIMEOUT_S)
         return done
 

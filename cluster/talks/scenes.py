@@ -9,11 +9,14 @@ from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.picture.clip import Footage
 from cluster.causes.picture.episodes import find_newest_rumour
 from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Focus
+from cluster.commands import model, parse
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
+from cluster.session.commander import CHANGES_FAULTS
 from cluster.talks.conditions import Condition
 from cluster.talks.talk import Step
 from cluster.talks.values import Lookup, Observation, fill
+from cluster.telemetry.input_kinds import COMMAND
 from cluster.telemetry.view import ClusterView
 
 # The commands that mark the start and the end of each take, and so let a recording be cut into the same takes.
@@ -79,8 +82,23 @@ class Take:
 
     def _cut(self, ended_us: Micros) -> Footage:
         run = self._run
-        first = run.step_at_host_time(self._began_us) if self._previous_stop is None else self._previous_stop
-        return Footage(run.trace, run.nodes, run.at_us, first, max(first, run.step_at_host_time(ended_us)))
+        first, began_us = self._find_start()
+        last = max(first, run.step_at_host_time(ended_us))
+        return Footage(run.trace, run.nodes, lambda step: max(began_us, run.at_us(step)), first, last)
+
+    def _find_start(self) -> tuple[int, Micros]:
+        """Return the step before the take, and the take's start time. A first fault or rumor is the exact start."""
+        run = self._run
+        if self._previous_stop is not None:
+            return self._previous_stop, run.at_us(self._previous_stop)
+        marked = run.step_at_host_time(self._began_us)
+        command = parse(self.commands[0]) if self.commands else None
+        effect = None
+        if isinstance(command, model.Rumour):
+            effect = next((turn.step for turn in run.trace.turns_after(marked) if turn.input_kind == COMMAND), None)
+        elif isinstance(command, CHANGES_FAULTS):
+            effect = next((event.step for event in run.trace.events if event.step > marked), None)
+        return (marked, run.to_trace_time(self._began_us)) if effect is None else (effect - 1, run.at_us(effect))
 
     def _choose_why_topic(self, protocol: str, observation: Observation) -> str:
         if observation("violations"):

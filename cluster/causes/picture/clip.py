@@ -25,6 +25,7 @@ from cluster.telemetry.turns import LostMessage, SentMessage, Turn
 LOSS_SHOWN_S: Final = 0.6
 REAL_TIME_FLIGHT_S: Final = 0.5
 _WAITING_S: Final = 5.0  # the screen time of a slow-motion clip, apart from its stretched flights
+_WAITING_SLOWDOWN_MAX: Final = 50.0
 _STRETCHED_MAX_S: Final = 22.0
 _STRETCHED_WEIGHTS: Final = (Weight.VOTE, Weight.DATA, Weight.HEARTBEAT)
 _BACKGROUND_NODES_MAX: Final = 9  # with more nodes, background messages are drawn only if they are lost
@@ -128,7 +129,8 @@ class Clip:
             if isinstance(message.outcome, Turn) and message.label.weight in weights:
                 arrivals.setdefault(message.outcome.step, []).append(message)
         times_us = self._times_us
-        seconds_per_us = max(1 / SECOND, _WAITING_S / max(1, times_us[-1] - times_us[0]))
+        slowdown = _WAITING_S * SECOND / max(1, times_us[-1] - times_us[0])
+        seconds_per_us = min(max(1.0, slowdown), _WAITING_SLOWDOWN_MAX) / SECOND
         self._screen_s = [0.0]
         for index in range(1, len(times_us)):
             screen_s = self._screen_s[-1] + (times_us[index] - times_us[index - 1]) * seconds_per_us

@@ -225,6 +225,12 @@ class BrowserConsole:
         else:
             self._reject(name)
 
+    def request_animation_frame(self) -> None:
+        self.request_frame()
+
+    def replace_renderer(self, pane: str, renderer: object) -> None:
+        raise NotImplementedError("a drill's console has no moving picture")
+
     def request_frame(self) -> None:
         self.on_change()
 

@@ -51,7 +51,9 @@ class NetworkDrawing:
         self.drawn: list[tuple[Flight, Point, str]] = []
         self.hidden_nodes: list[NodeId] = []
         for node in frame.nodes:
-            lines = render_card(frame, node, ascii=ascii) if self._has_cards else [(render_label(frame, node),)]
+            lines: list[Row] = (
+                render_card(frame, node, ascii=ascii) if self._has_cards else [(render_label(frame, node),)]
+            )
             self._draw_node(node.node, lines, is_selected=node.node == selected)
         for flight in sorted(frame.flights, key=lambda flight: (-flight.label.weight.value, flight.lost is None)):
             self._draw_label(flight)

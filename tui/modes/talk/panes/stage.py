@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.detector import chart
 from tui.modes.lab.panes.gossip import rumour_rounds
@@ -33,7 +35,8 @@ def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
     observer = next((name for name, node in scene.cluster.nodes.items() if name != peer and node.process == "up"), "")
     lab_ui = UiState(ascii=ui.ascii, colour=ui.colour, presenting=True)
     lab_ui = lab_ui.with_mode_fields(LabState, selected_node=peer, observer_node=observer)
-    return LAB_PANES[scene.step.view](redact_view(scene.cluster), lab_ui, width, height)
+    cluster = replace(redact_view(scene.cluster), rumours=scene.cluster.rumours[-1:])
+    return LAB_PANES[scene.step.view](cluster, lab_ui, width, height)
 
 
 def _render_parts(view: TalkView, height: int) -> list[Row]:
