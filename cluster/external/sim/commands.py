@@ -20,10 +20,12 @@ from cluster.external.lab.checkers import UserNodeCheckers
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.maelstrom.control import Response, RunCommand
 from cluster.external.maelstrom.engine import Engine
+from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.outbox import Clock
 from cluster.external.sim.machine import CRASH_AIMS, CrashAim
 from cluster.external.sim.nodes import SimulatedNodes
 from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.external.sim.strikes import Striker, shorten_fault
 from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
 from cluster.faults.plan import partition_sides
 from cluster.sim.rng import SeededRng
@@ -91,14 +93,18 @@ class CommandRunner:
         self._waiting_crashes: list[_WaitingCrash] = []
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
+        self.striker = Striker(setup, self._inject_strike, self._end_strike)
+        self._is_striking = False
         checkers.stats.write_listeners.append(self._record_write)
 
     def begin(self) -> None:
         self._began_us = self._clock.lab_us
+        self._is_striking = bool(self._setup.strike_kinds)
         self._next = next(self._executions, None)
 
     def stop(self) -> None:
         """Run no more lines, and heal all faults."""
+        self._is_striking = False
         self._next = None
         self._begin_due_crashes()
         self._set_waiting_crashes([])
@@ -112,6 +118,8 @@ class CommandRunner:
         due += map(self._find_crash_time_us, self._waiting_crashes)
         if self._next is not None:
             due.append(self._began_us + self._next.at_us)
+        if self._is_striking and (strike_us := self.striker.next_due_us) is not None:
+            due.append(self._began_us + strike_us)
         if (deadline_us := self._faults.next_deadline()) is not None:
             due.append(deadline_us)
         return min(due, default=None)
@@ -132,6 +140,13 @@ class CommandRunner:
                 result = classify_error(error)
             if result is not None and not execution.is_random:
                 self.results.add(execution.line_index, result)
+        if self._is_striking:
+            self.striker.advance(now_us - self._began_us)
+
+    def observe(self, message: Message) -> None:
+        """Let a message that is about to be sent trigger a strike."""
+        if self._is_striking:
+            self.striker.observe(message, self._clock.lab_us - self._began_us)
 
     def handle_response(self, response: Response) -> None:
         """Record the result of a line that the engine has run."""
@@ -216,6 +231,19 @@ class CommandRunner:
         if isinstance(command, model.Power):
             self._nodes.lose_power(command)
         return CommandResult(CommandOutcome.DONE, f"#{fault.id} {display_command(fault.text)}", fault=fault.id)
+
+    def _inject_strike(self, line: ScriptLine) -> int:
+        try:
+            result = self._execute(_Execution(line.at_us, 0, line, is_random=True))
+        except UsageError:  # its target is down
+            return 0
+        return result.fault if result else 0
+
+    def _end_strike(self, fault_id: int) -> None:
+        if faults := [fault for fault in self._faults.active() if fault.id == fault_id]:
+            self._end_faults(faults, "expired")
+            index = fault_id - 1  # faults are numbered from 1, in the order in which they began
+            self.injected[index] = shorten_fault(self.injected[index], self._clock.lab_us - self._began_us)
 
     def _announce(self, fault: ActiveFault, changed_us: Micros = 0) -> None:
         self._events.emit(

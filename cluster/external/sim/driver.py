@@ -327,6 +327,7 @@ class _Run:
             self._handle_reports()
 
     def _choose_delay(self, message: Message) -> Micros | None:
+        self._commands.observe(message)
         link = (message.sender, message.dest)
         self._sent_this_step[link] += 1
         self._rngs["network"].restart(*link, *self._pins.apply(message, self.clock.lab_us, self._sent_this_step[link]))
@@ -425,7 +426,7 @@ class _Run:
         machines = self.nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
         return ProgramOutcome(
-            setup=self._setup,
+            setup=self._commands.striker.resolve_setup(),
             verdict=verdict_name(view, verdict.code),
             reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,

@@ -78,7 +78,7 @@ class SimulatedNodes:
         self._log_disk = log_disk
         lines = parse_lines(setup, setup.faults) + parse_lines(setup, setup.script)
         verbs = {executed_command(line.command).verb for line in lines}
-        self._can_crash = bool(verbs & {"crash", "power"})
+        self._can_crash = bool(verbs & {"crash", "power"}) or "crash" in setup.strike_kinds
         self.machines = {node: Machine(node, setup, data_dir / node, clock, "power" in verbs) for node in setup.nodes}
         self.is_starting = True
 

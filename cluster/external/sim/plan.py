@@ -41,6 +41,9 @@ _LATENCIES = (
     (50 * MS, "exponential"),
     (100 * MS, "exponential"),
 )
+_LOW_LATENCIES = _LATENCIES[1:5]
+_STRIKE_SHARE = 0.7  # of the seeds
+_KINDS_REPLACED_BY_STRIKES = ("partition", "latency")
 _FAULT_DURATIONS_MS = (500, 2_000, 5_000, 8_000)
 _FAULT_GAPS_MS = (300, 1_000, 3_000)
 _POWER_CYCLE_MS = 400
@@ -124,11 +127,37 @@ def _build_empty_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
 
 
 def choose_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
-    """Return the setup of one seed."""
+    """Return the setup of one seed. In most seeds, strikes replace the timed partitions and slow links."""
+    setup = choose_timed_setup(plan, seed)
+    rng = SeededRng(seed, "schedule")
+    if not _allows_strikes(plan) or not rng.chance(_STRIKE_SHARE):
+        return setup
+    # Strikes follow the clients' progress, so a busy and fast cluster gets the most of them.
+    if plan.rate is None:
+        setup = choose_timed_setup(replace(plan, rate=max(_RATES)), seed)
+    if plan.varies_latency:
+        setup = replace(setup, options=_choose_latency(plan.options, _LOW_LATENCIES, rng))
+    faults = _generate_faults(plan, SeededRng(seed, "faults"), omitted=_KINDS_REPLACED_BY_STRIKES)
+    return replace(setup, faults=tuple(faults), strike_kinds=plan.fault_kinds)
+
+
+def _allows_strikes(plan: SweepPlan) -> bool:
+    # Strikes leave no time without a fault, so a correct program could miss an availability target or an `expect`.
+    if plan.options.availability or plan.script:
+        return False
+    return len(plan.nodes) > 1 and any(kind in plan.fault_kinds for kind in _KINDS_REPLACED_BY_STRIKES)
+
+
+def _choose_latency(options: UserNodeOptions, choices: Sequence[tuple[Micros, str]], rng: SeededRng) -> UserNodeOptions:
+    latency_us, distribution = rng.choice(choices)
+    return replace(options, latency_us=latency_us, latency_distribution=distribution)
+
+
+def choose_timed_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
+    """Return a setup in which all faults begin at random times."""
     options = plan.options
     if plan.varies_latency:
-        latency_us, distribution = SeededRng(seed, "latency").choice(_LATENCIES)
-        options = replace(options, latency_us=latency_us, latency_distribution=distribution)
+        options = _choose_latency(options, _LATENCIES, SeededRng(seed, "latency"))
     return replace(
         _build_empty_setup(plan, seed),
         options=options,
@@ -154,13 +183,15 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
             yield PlannedOperation(at_us, rng.randrange(plan.clients), rng.randrange(1 << 30))
 
 
-def _generate_faults(plan: SweepPlan, rng: SeededRng) -> list[str]:
+def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -> list[str]:
     """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
     possible = [kind for kind in plan.fault_kinds if len(plan.nodes) > 1 or kind in ("pause", "crash", "power")]
     kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
     timed: list[tuple[int, str]] = []
     duration_ms = plan.duration_us // MS
     for kind in kinds or ([rng.choice(possible)] if possible else []):
+        if kind in omitted:
+            continue
         typical_ms = min(rng.choice(_FAULT_DURATIONS_MS), duration_ms // 2 + 1)
         gap_ms = rng.choice(_FAULT_GAPS_MS) * (1 if kind == "partition" else 3)
         sequence = _generate_commands(kind, plan.nodes, rng)

@@ -75,6 +75,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
+        strike_kinds: The kinds of fault that messages can trigger. An outcome's setup has these faults in `faults`.
         script: The lines of the user's script.
     """
 
@@ -88,6 +89,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()
     faults: tuple[str, ...] = ()
+    strike_kinds: tuple[str, ...] = ()
     script: tuple[str, ...] = ()
     overrides: tuple[MessageOverride, ...] = ()
     operations: tuple[PlannedOperation, ...] = ()

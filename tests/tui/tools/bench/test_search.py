@@ -3,6 +3,7 @@
 import pytest
 
 from tui.tools.bench.planted_bugs import load_bugs
+from tui.tools.bench.suites.search import SearchResult, build_report, measure
 
 
 @pytest.mark.parametrize("name", load_bugs())
@@ -11,3 +12,21 @@ def test_planted_bug_applies_to_its_example(name, tmp_path):
     source = bug.write_program(tmp_path).read_text()
     compile(source, name, "exec")
     assert all(new in source for _, new in bug.edits)
+
+
+def test_report_counts_unfinished_searches_and_lost_bugs():
+    report = build_report(
+        {
+            "gained": {"timed": SearchResult(60, None), "default": SearchResult(2, 0)},
+            "faster": {"timed": SearchResult(40, 9), "default": SearchResult(4, 1)},
+            "lost": {"timed": SearchResult(3, 0), "default": SearchResult(70, None)},
+        }
+    )
+    assert [(target.measured, target.is_met) for target in report.targets] == [(10, True), (1, False)]
+    assert report.lines[1].split() == ["gained", ">", "60.0", "2.0", "(seed", "0)"]
+
+
+@pytest.mark.exhaustive
+def test_default_schedule_finds_a_bug_that_timed_faults_miss():
+    report = measure(lambda _: None, ("coarse-epoch",), seeds=1, first_seed=0)
+    assert report.document["found"] == {"timed": 0, "default": 1}
