@@ -43,6 +43,7 @@ _LATENCIES = (
 )
 _LOW_LATENCIES = _LATENCIES[1:5]
 _STRIKE_SHARE = 0.7  # of the seeds
+_STRIKE_DURATION_MIN_US: Micros = 10 * SECOND
 _KINDS_REPLACED_BY_STRIKES = ("partition", "latency")
 _FAULT_DURATIONS_MS = (500, 2_000, 5_000, 8_000)
 _FAULT_GAPS_MS = (300, 1_000, 3_000)
@@ -144,6 +145,9 @@ def choose_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
 def _allows_strikes(plan: SweepPlan) -> bool:
     # Strikes leave no time without a fault, so a correct program could miss an availability target or an `expect`.
     if plan.options.availability or plan.script:
+        return False
+    # Strikes wait for acknowledged writes, so a short or quiet run could end without any fault.
+    if plan.duration_us < _STRIKE_DURATION_MIN_US or (plan.rate is not None and plan.rate < min(_RATES)):
         return False
     return len(plan.nodes) > 1 and any(kind in plan.fault_kinds for kind in _KINDS_REPLACED_BY_STRIKES)
 

@@ -18,7 +18,7 @@ from cluster.telemetry.specs import UserNodeOptions
 
 RAFT = Path(__file__).parents[4] / "cluster" / "examples" / "raft.py"
 NODES = ("n0", "n1", "n2")
-PLAN = build_plan(UserNodeOptions(command=()), NODES, 6, duration_us=SECOND)
+PLAN = build_plan(UserNodeOptions(command=()), NODES, 6, duration_us=10 * SECOND)
 
 
 def list_strikes(kinds, response="write_ok", seed=0):
@@ -57,6 +57,8 @@ def test_cluster_without_progress_gets_at_most_two_strikes(response):
     [
         {"options": replace(PLAN.options, availability=0.5)},
         {"script": ("at 0.5 heal",)},
+        {"duration_us": 9 * SECOND},
+        {"rate": 4},
         {"nodes": ("n0",)},
         {"fault_kinds": ("crash", "power")},
         {"fault_kinds": ()},
@@ -68,7 +70,7 @@ def test_plan_keeps_timed_faults_where_strikes_do_not_apply(changes):
 
 
 def test_seeds_with_strikes_keep_the_requested_rate_and_latency():
-    plan = replace(PLAN, rate=3, varies_latency=False)
+    plan = replace(PLAN, rate=7, varies_latency=False)
     setups = [choose_setup(plan, seed) for seed in range(10)]
     assert {setup.strike_kinds for setup in setups} == {(), plan.fault_kinds}
     for setup in setups:
@@ -78,9 +80,9 @@ def test_seeds_with_strikes_keep_the_requested_rate_and_latency():
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("seed", "kinds"), [(0, FAULT_KINDS), (5, PLAN.fault_kinds)])
 def test_recorded_strikes_repeat_the_run_of_a_correct_raft(seed, kinds):
-    setup = choose_setup(replace(PLAN, duration_us=7 * SECOND, fault_kinds=kinds), seed)
+    setup = choose_setup(replace(PLAN, fault_kinds=kinds), seed)
     with open_program([sys.executable, str(RAFT)]) as program:
-        outcome = run_program(program.launcher, replace(setup, faults=()))
+        outcome = run_program(program.launcher, replace(setup, faults=(), duration_us=7 * SECOND))
         assert (outcome.verdict, outcome.setup.strike_kinds) == ("pass", ())
         assert len(outcome.injected) >= 2
         assert run_program(program.launcher, outcome.setup) == outcome

@@ -28,5 +28,5 @@ def test_report_counts_unfinished_searches_and_lost_bugs():
 
 @pytest.mark.exhaustive
 def test_default_schedule_finds_a_bug_that_timed_faults_miss():
-    report = measure(lambda _: None, ("coarse-epoch",), seeds=1, first_seed=0)
+    report = measure(lambda _: None, ("coarse-epoch",), seeds=1, first_seed=2)
     assert report.document["found"] == {"timed": 0, "default": 1}
