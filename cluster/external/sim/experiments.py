@@ -175,6 +175,6 @@ def _rank(found: Sequence[Sequence[Cause]]) -> tuple[Cause, ...]:
     first = sorted((family[0] for family in events), key=lambda cause: cause.kind == "lost")
     named = {number for cause in first for number in cause.messages[:1]}
     faults = [cause for family in found for cause in family if cause.kind == "fault"]
-    # A fault adds nothing if the message that it affected is already listed.
-    faults.sort(key=lambda cause: not named.isdisjoint(cause.messages))
+    # Later faults often only expose the damage. A fault adds little if its message is already listed.
+    faults.sort(key=lambda cause: (not named.isdisjoint(cause.messages), cause.at_us))
     return (*first, *faults, *(cause for family in events for cause in family[1:]))[:_CAUSES_MAX]
