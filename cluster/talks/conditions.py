@@ -34,7 +34,11 @@ class Condition:
         self.is_negated = self.text.lower().startswith("no ")
         self.pattern: Pattern | None = None
         if self._comparison is None:
-            (self.pattern,) = parse_breakpoints((fill(self.text[3:] if self.is_negated else self.text, earlier),))
+            pattern = fill(self.text[3:] if self.is_negated else self.text, earlier)
+            try:
+                (self.pattern,) = parse_breakpoints((pattern,))
+            except UsageError as error:
+                raise UsageError(f"{error}; conditions look like 'role leader', '2s' or '{{term}} > 1'") from None
 
     def compare(self, values: Lookup) -> bool:
         """Evaluate a comparison. It does not hold if the run lacks one of its values."""

@@ -29,7 +29,7 @@ from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import CommandDone, Event
 
 STEP_TIMEOUT_S: Final = 30
-_POLL_US: Final[Micros] = SECOND // 10  # of the trace, between two evaluations of `until`
+_POLL_TIME_DIVISOR: Final = 8
 
 
 class LivePerformance(LabCommander):
@@ -44,6 +44,11 @@ class LivePerformance(LabCommander):
         self._scenes: list[Scene] = []
         self._changed_settings: set[str] = set()
         session.subscribe_to_trace(self._add_reports)
+
+    @property
+    def is_off_script(self) -> bool:
+        """Whether the lab has left the state that the last scene showed."""
+        return self._run is None and self._part_start >= 0
 
     def forget_scenes(self) -> None:
         """Make the next `perform` start its part afresh."""
@@ -114,11 +119,19 @@ class LivePerformance(LabCommander):
         with suppress(TimeoutError):  # the scene reports what is missing
             async with asyncio.timeout(STEP_TIMEOUT_S):
                 await self._wait_for_trace(self.view.latest_event_us)
-                while not take.has_stopped(self._merged_us):
-                    await self._wait_for_trace(self._merged_us + _POLL_US)
+                await self._wait_for_stop(take)
         ended_us = (await self._require(END_MARKER)).at_us
         await self._wait_for_trace(ended_us)
         return take.build_scene(ended_us, self.view)
+
+    async def _wait_for_stop(self, take: Take) -> None:
+        while True:
+            began_us = now_us()
+            if take.has_stopped(self._merged_us):
+                return
+            # On a busy machine, leave most of the time for reading the trace, which would otherwise fall behind.
+            await asyncio.sleep(_POLL_TIME_DIVISOR * (now_us() - began_us) / SECOND)
+            await self._wait_for_trace(self._merged_us + 1)
 
     async def _wait_for_trace(self, at_us: Micros) -> None:
         await self.wait_until(lambda: self._merged_us >= at_us, APPLY_TIMEOUT_S)

@@ -107,4 +107,5 @@ class Take:
             return "rumor"
         if protocol == SUSPICION:
             return f"{self._peer} {'' if observation('silence') else 'not '}suspected"
-        return self._until.pattern.text if self._until is not None and self._until.pattern is not None else "leader"
+        conditions = [Condition(text, self._values) for text in (*self._step.expect, self._step.until) if text]
+        return next((each.pattern.text for each in conditions if each.pattern and not each.is_negated), "leader")

@@ -99,6 +99,9 @@ class Observation:
                 has_rumour[turn.node] = True
                 if not turn.sender:
                     break  # the rumor's origin
+        for node in self._running:
+            if node not in has_rumour and self._trace.find_gap(node, self._footage.first_step, self._step):
+                has_rumour[node] = bool(focus.has_rumour(self._trace, node, self._step))
         return sum(has_rumour.get(node, False) for node in self._running)
 
     def list_detectors(self) -> list[SubjectSnapshot]:

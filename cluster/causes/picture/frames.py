@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Sequence
 from functools import lru_cache
 
@@ -30,6 +31,7 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
         sides: The sides of the partition at this moment, or a single side.
         timer_max_us: The election timeout that fills a timer's bar.
         omitted_count: The number of messages that are in flight on screen, but not in `flights`.
+        lost_count: The number of messages in focus that a slow-motion clip has lost so far.
     """
 
     focus: Focus
@@ -43,6 +45,7 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
     timer_max_us: Micros
     flights: tuple[Flight, ...]
     omitted_count: int
+    lost_count: int
     notes: tuple[Note, ...]
 
 
@@ -61,6 +64,7 @@ class Film:
             )
         event_steps = [event.step for event in trace.events if first_step < event.step <= last_step]
         self._sides = {step: find_sides(trace, self._nodes, step) for step in (first_step, *event_steps)}
+        self._loss_steps = sorted(flight.lost.step for flight in (*clip.flights, *clip.omitted) if flight.lost)
         self._timer_max_us = self._find_longest_timer()
         self._rumour_states = self._list_rumour_states() if clip.focus.protocol == RUMOUR else {}
 
@@ -81,6 +85,7 @@ class Film:
             timer_max_us=self._timer_max_us,
             flights=tuple(flight for flight in clip.flights if flight.is_visible(screen_s)),
             omitted_count=sum(flight.is_visible(screen_s) for flight in clip.omitted),
+            lost_count=bisect_right(self._loss_steps, step) if clip.is_slow_motion else 0,
             notes=tuple(note for note in self.notes if note.step <= step),
         )
 

@@ -79,6 +79,10 @@ def _explain_election(trace: RunTrace, chain: Sequence[Claim], voters: Sequence[
                 effects=RaftEffects(role=RoleChange(cause=RoleReason(RoleEvent.LEADERSHIP_TRANSFER, nodes)))
             ):
                 return f" because {join_words(nodes)} transferred its leadership", None
+            case TimerReset(
+                reset_by=InputHandled(node=node, effects=RaftEffects(role=RoleChange(before="leader", cause=reason)))
+            ) if reason is not None:
+                return f" because {node} had stepped down ({describe_role_change(reason)})", claim.step
             case TimerReset(reset_by=InputHandled(node=node, input=reset_input)):
                 # A candidate can time out in vain for as long as its voters still receive the leader's messages.
                 contacts = filter(None, (_find_leader_contact(trace, voter, chain[0].step) for voter in voters))

@@ -76,9 +76,13 @@ def _explain_defeat(trace: RunTrace, timeout: Turn, winning_timeout: Turn, turns
     if blocker is not None and (blocker.cause == "cut" or (blocker.cause != "delay" and not is_later)):
         return f"because {blocker.describe('its election messages')}"
     if is_later:
+        earlier = [turn for turn in turns if turn.node == rival and turn.step < winning_timeout.step]
+        # A rival that had a head start lost for the reason for which that attempt failed.
+        if (attempt := next(filter(is_election_timeout, reversed(earlier)), None)) is not None:
+            return _explain_defeat(trace, attempt, winning_timeout, turns)
         delay_ms = (timeout.at_us - winning_timeout.at_us) // MS
         return f"because it timed out {delay_ms or 'less than 1'} ms after {winner}"
     if rejections:
-        voter, cause = rejections.popitem()
+        voter, cause = (ahead[0], rejections[ahead[0]]) if ahead else rejections.popitem()
         return f"after {voter} rejected it: “{summarize_rejection(cause, rival)}”"
     return f"because {winner} collected a majority sooner"

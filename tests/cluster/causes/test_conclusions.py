@@ -130,8 +130,16 @@ def test_split_votes_and_later_timeouts_match_the_records():
                 for node in (rival, won.node)
             )
             assert (late - early) // 1000 == int(delay_ms)
+            assert turns_sending(trace, "PreVote", rival)[0].at_us > early, "the rival had no earlier attempt"
             seen.add("later")
     assert seen == {"split", "later"}
+
+
+def test_leader_that_is_elected_again_had_stepped_down():
+    # Only n1 can win: every majority needs its vote, and its log is the longest.
+    debugger = debug("at 0.5 crash n2,n3 for 1s", "at 0.5 crash n4,n5", "at 0.51 put k v", until="2.5s")
+    won = election_wins(debugger.run.trace)[1]
+    assert ask(debugger, won.step).startswith("n1 became leader of term 2 because n1 had stepped down")
 
 
 def test_rival_with_a_stale_log():

@@ -138,6 +138,8 @@ class TalkController(Controller):
 
     async def _perform(self, index: int) -> Sequence[Scene]:
         if self._live is not None and not self._view.is_recorded:
+            if self._live.is_off_script:
+                self._dashboard.show_toast("repeating this part on a new cluster: other nodes may have the roles")
             try:
                 return await self._live.perform(index)
             except FaultlineError as error:

@@ -119,6 +119,13 @@ def test_every_message_in_flight_is_drawn_or_counted(sample, size):
     on_screen = {flight.sent.number for flight in (*clip.flights, *clip.omitted) if flight.is_visible(frame.screen_s)}
     assert pending <= on_screen
     *picture, legend = lines_of(render_frame(frame, UiState(), *size))
+    lost = [
+        real
+        for real in truth.messages.values()
+        if real.turn.step > clip.footage.first_step and real.lost_step and real.lost_step <= frame.step
+    ]
+    if clip.is_slow_motion:
+        assert frame.lost_count == sum(not isinstance(real.payload, GossipMessage) for real in lost)
     left_out = re.search(r"(\d+) messages?(, .*)? not drawn", legend)
     assert len(re.findall("[←→↑↓✗]", "".join(picture))) + (int(left_out[1]) if left_out else 0) == len(on_screen)
 

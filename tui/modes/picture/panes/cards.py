@@ -9,7 +9,7 @@ from cluster.causes.picture.node_states import PicturedNode
 from cluster.core.detect.events import SubjectSnapshot
 from tui.state import Row, Span
 from tui.widgets.drawing.node_glyphs import STATE_NAMES, node_glyph
-from tui.widgets.drawing.spans import draw_bar
+from tui.widgets.drawing.spans import count, draw_bar
 
 CARD_WIDTH = 9
 CARD_HEIGHT = 3
@@ -70,11 +70,11 @@ def _display_state(frame: Frame, node: PicturedNode) -> str:
 
 
 def _render_votes(node: PicturedNode) -> Row:
-    if len(node.responses) > _RESPONSES_NAMED_MAX:
-        granted = sum(is_granted for _, is_granted in node.responses)
-        return (f"{granted} yes ", "good"), (f"{len(node.responses) - granted} no", "bad")
-    if node.responses:
-        return tuple((f"+{voter} ", "good") if granted else (f"-{voter} ", "bad") for voter, granted in node.responses)
+    responses = [(voter, granted) for voter, granted in node.responses if granted or node.role != "leader"]
+    if len(responses) > _RESPONSES_NAMED_MAX:
+        return ((count(1 + sum(granted for _, granted in responses), "vote"), "good"),)  # including its own
+    if responses:
+        return tuple((f"+{voter} ", "good") if granted else (f"-{voter} ", "bad") for voter, granted in responses)
     if node.role in ("precandidate", "candidate"):
         return (("pre-vote" if node.role == "precandidate" else "candidate", "candidate"),)
     return ((f"voted {node.vote}", "dim"),) if node.vote not in ("", node.node) else ()

@@ -29,7 +29,8 @@ def render_sidebar(frame: Frame, width: int, height: int, *, ascii: bool) -> lis
     room = max(3, height - _NOTES_MIN - 2)
     if len(table) > room:
         table = [*table[: room - 1], ((f"and {len(table) - room + 1} more nodes", "dim"),)]
-    rows: list[Row] = [clock, *table, (("─" * width, "line"),)]
+    lost = f" {frame.lost_count} lost" if frame.lost_count else ""
+    rows: list[Row] = [clock, *table, (("─" * (width - len(lost)), "line"), (lost, "bad"))]
     for note in frame.notes[-max(1, height - len(rows)) :]:
         when = f"{note.at_us / SECOND:.2f}" if frame.began_us is None else f"+{(note.at_us - frame.began_us) // MS}"
         rows.append(((f"{when:>5} ", "dim"), (note.text, "bad" if note.is_trouble else "text")))

@@ -9,13 +9,14 @@ from tui.modes.lab.panes.detector import chart
 from tui.modes.lab.panes.gossip import rumour_rounds
 from tui.modes.lab.panes.live import nodes
 from tui.modes.lab.panes.raft import logs
-from tui.modes.lab.state import LabState
+from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.modes.picture.panes import picture
 from tui.modes.talk.view import TalkView
 from tui.shell.privacy import redact_view
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, window_around
 
+_SHORTEST_SPAN = CHART_SPANS_S.index(min(CHART_SPANS_S))  # a longer chart would show the reset before the part
 LAB_PANES = {
     "nodes": nodes.rows,
     "logs": logs.rows,
@@ -34,7 +35,9 @@ def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
     peer = scene.focus.peer
     observer = next((name for name, node in scene.cluster.nodes.items() if name != peer and node.process == "up"), "")
     lab_ui = UiState(ascii=ui.ascii, colour=ui.colour, presenting=True)
-    lab_ui = lab_ui.with_mode_fields(LabState, selected_node=peer, observer_node=observer)
+    lab_ui = lab_ui.with_mode_fields(
+        LabState, selected_node=peer, observer_node=observer, chart_span_index=_SHORTEST_SPAN
+    )
     cluster = replace(redact_view(scene.cluster), rumours=scene.cluster.rumours[-1:])
     return LAB_PANES[scene.step.view](cluster, lab_ui, width, height)
 
