@@ -92,6 +92,9 @@ def active_duration_us(command: ExpiringCommand) -> Micros:
     return PAUSE_DEFAULT_US if isinstance(command, Pause) else FAULT_DEFAULT_US
 
 
+# The commands that start or end a fault.
+FaultChange = Fault | Heal | Undo | Resume | Restart
+
 __all__ = [
     "Add",
     "ArmFailpoint",
@@ -104,6 +107,7 @@ __all__ = [
     "Expect",
     "ExpiringCommand",
     "Fault",
+    "FaultChange",
     "Forget",
     "Freeze",
     "Get",

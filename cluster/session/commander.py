@@ -21,7 +21,6 @@ from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 
 APPLY_TIMEOUT_S = 30.0
-CHANGES_FAULTS = model.Fault | model.Heal | model.Undo | model.Resume | model.Restart
 
 
 class LabCommander(LabDriver):

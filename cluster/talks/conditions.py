@@ -31,7 +31,7 @@ class Condition:
         self._earlier = earlier
         is_duration = parse_duration(self.text.replace(" ", "")) is not None
         self._comparison = _COMPARISON.fullmatch(f"{{elapsed}} >= {self.text}" if is_duration else self.text)
-        self.is_negated = self.text.lower().startswith("no ")
+        self.is_negated = self.text.lower().split()[:1] == ["no"]
         self.pattern: Pattern | None = None
         if self._comparison is None:
             pattern = fill(self.text[3:] if self.is_negated else self.text, earlier)

@@ -17,7 +17,7 @@ from cluster.commands import model, parse
 from cluster.commands.settings import format_setting
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.session.commander import APPLY_TIMEOUT_S, CHANGES_FAULTS, LabCommander
+from cluster.session.commander import APPLY_TIMEOUT_S, LabCommander
 from cluster.session.live import LiveSession
 from cluster.session.trace_reader import REPORT_DELAY_MAX_US, create_run
 from cluster.supervisor.profiles import policy_of
@@ -147,7 +147,7 @@ class LivePerformance(LabCommander):
             await self.wait_until(self._has_settled, APPLY_TIMEOUT_S)
         elif isinstance(command, model.Rumour):
             await self.wait_until(lambda: any(each.began_us >= sent_us for each in self.view.rumours), APPLY_TIMEOUT_S)
-        elif isinstance(command, CHANGES_FAULTS):
+        elif isinstance(command, model.FaultChange):
             await self.wait_until(self.are_faults_applied, APPLY_TIMEOUT_S)
         return done
 

@@ -12,7 +12,6 @@ from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Focus
 from cluster.commands import model, parse
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.session.commander import CHANGES_FAULTS
 from cluster.talks.conditions import Condition
 from cluster.talks.talk import Step
 from cluster.talks.values import Lookup, Observation, fill
@@ -96,7 +95,7 @@ class Take:
         effect = None
         if isinstance(command, model.Rumour):
             effect = next((turn.step for turn in run.trace.turns_after(marked) if turn.input_kind == COMMAND), None)
-        elif isinstance(command, CHANGES_FAULTS):
+        elif isinstance(command, model.FaultChange):
             effect = next((event.step for event in run.trace.events if event.step > marked), None)
         return (marked, run.to_trace_time(self._began_us)) if effect is None else (effect - 1, run.at_us(effect))
 

@@ -17,7 +17,7 @@ from cluster.commands import display_command, model, parse
 from cluster.commands.words import ParseError, did_you_mean
 from cluster.core.types import SECOND
 from cluster.processes.exits import read_log_tail
-from cluster.session.commander import APPLY_TIMEOUT_S, CHANGES_FAULTS
+from cluster.session.commander import APPLY_TIMEOUT_S
 from cluster.session.driver import READY_TIMEOUT_S
 from cluster.session.journal import check_recording_path
 from cluster.session.live import LiveSession
@@ -175,7 +175,7 @@ class EngineLab:
         if isinstance(parsed, model.Keep):
             raise UsageError("'keep' is not available in Python: a lab always stops at the end of its block")
         result = await _execute(client, command, command)
-        if isinstance(parsed, CHANGES_FAULTS):
+        if isinstance(parsed, model.FaultChange):
             await _wait_until_applied(client, command)
         return result
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.commands import parse
-from cluster.session.commander import APPLY_TIMEOUT_S, CHANGES_FAULTS, LabCommander
+from cluster.commands import model, parse
+from cluster.session.commander import APPLY_TIMEOUT_S, LabCommander
 from cluster.session.driver import READY_TIMEOUT_S
 from cluster.session.live import LiveSession
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
@@ -58,7 +58,7 @@ async def _wait_for_start(lab: LabCommander) -> None:
 
 async def _run_command(lab: LabCommander, text: str) -> CommandResult:
     result = await lab.execute_with_names(text)
-    if result.outcome.succeeded and isinstance(parse(text, lab.view.dialect), CHANGES_FAULTS):
+    if result.outcome.succeeded and isinstance(parse(text, lab.view.dialect), model.FaultChange):
         try:
             await lab.wait_until(lab.are_faults_applied, APPLY_TIMEOUT_S)
         except TimeoutError:

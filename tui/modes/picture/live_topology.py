@@ -40,14 +40,14 @@ class LiveTopology:
         self._film_span_s = (0.0, 0.0)
         self._at_s = 0.0
         self._frame: Frame | None = None
-        self._notice = "loading messages …"
+        self._problem = ""
 
     def cycle_protocol(self) -> None:
         self._protocol = PROTOCOL_NAMES[(PROTOCOL_NAMES.index(self._protocol) + 1) % len(PROTOCOL_NAMES)]
 
     def rows(self, view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         if self._frame is None:
-            notice = fit([[(f" {self._notice}", "dim")]], width, 1, ascii=ui.ascii)
+            notice = fit([[(f" {self._problem or 'loading messages …'}", "dim")]], width, 1, ascii=ui.ascii)
             return [*notice, *topology.rows(view, ui, width, height - 1)]
         return render_frame(self._frame, ui, width, height, ui.mode_state(LabState).selected_node)
 
@@ -56,9 +56,9 @@ class LiveTopology:
         try:
             run = await self._traces.read_present()
         except UsageError as error:
-            has_changed = self._frame is not None or self._notice != str(error)
+            has_changed = self._frame is not None or not self._problem
             self._frame = None
-            self._notice = str(error)
+            self._problem = str(error)
             return has_changed
         at_s = self._find_time(run, elapsed_s)
         focus = self._choose_focus()
