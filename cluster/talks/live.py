@@ -42,7 +42,7 @@ class LivePerformance(LabCommander):
         self._merged_us: Micros = 0
         self._part_start = -1
         self._scenes: list[Scene] = []
-        self._changed_settings: set[str] = set()
+        self._changed_settings: list[str] = []
         session.subscribe_to_trace(self._add_reports)
 
     @property
@@ -79,7 +79,7 @@ class LivePerformance(LabCommander):
         for event in batch:
             if isinstance(event, CommandDone) and event.ok and event.client_name in self.view.clients:
                 if isinstance(command := parse(event.text), model.SetSetting):
-                    self._changed_settings.add(command.setting)
+                    self._changed_settings.append(command.setting)
                 if event.client_name != self.session.name:
                     self._run = None
             if self._run is not None:
@@ -93,7 +93,8 @@ class LivePerformance(LabCommander):
         self._scenes = []
         await self.execute("resume")
         policy = policy_of(self._talk.build_lab_spec())
-        for setting in sorted(self._changed_settings):
+        # Undo the changes in reverse order, because one setting can limit another.
+        for setting in reversed(dict.fromkeys(self._changed_settings)):
             await self._require(f"set {setting} {format_setting(policy, setting)}")
         self._changed_settings.clear()
         await self.execute("pace 1")

@@ -59,6 +59,6 @@ def _explain_arrival(trace: RunTrace, arrival: RumourArrival, causes: Sequence[C
     at_origin_us = trace.last_turn_until(relayed_step).at_us - trace.last_turn_until(start.step).at_us
     source = start.node if 2 * at_origin_us > arrival.delay_us else node
     blocker = silence.find_gossip_blocker(source, node, dict.fromkeys((node, source)))
-    if blocker is None or blocker.fault not in (0, *cited):
+    if blocker is None or (blocker.fault and blocker.fault not in cited):
         return text
     return f"{text}, because {blocker.describe('gossip')}"

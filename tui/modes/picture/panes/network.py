@@ -19,6 +19,7 @@ from tui.widgets.drawing.canvas import Canvas, Point
 from tui.widgets.drawing.spans import width_of
 
 _LABEL_WIDTH = 4
+_ARC_SIZE = 201  # before scaling
 _STYLE_BY_WEIGHT = {
     Weight.VOTE: "candidate+inverse",
     Weight.DATA: "good+inverse",
@@ -132,18 +133,22 @@ def _lay_out(groups: Sides, width: int, height: int) -> tuple[dict[NodeId, Point
         left = left_edge(number, groups, width) + 1
         room = left_edge(number + 1, groups, width) - left
         ring = place_on_ring(group, left, room, height)
-        shape = ring
-        if len(groups) > 1 and len(group) > 2:
-            # Turn the ring's tip away from the partition, so that no node is in the way of another's messages.
-            shape = {node: (-y if number else y, x) for node, (x, y) in place_on_ring(group, 0, 201, 201).items()}
-        margin = max(CARD_WIDTH // 2, room // 4 if number else room // 10)
-        with_cards |= _spread(shape, (left + margin, 1), (left + room - 2 - CARD_WIDTH // 2, height - 2))
+        shape = _place_facing_partition(group, is_left=not number) if len(groups) > 1 and len(group) > 2 else ring
+        left_margin = max(CARD_WIDTH // 2, room // 4 if number else 0)
+        right_margin = max(CARD_WIDTH // 2, room // 4 if number + 1 < len(groups) else 0)
+        with_cards |= _spread(shape, (left + left_margin, 1), (left + room - 2 - right_margin, height - 2))
         if _overlap(ring, _LABEL_WIDTH + 1, 1):
             ring = place_on_grid(group, 0, min(room, 5 * round((1.3 * len(group)) ** 0.5) + 2), height)
             ring = ring if not _overlap(ring, _LABEL_WIDTH, 1) else place_on_grid(group, 0, room, height)
         with_labels |= _spread(ring, (left + 2, 0), (left + room - 3, height - 1))
     has_cards = height >= CARD_HEIGHT and not _overlap(with_cards, CARD_WIDTH + 1, CARD_HEIGHT)
     return (with_cards if has_cards else with_labels), has_cards
+
+
+def _place_facing_partition(group: tuple[NodeId, ...], *, is_left: bool) -> dict[NodeId, Point]:
+    """Place nodes on an arc that is open towards the partition, so that none is in the way of another's messages."""
+    ring = place_on_ring(("gap", *group), 0, _ARC_SIZE, _ARC_SIZE)
+    return {node: (-y if is_left else y, -x) for node, (x, y) in ring.items() if node in group}
 
 
 def _spread(positions: dict[NodeId, Point], top_left: Point, bottom_right: Point) -> dict[NodeId, Point]:
