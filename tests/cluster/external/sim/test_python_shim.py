@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.external.sim.process import stop_fork_servers
+from cluster.external.sim.process import NodeProcess, stop_fork_servers
 from tests.cluster.external.sim.programs import run, write_program
 from tests.marks import exhaustive_except
 
@@ -130,3 +130,17 @@ def test_stalls_expose_a_race_and_respect_locks(tmp_path, guard, call, loses_upd
 def test_optional_import_of_a_missing_package_is_allowed(tmp_path):
     source = "try: import eventlet\nexcept ImportError: print('missing')\ninput()"
     assert run(write_program(tmp_path, "node.py", source)) == [(0, "missing")]
+
+
+def test_reported_stall_can_be_skipped(tmp_path):
+    source = """
+        import threading
+        threading.Thread(target=input).start()
+        for number in range(200): print(number)
+    """
+    runtime = write_program(tmp_path, "node.py", source)
+    with NodeProcess(runtime, "n0", 0, stall_threads=True) as process:
+        stalled = process.start()
+    assert [stall.location for stall in stalled.stalls] == ["node.py, line 4"]
+    with NodeProcess(runtime, "n0", 0, stall_threads=True, skipped_stalls=stalled.stalls) as process:
+        assert len(process.start().lines) > len(stalled.lines)
