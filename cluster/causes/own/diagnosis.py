@@ -9,7 +9,7 @@ import msgspec
 from cluster.core.types import Micros, NodeId
 from cluster.text.phrases import format_count
 
-CauseKind = Literal["overtaken", "late", "lost", "duplicated", "fault", "thread switch", "unsynced write"]
+CauseKind = Literal["overtaken", "late", "lost", "duplicated", "fault", "thread-switch", "unsynced-write"]
 
 
 class Cause(msgspec.Struct, frozen=True):

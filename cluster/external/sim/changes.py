@@ -192,14 +192,14 @@ class RunChanges:
     def _list_thread_switches(self) -> Iterator[Change]:
         for stall in reversed(self._outcome.stalls):
             text = f"{stall.node} switched threads at {stall.location}; without the switch, the check passes"
-            cause = Cause("thread switch", stall.number, stall.at_us, stall.node, text)
+            cause = Cause("thread-switch", stall.number, stall.at_us, stall.node, text)
             yield Change(cause, partial(_append, "skipped_stalls", stall))
 
     def _list_unsynced_writes(self) -> Iterator[Change]:
         # The oldest is first, because keeping a write also keeps the earlier ones of its file.
         for lost in self._outcome.lost_changes:
             text = f"{lost.node} lost the unsynced '{lost.text}' of {lost.at_us / SECOND:.3f} s; kept, the check passes"
-            cause = Cause("unsynced write", lost.number, lost.at_us, lost.node, text)
+            cause = Cause("unsynced-write", lost.number, lost.at_us, lost.node, text)
             yield Change(cause, partial(_append, "kept_changes", lost))
 
 

@@ -367,12 +367,12 @@ class _Run:
         if lines_left < 0 or self._loops.should_stop(lines_left, end_us, has_faults=bool(self._events.view.faults)):
             busiest = max(self._engine.network.types.items(), key=lambda entry: entry[1].sent)[0]
             cycle = self._loops.find_cycle()
-            code = LOOP if cycle else "message storm"
-            reason = f"{code}: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}"
+            code = LOOP if cycle else "storm"
+            reason = f"message {code}: {self._lines:,} messages in {now_us / SECOND:.1f} s, mostly {busiest}"
             raise RunStopped(reason, code, cycle)
         if self._turns > self._turns_max:
             reason = f"the nodes woke up {self._turns:,} times in {now_us / SECOND:.1f} s; slow their timers"
-            raise RunStopped(reason, "busy timer")
+            raise RunStopped(reason, "busy-timer")
 
     def _log(self, node: NodeId, texts: Iterable[str]) -> None:
         if self._listener is None:

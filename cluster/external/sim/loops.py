@@ -14,9 +14,9 @@ from typing import Final, Literal, NamedTuple
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.message import Message, quote, raw_body
 
-# When a loop stops a run. Older repros use "at the limit", and "at once" shortens the repro of a known loop.
-LoopStop = Literal["at the limit", "early", "at once"]
-LOOP: Final = "message loop"
+# When a loop stops a run. Older repros use "at-limit", and "at-once" shortens the repro of a known loop.
+LoopStop = Literal["at-limit", "early", "at-once"]
+LOOP: Final = "loop"
 
 # The *excess* counts the messages of the current burst above this rate. Below it, messages are not examined at all.
 _ORDINARY_MESSAGES_PER_NODE_S = 100
@@ -90,7 +90,7 @@ class LoopDetector:
 
     def should_stop(self, messages_left: int, end_us: Micros, *, has_faults: bool) -> bool:
         """Return whether a loop stops the run, which may send `messages_left` more messages until `end_us`."""
-        if self._stop == "at the limit" or self._excess < max(_KNOWN_LOOP_EXCESS, 2 * self._searched_excess):
+        if self._stop == "at-limit" or self._excess < max(_KNOWN_LOOP_EXCESS, 2 * self._searched_excess):
             return False
         if self._stop == "early":
             if self._excess < self._choose_excess_max(end_us, has_faults):

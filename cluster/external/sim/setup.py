@@ -93,7 +93,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     script: tuple[str, ...] = ()
     overrides: tuple[MessageOverride, ...] = ()
     operations: tuple[PlannedOperation, ...] = ()
-    loop_stop: LoopStop = "at the limit"
+    loop_stop: LoopStop = "at-limit"
     pins: tuple[Pin, ...] = ()
 
 

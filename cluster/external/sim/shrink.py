@@ -47,7 +47,7 @@ def shrink(
 
     search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, RUNS_MAX)
     if kind == (UNKNOWN, LOOP):
-        search.try_changes(loop_stop="at once")
+        search.try_changes(loop_stop="at-once")
     if kind[0] == UNKNOWN:
         _keep_first(search)
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`

@@ -160,7 +160,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
 def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine) -> dict[str, Any]:
     """Run the stored setup, and sweep again if it no longer fails. Return the report of whichever ran last."""
     outcome = run_program(program.launcher, repro.setup)
-    if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at once":
+    if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at-once":
         # In a changed program, the loop may end by itself.
         outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"))
     if outcome.verdict == "vacuous" and outcome.undecided is not None and outcome.find(repro.finding.kind):

@@ -154,7 +154,7 @@ def test_surge_with_thread_stalls_is_reported_as_the_loop_that_it_is_without_the
     seed = next(seed for seed in range(20) if choose_setup(plan, seed).stalls_threads)
     with open_planted("storm") as program:
         (group,) = sweep_program(program, plan, range(seed, seed + 1)).groups.values()
-    assert (group.finding.code, group.smallest.setup.stalls_threads) == ("message loop", False)
+    assert (group.finding.code, group.smallest.setup.stalls_threads) == ("loop", False)
 
 
 @pytest.mark.exhaustive
@@ -177,7 +177,7 @@ def test_planted_bug_is_found_and_shrunk(defect, plan, needs, tmp_path):
     setup = group.smallest.setup
     assert len(setup.operations) <= 4
     assert setup.stalls_threads if needs == "thread stalls" else len(setup.faults) == 1
-    assert ("thread switch" if needs == "thread stalls" else "fault") in [each.kind for each in group.diagnosis.causes]
+    assert ("thread-switch" if needs == "thread stalls" else "fault") in [each.kind for each in group.diagnosis.causes]
     with open_planted() as program:
         assert not run_program(program.launcher, setup).findings
 

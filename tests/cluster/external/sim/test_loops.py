@@ -60,8 +60,8 @@ def test_long_transfer_with_identical_acknowledgements_is_no_loop():
 
 
 def test_identical_messages_from_fast_timers_are_no_loop():
-    assert exchange(relay, stop="at once", until_us=100 * MS)
-    assert exchange(relay, stop="at once", until_us=100 * MS, has_timer=True) is None
+    assert exchange(relay, stop="at-once", until_us=100 * MS)
+    assert exchange(relay, stop="at-once", until_us=100 * MS, has_timer=True) is None
 
 
 def test_polling_until_just_after_a_fault_is_not_stopped():
@@ -71,6 +71,6 @@ def test_polling_until_just_after_a_fault_is_not_stopped():
     assert exchange(poll, fault_until_us=800 * MS) is None
 
 
-@pytest.mark.parametrize("options", [{"messages_left": 1_000_000}, {"stop": "at the limit"}])
+@pytest.mark.parametrize("options", [{"messages_left": 1_000_000}, {"stop": "at-limit"}])
 def test_loop_continues_if_the_run_can_afford_it_or_is_from_an_older_repro(options):
     assert exchange(relay, **options) is None

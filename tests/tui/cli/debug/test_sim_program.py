@@ -123,7 +123,7 @@ def test_message_loop_is_shrunk_saved_and_explained(sim, monkeypatch, capsys):
     report = json.loads(out)
     (loop,) = report["unknowns"]
     assert (code, report["seeds"], report["violations"]) == (3, 1, [])
-    assert (loop["code"], loop["operations"], report["messages"] < 1_000) == ("message loop", 0, True)
+    assert (loop["code"], loop["operations"], report["messages"] < 1_000) == ("loop", 0, True)
     run(["debug", loop["repro"], "--do", "why violation"])
     assert capsys.readouterr().out.count('{"type":"update","total":0}') == 3
 
