@@ -51,18 +51,18 @@ class _Tactic(NamedTuple):
     needs_peer_message: bool = True
 
 
-_HOLD_AND_ISOLATE = _Tactic("hold and isolate", ("latency", "partition"))
+_HOLD_AND_ISOLATE = _Tactic("hold_and_isolate", ("latency", "partition"))
 _ROUND_TACTICS = (
     _Tactic("partition", ("partition",), needs_peer_message=False),
     _HOLD_AND_ISOLATE,
     _HOLD_AND_ISOLATE,  # twice as likely: timed faults almost never produce it
-    _Tactic("slow sender", ("latency",)),
-    _Tactic("late copies", ("dup", "latency")),
+    _Tactic("slow_sender", ("latency",)),
+    _Tactic("late_copies", ("dup", "latency")),
     _Tactic("restart", ("crash",), needs_peer_message=False),
 )
 _RARE_TACTICS = (
     _Tactic("hold", ("latency",)),
-    _Tactic("slow receiver", ("latency",)),
+    _Tactic("slow_receiver", ("latency",)),
 )
 
 
@@ -193,18 +193,18 @@ class Striker:
                 peers = [other for other in self._setup.nodes if other != node]
                 minority = [node, *rng.sample(peers, rng.randrange(max(1, len(peers) // 2)))]
                 self._cut_off(node, _NEXT_STEP_US, f"partition {','.join(minority)} | rest")
-            case "hold and isolate":
+            case "hold_and_isolate":
                 # The held messages are the last to arrive, so their sender cannot repair what they damage.
                 self._schedule(0, f"latency {node} > rest {short_ms}ms for 1ms")
                 self._cut_off(node, (short_ms + 1) * MS + 3 * self._setup.options.latency_us, f"isolate {node}")
-            case "slow sender":
+            case "slow_sender":
                 self._cut_off(node, _NEXT_STEP_US, f"latency {node} {long_ms}ms")
             case "hold":
                 self._schedule(0, f"latency {node} > rest {long_ms}ms for 1ms")
-            case "slow receiver":
+            case "slow_receiver":
                 self._schedule(0, f"latency {node} > {message.dest} {long_ms}ms for 1us")
                 self._schedule(_NEXT_STEP_US, f"latency {message.dest} {long_ms}ms for {long_ms}ms")
-            case "late copies":
+            case "late_copies":
                 self._schedule(_NEXT_STEP_US, f"dup rest > {node} 100% for {long_ms}ms")
                 self._schedule(_NEXT_STEP_US, f"latency rest > {node} {short_ms}ms ±{short_ms}ms for {long_ms}ms")
             case "restart":
