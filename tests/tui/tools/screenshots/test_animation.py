@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed
+from tui.modes.registry import load_modes
+from tui.state import UiState
 from tui.tools.screenshots import animation
 from tui.tools.screenshots.catalog import ANIMATION
 from tui.tools.screenshots.terminal_recording import TerminalRecording, TypedKeys, record_terminal
@@ -78,7 +79,7 @@ def test_early_exit_fails_recording() -> None:
         record_terminal(["--version"], (80, 24), [TypedKeys(0.0, "q")], 1.0)
 
 
-def test_catalog_animation_types_valid_command_and_ends_after_last_key() -> None:
-    typed = ANIMATION.keystrokes[0].keys.removeprefix(":")
-    assert parse(typed)
+def test_catalog_animation_replays_a_partition_and_ends_after_last_key() -> None:
+    actions = [load_modes().for_key(act.keys, UiState()).name for act in ANIMATION.keystrokes if act.keys != "\r"]
+    assert actions == ["create-partition", "instant-replay"]
     assert max(act.at_s + len(act.keys) * act.every_s for act in ANIMATION.keystrokes) < ANIMATION.duration_s
