@@ -33,6 +33,9 @@ MESSAGE_HELD: Final = "held"  # withheld by a `hold` command until an operator r
 MESSAGE_DELIVERED: Final = "delivered"
 MESSAGE_DROPPED: Final = "dropped"
 
+# Starts the lines that the simulator adds to a node's stderr for its file operations.
+DISK_TAG: Final = "[disk]"
+
 # Limits on the size of an event, and on the number of items that are kept for display.
 BODY_CHARS_MAX: Final = 512
 SIMULATED_BODY_CHARS_MAX: Final = 64 * 1024

@@ -19,7 +19,7 @@ from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.observed import ObservedMessage
-from cluster.telemetry.traffic import ALL_CLIENTS, MessageRecord, StderrLine
+from cluster.telemetry.traffic import ALL_CLIENTS, DISK_TAG, MessageRecord, StderrLine
 from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
@@ -115,10 +115,12 @@ def list_stderr(
     until_us = _time_of(trace, period.last)
     lines = stderr.between(node, since_us - _STDERR_MARGIN_US, until_us + _STDERR_MARGIN_US)
 
-    def distance_us(index: int) -> tuple[Micros, int]:
-        return max(0, since_us - lines[index].at_us, lines[index].at_us - until_us), -index
+    def rank(index: int) -> tuple[bool, Micros, int]:
+        line = lines[index]
+        # File operations must not crowd out what the program itself wrote.
+        return line.text.startswith(DISK_TAG), max(0, since_us - line.at_us, line.at_us - until_us), -index
 
-    shown = [lines[index] for index in sorted(sorted(range(len(lines)), key=distance_us)[:lines_max])]
+    shown = [lines[index] for index in sorted(sorted(range(len(lines)), key=rank)[:lines_max])]
     return build_stderr_claims(trace, shown, len(lines) - len(shown))
 
 

@@ -382,7 +382,7 @@ class _Run:
             self._listener(traffic.StderrLogged(now_us, lines))
 
     def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:
-        self._log(node, (f"[disk] {entry}" for entry in entries))
+        self._log(node, (f"{traffic.DISK_TAG} {entry}" for entry in entries))
 
     def _record_line(self, line: HistoryLine) -> None:
         if line.kind == "invoke" and not line.is_final:

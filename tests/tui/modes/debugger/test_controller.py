@@ -63,7 +63,10 @@ class Driver:
         self.notices.append(text)
 
     def run_in_background(self, task: Coroutine[Any, Any, None], name: str) -> None:
-        asyncio.run(task)  # type: ignore[arg-type]
+        if name == "animation":  # it would play in real time
+            task.close()
+        else:
+            asyncio.run(task)  # type: ignore[arg-type]
 
     def open(self, what: str) -> None:
         self.expanded_folds.append(what)
