@@ -17,9 +17,10 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from cluster.causes.picture.focus import Focus, Label, Weight
+from cluster.causes.picture.focus import RAFT, Focus, Label, Weight
 from cluster.causes.trace import Gap, RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry.input_kinds import GOSSIP
 from cluster.telemetry.turns import LostMessage, SentMessage, Turn
 
 LOSS_SHOWN_S: Final = 0.6
@@ -106,7 +107,9 @@ class Clip:
         """Yield the messages in focus that are sent or received in the clip, unless a gap hides their outcome."""
         trace = self.footage.trace
         turns = self.footage.list_turns()
-        numbers = {turn.trigger for turn in turns} | {sent.number for turn in turns for sent in turn.sent}
+        is_gossip = self.focus.protocol != RAFT
+        numbers = {turn.trigger for turn in turns if (turn.input_kind == GOSSIP) == is_gossip}
+        numbers |= {sent.number for turn in turns for sent in turn.sent if (sent.kind == GOSSIP) == is_gossip}
         last_step = max(trace.last_step, trace.losses[-1].step if trace.losses else 0)
         for message in filter(None, map(trace.find_message, sorted(numbers))):
             label = self.focus.label(message)

@@ -77,10 +77,8 @@ class Focus(msgspec.Struct, frozen=True):
     rumour: RumourReceived | None = None
 
     def label(self, message: TracedMessage) -> Label | None:
-        """Return a message's label, or None if the message belongs to another subject."""
+        """Return the label of a message of the focus's protocol, or None if it does not concern the peer."""
         sent = message.sent
-        if (sent.kind == kinds.GOSSIP) == (self.protocol == RAFT):
-            return None
         if self.protocol == RAFT:
             return _label_raft_message(sent)
         if self.protocol == RUMOUR:

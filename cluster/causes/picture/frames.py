@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Sequence
 from functools import lru_cache
 
 import msgspec
@@ -20,6 +19,7 @@ from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.input_kinds import START
 
 Sides = tuple[tuple[NodeId, ...], ...]
+_NOTES_KEPT = 50
 
 
 class Frame(msgspec.Struct, frozen=True, kw_only=True):
@@ -50,12 +50,17 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Film:
-    """The frames of a clip. `earlier_notes` are shown before the clip's own."""
+    """The frames of a clip. If it continues the film `previous`, it takes over that film's latest notes."""
 
-    def __init__(self, clip: Clip, earlier_notes: Sequence[Note] = ()) -> None:
+    def __init__(self, clip: Clip, previous: Film | None = None) -> None:
         self.clip = clip
         trace, nodes, _, first_step, last_step = clip.footage
-        self.notes = [*(note for note in earlier_notes if note.step <= first_step), *list_notes(clip)]
+        self.notes: list[Note] = []
+        noted_step = first_step
+        if previous is not None and previous.clip.footage.first_step <= first_step:
+            self.notes = previous.notes[-_NOTES_KEPT:]
+            noted_step = max(first_step, previous.clip.footage.last_step)
+        self.notes += list_notes(clip, noted_step)
         self._nodes = nodes
         if clip.focus.protocol == RAFT:
             active = {node for flight in clip.flights for node in (flight.sent.sender, flight.sent.receiver)}

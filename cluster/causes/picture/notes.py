@@ -16,7 +16,7 @@ from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
-from cluster.telemetry.input_kinds import PRE_VOTE, START, TRACE_STARTED
+from cluster.telemetry.input_kinds import GOSSIP, PRE_VOTE, START, TRACE_STARTED
 from cluster.telemetry.turns import ExternalEvent, Turn
 
 _COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
@@ -31,9 +31,9 @@ class Note(NamedTuple):
     is_trouble: bool = False
 
 
-def list_notes(clip: Clip) -> list[Note]:
-    """Return a clip's notes in the order of their steps."""
-    footage = clip.footage
+def list_notes(clip: Clip, after_step: int) -> list[Note]:
+    """Return a clip's notes after a step, in the order of their steps."""
+    footage = clip.footage._replace(first_step=after_step)
     turns = [turn for turn in footage.list_turns() if turn.input_kind not in (START, TRACE_STARTED)]
     notes = [note for turn in turns for note in _describe_turn(turn, clip.focus)]
     for event in footage.trace.events:
@@ -46,7 +46,8 @@ def list_notes(clip: Clip) -> list[Note]:
             if (change := turn.change("commit")) and footage.trace.value(turn.node, "role", turn.step) == "leader"
         ]
         notes += commits if len(commits) <= _COMMITS_MAX else []
-    return sorted([*notes, *_describe_lost_votes(clip)], key=attrgetter("step"))
+    notes += [note for note in _describe_lost_votes(clip) if after_step < note.step <= footage.last_step]
+    return sorted(notes, key=attrgetter("step"))
 
 
 def times_out(turn: Turn) -> bool:
@@ -60,7 +61,7 @@ def times_out(turn: Turn) -> bool:
 
 def _describe_turn(turn: Turn, focus: Focus) -> Iterator[Note]:
     if focus.protocol == RAFT:
-        for text in _describe_raft_turn(turn) if turn.reports or turn.changed else ():
+        for text in _describe_raft_turn(turn) if turn.input_kind != GOSSIP or turn.changed else ():
             yield Note(turn.step, turn.at_us, f"{turn.node} {text}")
     elif focus.protocol == RUMOUR:
         if focus.learns_rumour(turn):

@@ -1,6 +1,6 @@
 """`LiveTopology`: the moving picture in real time, which replaces the TOPOLOGY pane while that is maximized.
 
-The picture of a running lab is about half a second late, because the nodes' reports must first be put in order.
+The picture of a running lab is up to a second late, because the nodes' reports must first be put in order.
 """
 
 from __future__ import annotations
@@ -23,9 +23,8 @@ from tui.shell.store import Store
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit
 
-_FILM_S: Final = 0.4  # how far ahead frames are prepared
+_FILM_S: Final = 0.5  # how far ahead frames are prepared
 _HISTORY_S: Final = 2 * REAL_TIME_FLIGHT_S + LOSS_SHOWN_S  # long enough for consecutive films to omit the same flights
-_NOTES_MAX: Final = 50
 
 
 class LiveTopology:
@@ -95,4 +94,4 @@ class LiveTopology:
 
         footage = Footage(run.trace, run.nodes, run.at_us, find_step(at_s - _HISTORY_S), find_step(at_s + _FILM_S))
         self._film_span_s = (at_s, run.at_us(footage.last_step) / SECOND)
-        return Film(Clip(footage, focus, is_slow_motion=False), previous.notes[-_NOTES_MAX:] if previous else ())
+        return Film(Clip(footage, focus, is_slow_motion=False), previous)

@@ -205,6 +205,16 @@ def test_every_timeout_has_a_note(setup):
     assert noted == sorted((turn.step, f"{turn.node} times out") for turn in expired)
 
 
+def test_overlapping_films_list_each_note_once():
+    run, _ = observe(PARTITIONED)
+    film = None
+    for last in range(200, 1_401, 200):
+        film = Film(
+            Clip(run._replace(first_step=max(0, last - 500), last_step=last), Focus(), is_slow_motion=False), film
+        )
+    assert film.notes == Film(Clip(run._replace(last_step=1_400), Focus(), is_slow_motion=False)).notes
+
+
 def test_timer_follows_a_slowed_clock():
     run, _ = observe(PARTITIONED)
     slowed = RunTrace(run.trace.protocols)
