@@ -35,7 +35,7 @@ COMMANDS = (
 )
 ACCIDENTS = ("exit", "suspected pause", "overload")
 # Keys that do not concern the lab.
-LOCAL_KEYS = {"q", "?", "y", "W"}
+LOCAL_KEYS = {"q", "?", "y", "W", "m", "M"}
 
 
 def report_states(lab):
