@@ -47,7 +47,9 @@ BUSY_LIMIT_S: Final = 5.0
 _TURN_BYTES_MAX: Final = 64 * 1024 * 1024
 _READ_BYTES: Final = 64 * 1024
 _POLL_MS: Final = 250
-_STACK_POLLS_MAX: Final = 40
+_STACK_TIMEOUT_S: Final = 10.0
+_STACK_BYTES_MAX: Final = 1024 * 1024
+_STACK_QUIET_MS: Final = 1_000
 _EPOCH_S: Final = 1_700_000_000
 _EPOCH_STEP_NS: Final = 1_001  # so that both the microseconds and the nanoseconds differ
 # The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
@@ -381,8 +383,11 @@ class NodeProcess:
         stderr = self._output[self._stderr]
         with suppress(KeyError):  # a node that floods stdout now blocks on it
             self._poll.unregister(self._stdout)
-        for _ in range(_STACK_POLLS_MAX):
-            if not self._transfer(_POLL_MS) and start in stderr:
+        # Python writes a stack one character at a time, so it can take thousands of reads.
+        deadline_s = time.monotonic() + _STACK_TIMEOUT_S
+        bytes_max = len(stderr) + _STACK_BYTES_MAX
+        while time.monotonic() < deadline_s and len(stderr) < bytes_max:
+            if not self._transfer(_STACK_QUIET_MS) and start in stderr:
                 break
         text = stderr.decode(errors="replace")
         # Python lists every thread. All but the hung one are parked by the shim.

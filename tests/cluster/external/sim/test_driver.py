@@ -158,7 +158,8 @@ def test_surge_with_thread_stalls_is_reported_as_the_loop_that_it_is_without_the
 
 
 @pytest.mark.exhaustive
-def test_node_that_never_becomes_idle_is_reported_with_its_seed_and_stack():
+def test_node_that_never_becomes_idle_is_reported_with_its_seed_and_stack(monkeypatch):
+    monkeypatch.setattr("cluster.external.sim.process._READ_BYTES", 8)  # as when the reader keeps up with the writer
     with open_planted("spin") as program, pytest.raises(EnvironmentFailed, match=r"(?s)^seed 3, at .* in add\n"):
         run_program(program.launcher, choose_setup(make_plan(), 3))
 
