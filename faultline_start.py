@@ -38,7 +38,7 @@ def _start() -> None:
     if _opens_a_lab(sys.argv[1:]):
         from cluster.processes import prestart
 
-        prestart.start("cluster.supervisor")
+        prestart.start("cluster.supervisor_main")
     from tui.cli import main as command_line
 
     gc.freeze()

@@ -43,7 +43,12 @@ from requirements.locked import CHECKOUT, BootstrapError, group_requirements
 EXIT_ENVIRONMENT = 4
 EXIT_INTERRUPTED = 130
 # The entry points of a lab with a dashboard. Importing them compiles everything that the first start needs.
-STARTUP_MODULES = ("tui.cli.lab.live", "tui.cli.lab.dashboard", "cluster.supervisor.process", "cluster.node.process")
+STARTUP_MODULES = (
+    "tui.cli.lab.live",
+    "tui.cli.lab.dashboard",
+    "cluster.supervisor_main.process",
+    "cluster.node.process",
+)
 
 
 @dataclass(frozen=True)

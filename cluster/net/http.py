@@ -7,8 +7,8 @@ import re
 from contextlib import closing
 from typing import NamedTuple
 
-from cluster.external.server_file.addresses import LOOPBACK, format_address
 from cluster.net.loopback import Connection, InvalidResponse
+from cluster.server_file.addresses import LOOPBACK, format_address
 
 _HEADERS_MAX = 200
 _STATUS_LINE = re.compile(rb"HTTP/1\.([01]) ([0-9]{3})")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from cluster.external.server_file.model import LOOPBACK
+from cluster.server_file.addresses import LOOPBACK
 
 
 class InvalidResponse(OSError):

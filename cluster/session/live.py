@@ -86,7 +86,7 @@ class LiveSession:
     async def open(cls, spec: LabSpec, name: str = "") -> LiveSession:
         """Start a lab. Raise `UsageError` if the spec is invalid, `EnvironmentFailed` if the machine cannot run it."""
         body = msgspec.msgpack.encode(spec)
-        process = launch.start("cluster.supervisor", len(body).to_bytes(HEADER_BYTES, "big") + body)
+        process = launch.start("cluster.supervisor_main", len(body).to_bytes(HEADER_BYTES, "big") + body)
         try:
             opened = _decode_startup_response(
                 await launch.read_response(process, "the supervisor did not start the lab", _STARTUP_TIMEOUT_S)

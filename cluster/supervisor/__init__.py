@@ -1,4 +1,4 @@
 """The supervisor process, which owns a live lab: its processes, faults, checkers and attached clients.
 
-`process` is the entry point, and `lab` assembles the parts.
+`cluster.supervisor_main` is the entry point, and `lab` assembles the parts.
 """

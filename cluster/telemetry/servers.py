@@ -13,8 +13,8 @@ import msgspec
 
 from cluster.commands.dialect import Dialect, server_dialect
 from cluster.core.types import NodeId
-from cluster.external.server_file.addresses import LOOPBACK, format_address
-from cluster.external.server_file.model import Server, ServerFile
+from cluster.server_file.addresses import LOOPBACK, format_address
+from cluster.server_file.model import Server, ServerFile
 
 # The values of `NodeTraffic.role`. It is "" for a server that is down, is not ready yet, or has no *role probe* (a
 # periodic query for its role, defined in the server file).

@@ -12,8 +12,8 @@ import msgspec
 
 from cluster.core.policy import ClientPolicy, Policy
 from cluster.core.types import Micros, NodeId
-from cluster.external.server_file.model import ServerFile
 from cluster.faults.plan import FaultPlan
+from cluster.server_file.model import ServerFile
 
 
 class NodeSpec(msgspec.Struct, frozen=True):

@@ -59,7 +59,7 @@ async def test_cancellation_stops_the_lab(runtime, moment, is_repeated):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("argument", ["cluster.supervisor", str(CHECKOUT / "api")], ids=["supervisor", "engine"])
+@pytest.mark.parametrize("argument", ["cluster.supervisor_main", str(CHECKOUT / "api")], ids=["supervisor", "engine"])
 async def test_killed_process_ends_every_wait(runtime, argument):
     async def read_events():
         return [event async for event in lab.events()]

@@ -337,7 +337,7 @@ def test_sync_lab_is_healed_and_uses_the_environment_at_its_start(runtime, monke
     lab = faultline.SyncLab(nodes=3)
     monkeypatch.setenv("SET_LATER", "1")
     with lab:
-        assert find_process(runtime, "cluster.supervisor").environ()["SET_LATER"] == "1"
+        assert find_process(runtime, "cluster.supervisor_main").environ()["SET_LATER"] == "1"
         with pytest.raises(KeyError), lab.fault("pause n1"):
             raise KeyError
         for command in ("crash n1", "pause n2", "freeze"):

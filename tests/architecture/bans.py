@@ -9,17 +9,17 @@ import ast
 import re
 from collections.abc import Callable, Iterable, Iterator
 
-from tests.architecture.source import CHECKOUT, Finding, Source
+from tests.architecture.source import CHECKOUT, Finding, Source, read_contracts
 
 # Deterministic code without I/O. The time and the rng are arguments, so equal inputs give equal results everywhere.
 PURE = (
     "cluster/core/",
-    "cluster/faults/plan.py",
+    "cluster/faults/",
     "cluster/commands/",
     "cluster/telemetry/",
     "cluster/net/wire.py",
     "cluster/storage/wal.py",
-    "cluster/faults/fault_table.py",
+    "cluster/storage/wal_replay.py",
     "cluster/check/",
     "cluster/causes/",
     "tui/state.py",
@@ -69,7 +69,7 @@ _UNSTABLE_BUILTINS = {
     "hash": "differs between processes; use crc32 or a field",
     "id": "differs between runs; use an identifier field",
 }
-_NONDETERMINISTIC_MODULES = {"time", "random", "datetime", "secrets", "uuid"}
+_IMPURE_MODULES = read_contracts()["pure"]["forbidden_modules"].split()
 _UNSAFE_MODULES = {"pickle", "cPickle", "marshal", "shelve", "dill", "cloudpickle"}
 _PICKLES_API_OBJECTS = ("tests/released/programs/values.py", "pickle")  # as users do; it loads only its own output
 # Functions whose result does not depend on the order of their input.
@@ -100,12 +100,12 @@ def _find_builtins(source: Source, banned: dict[str, str]) -> list[Finding]:
     return [Finding(source.path, line, f"{name} in pure code: {banned[name]}") for line, name in sorted(found)]
 
 
-def clock_and_rng_imports(source: Source) -> list[Finding]:
-    """Find imports of clocks and random number generators, including imports inside functions."""
+def impure_imports(source: Source) -> list[Finding]:
+    """Find the imports that the `pure` contract forbids. That contract omits the pure modules of other packages."""
     return [
-        Finding(source.path, line, f"import of {name} in pure code: take now and rng as arguments")
+        Finding(source.path, line, f"import of {name} in pure code: take now and rng as arguments, and do no I/O")
         for line, name in _imports(source)
-        if name in _NONDETERMINISTIC_MODULES
+        if name in _IMPURE_MODULES
     ]
 
 

@@ -10,12 +10,14 @@ import gc
 import os
 import subprocess
 from collections.abc import Iterator
+from configparser import ConfigParser, SectionProxy
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cache, cached_property
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[2]
+CONTRACTS_FILE = CHECKOUT / ".importlinter"
 PRODUCT = ("api/", "cluster/", "scenarios/", "tui/")
 _LEAVES = {ast.Name, ast.Constant, ast.alias}
 
@@ -116,6 +118,13 @@ def _load(path: str) -> Source:
 def sources(*under: str) -> list[Source]:
     """Return the Python files whose paths start with any of `under`, or all of them if none is given."""
     return [_load(path) for path in paths() if path.endswith(".py") and path.startswith(under or "")]
+
+
+def read_contracts() -> dict[str, SectionProxy]:
+    """Return the import contracts by id."""
+    config = ConfigParser()
+    config.read_string(CONTRACTS_FILE.read_text(encoding="utf-8"))
+    return {name.rpartition(":")[2]: section for name, section in config.items() if ":contract:" in name}
 
 
 def release_sources() -> None:

@@ -13,7 +13,7 @@ EVERYWHERE = (*PRODUCT, "requirements/", "tests/")
 
 RULES = [
     pytest.param(bans.impure_builtins, bans.PURE, id="builtins"),
-    pytest.param(bans.clock_and_rng_imports, bans.PURE, id="clocks-and-rng"),
+    pytest.param(bans.impure_imports, bans.PURE, id="imports"),
     pytest.param(bans.hash_values, bans.DETERMINISTIC, id="hash-values"),
     pytest.param(bans.set_order, bans.DETERMINISTIC, id="set-order"),
     pytest.param(bans.swallowed_errors, EVERYWHERE, id="swallowed-errors"),
@@ -42,8 +42,9 @@ PLANTED = [
     (bans.impure_builtins, "steps = list(map(input, []))"),
     (bans.hash_values, "def pick(nodes): return hash(nodes)"),
     (bans.hash_values, "ordered = sorted([], key=id)"),
-    (bans.clock_and_rng_imports, "import time"),
-    (bans.clock_and_rng_imports, "def roll():\n    from random import random\n    return random()"),
+    (bans.impure_imports, "import time"),
+    (bans.impure_imports, "import os.path"),
+    (bans.impure_imports, "def roll():\n    from random import random\n    return random()"),
     (bans.set_order, "for node in {'n1', 'n2'}: pass"),
     (bans.set_order, "for node in set(nodes): pass"),
     (bans.set_order, "x = [n for n in frozenset(nodes)]"),

@@ -1,131 +1,118 @@
-"""The checkout satisfies its import contracts, and the contracts detect planted imports."""
+"""The checkout satisfies the contracts in `.importlinter`, and each contract detects planted imports."""
 
 from __future__ import annotations
 
 import ast
-import tomllib
+import subprocess
+import sys
 from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 import pytest
 
-from tests.architecture import layers
-from tests.architecture.source import CHECKOUT, Source, sources
+from tests.architecture.source import CHECKOUT, CONTRACTS_FILE, PRODUCT, Source, read_contracts, sources
 
-CONTRACTS = (CHECKOUT / "pyproject.toml").read_text()
-# The smallest tree that contains every required layer.
-SKELETON = (
-    "cluster/__init__.py",
-    "cluster/core/__init__.py",
-    "cluster/core/types.py",
-    "cluster/core/errors.py",
-    "cluster/faults/__init__.py",
-    "cluster/faults/plan.py",
-    "cluster/telemetry/__init__.py",
-    "cluster/node/__init__.py",
-    "cluster/supervisor/__init__.py",
-    "cluster/sim/__init__.py",
-    "scenarios/__init__.py",
-    "tui/__init__.py",
-    "tui/app.py",
-    "tui/shell/__init__.py",
-    "tui/shell/store.py",
-    "tui/modes/__init__.py",
-    "tui/modes/lab/__init__.py",
-    "tui/modes/lab/controller.py",
-    "tui/modes/lab/panes/__init__.py",
-    "tui/modes/drill/__init__.py",
-    "tui/widgets/__init__.py",
-)
+CONTRACTS = read_contracts()
+# (contract, file, code that breaks the contract)
+PLANTED = [
+    ("direction", "cluster/talks/__init__.py", "import scenarios"),
+    ("cluster-layers", "cluster/net/http.py", "import cluster.external.proxy"),
+    ("cluster-layers", "cluster/supervisor/lab.py", "def f():\n    import cluster.external.lab"),
+    ("cluster-layers", "cluster/node/__init__.py", "import cluster.supervisor"),
+    ("cluster-layers", "cluster/stray.py", ""),
+    ("external-layers", "cluster/external/proxy/__init__.py", "import cluster.external.lab"),
+    ("protocols", "cluster/core/raft/log.py", "import cluster.core.gossip"),
+    ("debugger-layers", "cluster/causes/gossip/claims.py", "import cluster.causes.raft"),
+    ("generic-debugger", "cluster/causes/why.py", "import cluster.causes.raft.claims"),
+    ("incident-layers", "scenarios/spec/model.py", "import scenarios.run"),
+    ("tui-layers", "tui/widgets/__init__.py", "import tui.shell"),
+    ("tui-layers", "tui/stray.py", ""),
+    ("mode-order", "tui/modes/incidents/__init__.py", "import tui.modes.lab"),
+    ("mode-order", "tui/modes/stray.py", ""),
+    ("mode-parts", "tui/modes/lab/state.py", "import tui.modes.lab.panes"),
+    ("lab-panes", "tui/modes/lab/panes/raft/__init__.py", "import tui.modes.lab.panes.gossip"),
+    ("pure", "cluster/core/errors.py", "import asyncio"),
+    ("pure", "tui/modes/lab/panes/title.py", "def now():\n    import time"),
+    ("virtual-time", "cluster/sim/__init__.py", "import datetime"),
+    ("views", "tui/modes/lab/screens/live.py", "import cluster.core.types"),
+    ("painting", "tui/modes/lab/panes/__init__.py", "import tui.shell.store"),
+    ("app-knows-no-mode", "tui/app.py", "import tui.modes.lab"),
+    ("no-screen", "cluster/node/process.py", "import rich.text"),
+    ("api-no-ui", "api/faultline/__init__.py", "import click"),
+    ("api-client", "api/faultline/_lab.py", "import cluster.core"),
+    ("light", "cluster/supervisor_main/process.py", "def f():\n    import redis.asyncio"),
+    ("zygote", "cluster/processes/zygote.py", "import threading"),
+    ("oracles", "scenarios/quorum/stale_config_read/oracle.py", "import cluster.core.types"),
+]
 
 
-def test_checkout_satisfies_import_contracts(tmp_path: Path) -> None:
-    found = layers.check_contracts(CHECKOUT, CONTRACTS, tmp_path)
-    assert not found, found
+def lint(tree: Path, *options: str) -> str:
+    """Check `tree` against the checkout's contracts. Return the linter's output on failure, else ""."""
+    program = "from importlinter.cli import lint_imports_command; lint_imports_command()"
+    done = subprocess.run(
+        [sys.executable, "-c", program, "--config", CONTRACTS_FILE, "--no-cache", *options],
+        cwd=tree,
+        env={"PYTHONPATH": str(tree / "api"), "COLUMNS": "200"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    return "" if done.returncode == 0 else done.stdout + done.stderr
 
 
-def skeleton(tree: Path) -> Path:
-    for name in SKELETON:
-        path = tree / name
+def is_broken(contract: str, output: str) -> bool:
+    return f"{CONTRACTS[contract]['name']} BROKEN" in output.splitlines()
+
+
+@pytest.fixture(scope="module")
+def skeleton(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A copy of the product in which every module is empty."""
+    tree = tmp_path_factory.mktemp("skeleton")
+    for source in sources(*PRODUCT):
+        path = tree / source.path
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch()
     return tree
 
 
-# (file, code to add, part of the name of the contract that this breaks)
-PLANTED = [
-    ("cluster/core/types.py", "import cluster.node", "package layers"),
-    ("cluster/node/__init__.py", "import cluster.supervisor", "package layers"),
-    ("cluster/core/types.py", "from cluster.core import errors", "core layers"),
-    ("cluster/core/stray.py", "", "core layers"),
-    ("cluster/core/errors.py", "import asyncio", "pure code"),
-    ("cluster/telemetry/__init__.py", "def now():\n    import time", "pure code"),
-    ("cluster/sim/__init__.py", "import datetime", "virtual time"),
-    ("cluster/text/plaintext.py", "import cluster.telemetry", "package layers"),
-    ("tui/modes/lab/screens/live.py", "import cluster.core.types", "views never reach"),
-    ("tui/widgets/__init__.py", "import tui.shell", "tui layers"),
-    ("tui/stray.py", "", "tui layers"),
-    ("tui/shell/store.py", "def f():\n    import tui.modes.lab", "tui layers"),
-    ("tui/shell/stray.py", "", "shell layers"),
-    ("tui/app.py", "import tui.modes.lab", "only through the registry"),
-    ("tui/modes/incidents/__init__.py", "import tui.modes.lab", "modes are independent"),
-    ("tui/modes/lab/controller.py", "import tui.modes.drill", "modes are independent"),
-    ("tui/modes/stray/__init__.py", "", "modes are independent"),
-    ("tui/modes/lab/state.py", "import tui.modes.lab.panes", "parts of a mode"),
-    ("tui/modes/lab/panes/__init__.py", "import time", "pure code"),
-    ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "rendering does not"),
-    ("api/faultline/__init__.py", "def f():\n    import tui.app", "the Python API"),
-    ("cluster/node/__init__.py", "import rich.text", "no terminal"),
-    ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "no heavy packages"),
-    ("cluster/processes/zygote.py", "import threading", "the zygote"),
-    ("scenarios/clocks/lease/oracle.py", "import cluster.core.types", "an oracle"),
-]
+@contextmanager
+def planted(path: Path, text: str) -> Iterator[None]:
+    existed = path.exists()
+    path.write_text(text)
+    try:
+        yield
+    finally:
+        if existed:
+            path.write_text("")
+        else:
+            path.unlink()
 
 
-def plant(tree: Path, path: str, text: str) -> None:
-    """Append `text` to a module, creating the module and its packages if necessary."""
-    (tree / path).parent.mkdir(parents=True, exist_ok=True)
-    for package in Path(path).parents[:-1]:
-        (tree / package / "__init__.py").touch()
-    with (tree / path).open("a") as module:
-        module.write(f"{text}\n")
+def test_checkout_satisfies_import_contracts() -> None:
+    found = lint(CHECKOUT)
+    assert not found, found
 
 
-def broken_contracts(tree: Path) -> str:
-    return "\n".join(
-        line for line in layers.check_contracts(tree, CONTRACTS, tree.parent).splitlines() if "BROKEN" in line
-    )
+def test_skeleton_satisfies_import_contracts(skeleton: Path) -> None:
+    assert lint(skeleton) == ""
 
 
-def test_planted_imports_break_their_contracts(tmp_path: Path) -> None:
+def test_planted_imports_break_every_contract(skeleton: Path) -> None:
     """Plant all violations at once, because each run of the linter needs a new process."""
-    tree = skeleton(tmp_path / "tree")
-    for path, text, _ in PLANTED:
-        plant(tree, path, text)
-    broken = broken_contracts(tree)
-    assert [contract for _, _, contract in PLANTED if contract not in broken] == []
+    with ExitStack() as stack:
+        for _, path, text in PLANTED:
+            stack.enter_context(planted(skeleton / path, text))
+        output = lint(skeleton)
+    assert [contract for contract in CONTRACTS if not is_broken(contract, output)] == []
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("path", "text", "contract"), PLANTED)
-def test_planted_import_alone_breaks_its_contract(tmp_path: Path, path: str, text: str, contract: str) -> None:
-    tree = skeleton(tmp_path / "tree")
-    plant(tree, path, text)
-    assert contract in broken_contracts(tree)
-
-
-def test_skeleton_satisfies_import_contracts(tmp_path: Path) -> None:
-    assert layers.check_contracts(skeleton(tmp_path / "tree"), CONTRACTS, tmp_path) == ""
-
-
-def test_direction_contract_covers_all_of_cluster() -> None:
-    contracts = tomllib.loads(CONTRACTS)["tool"]["importlinter"]["contracts"]
-    direction = next(contract for contract in contracts if contract["id"] == "direction")
-    covered = {name.strip(" ()") for layer in direction["layers"] for name in layer.split("|")}
-    modules = {source.path.removesuffix(".py").replace("/", ".") for source in sources("cluster/")}
-    uncovered = {module for module in modules if not any(f"{module}.".startswith(f"{name}.") for name in covered)}
-    assert uncovered == {"cluster.__init__", "cluster.external.__init__"}
+@pytest.mark.slow
+@pytest.mark.parametrize(("contract", "path", "text"), PLANTED)
+def test_planted_import_alone_breaks_its_contract(skeleton: Path, contract: str, path: str, text: str) -> None:
+    with planted(skeleton / path, text):
+        assert is_broken(contract, lint(skeleton, "--contract", contract))
 
 
 def imported_names(node: ast.AST) -> Iterator[str]:
@@ -147,11 +134,12 @@ def check_for_cycles(modules: Iterable[Source]) -> None:
     TopologicalSorter(graph).prepare()
 
 
-def test_tui_has_no_import_cycle() -> None:
-    check_for_cycles(sources("tui/"))
+@pytest.mark.parametrize("package", ["cluster/", "scenarios/", "tui/"])
+def test_package_has_no_import_cycle(package: str) -> None:
+    check_for_cycles(sources(package))
 
 
 def test_cycle_through_a_lazy_import_is_found() -> None:
-    planted = [Source.of("tui/a.py", "def f():\n    from tui import b"), Source.of("tui/b.py", "from tui.a import f")]
+    cycle = [Source.of("tui/a.py", "def f():\n    from tui import b"), Source.of("tui/b.py", "from tui.a import f")]
     with pytest.raises(CycleError):
-        check_for_cycles(planted)
+        check_for_cycles(cycle)

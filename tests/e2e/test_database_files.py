@@ -17,7 +17,7 @@ import pytest
 
 from cluster.examples.postgres_adapter import Adapter
 from cluster.external.maelstrom.errors import is_definite
-from cluster.session.server_spec import build_server_spec
+from cluster.external.server_spec import build_server_spec
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.traffic import PHASE_RUNNING, PHASE_STARTING

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.external.server_file.loading import load_server_file
+from cluster.server_file.loading import load_server_file
 from tests.cluster.node.lab import free_ports
 from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes

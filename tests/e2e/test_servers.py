@@ -18,9 +18,9 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
+from cluster.external.server_spec import build_server_spec
 from cluster.runtime.platform.processes import is_running
 from cluster.session.live import LiveSession
-from cluster.session.server_spec import build_server_spec
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import PHASE_FAILED, PHASE_FINISHED, PHASE_RUNNING, PHASE_STARTING

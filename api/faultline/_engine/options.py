@@ -129,7 +129,7 @@ class LabOptions:
 
     def _build_server_spec(self, source: str | Sequence[str]) -> LabSpec:
         from cluster.external.lab.options import user_python_path
-        from cluster.session.server_spec import build_server_spec
+        from cluster.external.server_spec import build_server_spec
 
         self._reject_other_options(
             "a server file", "servers", "workload", "strict", "params", "allow_external", "allow_other_users"

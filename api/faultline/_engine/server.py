@@ -116,7 +116,7 @@ def _set_context(cwd: str, environ: Mapping[str, str]) -> None:
 
 async def _serve_lab(channel: _Channel, start: Request) -> None:
     """Run the methods of one `EngineLab` concurrently. They start in the order of their requests."""
-    prestart.start("cluster.supervisor")  # first, so that both processes import their modules in parallel
+    prestart.start("cluster.supervisor_main")  # first, so that both processes import their modules in parallel
     from faultline._engine.lab import EngineLab
 
     async def handle(request: Request) -> None:

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from cluster.external.maelstrom.control import ProblemKind, ServerSetup, adapter_process_name
-from cluster.external.server_file.host import switches_user, with_search_path
-from cluster.external.server_file.model import Allocation, Server, ServerFile
-from cluster.external.server_file.passwords import mask_passwords
-from cluster.external.server_file.placeholders import expand_servers
+from cluster.server_file.host import switches_user, with_search_path
+from cluster.server_file.model import Allocation, Server, ServerFile
+from cluster.server_file.passwords import mask_passwords
+from cluster.server_file.placeholders import expand_servers
 from cluster.supervisor.launcher import LabResources
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.servers import ServerInfo, ServerPort

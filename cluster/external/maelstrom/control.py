@@ -13,8 +13,8 @@ from enum import StrEnum
 import msgspec
 
 from cluster.core.types import Micros, NodeId
-from cluster.external.server_file.model import Server
 from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.server_file.model import Server
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine

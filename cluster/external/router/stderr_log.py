@@ -15,7 +15,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.pipes import count_reads, read_available
-from cluster.external.server_file.passwords import MaskedStream
+from cluster.server_file.passwords import MaskedStream
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
 
 LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1

@@ -34,12 +34,12 @@ from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.maelstrom.workloads.base import Workload
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.pipes import NodePipes
-from cluster.external.server_file.model import Server
-from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.servers.adapter import Adapter
 from cluster.external.servers.etcd_client import EtcdClient
 from cluster.external.servers.kv_client import KvClient, Redirected
 from cluster.external.servers.redis_client import RedisClient
+from cluster.server_file.model import Server
+from cluster.server_file.passwords import mask_passwords
 from cluster.text.escaping import escape_line
 
 _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}

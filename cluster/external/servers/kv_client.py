@@ -15,8 +15,8 @@ from typing import Final
 from cluster.external.maelstrom.errors import ErrorCode, error_body
 from cluster.external.maelstrom.message import Body
 from cluster.external.maelstrom.workloads.lin_kv import parse_key_or_value
-from cluster.external.server_file.model import Client
 from cluster.net.loopback import Connection, InvalidResponse
+from cluster.server_file.model import Client
 
 RESPONSE_BYTES_MAX: Final = 2 * 1024 * 1024
 

@@ -18,12 +18,12 @@ from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.process_groups import find_members
-from cluster.external.server_file.addresses import LOOPBACK, format_address, is_loopback
-from cluster.external.server_file.model import Probe, Server
-from cluster.external.server_file.passwords import mask_passwords
 from cluster.external.servers import probes
 from cluster.external.servers.roles import ShardRoles
 from cluster.runtime.platform.socket_owners import access_descriptors
+from cluster.server_file.addresses import LOOPBACK, format_address, is_loopback
+from cluster.server_file.model import Probe, Server
+from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.events import NodeReady
 from cluster.telemetry.specs import UserNodeOptions
 

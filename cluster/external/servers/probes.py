@@ -15,11 +15,11 @@ from contextlib import closing, suppress
 from typing import Final, NamedTuple
 
 from cluster.external.maelstrom.message import quote
-from cluster.external.server_file.model import Probe
-from cluster.external.server_file.passwords import mask_passwords
 from cluster.net import http
 from cluster.net.loopback import Connection
 from cluster.processes.environment import server_environment
+from cluster.server_file.model import Probe
+from cluster.server_file.passwords import mask_passwords
 
 RESPONSE_BYTES_MAX: Final = 8 * 1024
 TIMEOUT_S: Final = 1.0

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import re
 
-from cluster.external.server_file.addresses import LOOPBACK
 from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, Redirected, RequestFailed
 from cluster.net.loopback import Connection, InvalidResponse
+from cluster.server_file.addresses import LOOPBACK
 
 _COMPARE_AND_SET = (
     b"if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1"

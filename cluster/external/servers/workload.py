@@ -16,9 +16,9 @@ from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.maelstrom.workloads.base import Workload
 from cluster.external.maelstrom.workloads.durable_kv import DurableKv
 from cluster.external.router.live_clock import LiveClock
-from cluster.external.server_file.addresses import LOOPBACK
 from cluster.external.servers.gateway import Gateway
 from cluster.external.servers.roles import ShardRoles
+from cluster.server_file.addresses import LOOPBACK
 
 # The final reads wait this long for a single leader. Redis Sentinel takes up to 12 s to demote a primary that has
 # rejoined.

@@ -10,8 +10,8 @@ from typing import Any, Literal, TypeVar
 import msgspec
 
 from cluster.core.errors import UsageError
-from cluster.external.server_file.errors import ServerFileError, quote
-from cluster.external.server_file.placeholders import expand_constants
+from cluster.server_file.errors import ServerFileError, quote
+from cluster.server_file.placeholders import expand_constants
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX

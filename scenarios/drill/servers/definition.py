@@ -22,11 +22,11 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.lab.options import user_python_path
 from cluster.external.maelstrom.workloads import WORKLOADS
-from cluster.external.server_file.errors import ServerFileError
-from cluster.external.server_file.host import build_search_path
-from cluster.external.server_file.loading import load_server_file
-from cluster.external.server_file.model import ServerFile
-from cluster.session.server_spec import build_server_spec
+from cluster.external.server_spec import build_server_spec
+from cluster.server_file.errors import ServerFileError
+from cluster.server_file.host import build_search_path
+from cluster.server_file.loading import load_server_file
+from cluster.server_file.model import ServerFile
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan

@@ -13,8 +13,8 @@ ROOT = Path(__file__).resolve().parents[3]
 
 
 def test_prestarted_process_is_taken_once() -> None:
-    prestart.start("cluster.supervisor")
-    first, second = prestart.take("cluster.supervisor"), prestart.take("cluster.supervisor")
+    prestart.start("cluster.supervisor_main")
+    first, second = prestart.take("cluster.supervisor_main"), prestart.take("cluster.supervisor_main")
     assert first.pid != second.pid
     for process in (first, second):
         out, _ = process.communicate(b"", timeout=30)

@@ -10,7 +10,6 @@ import pytest
 from cluster.commands.settings import bug_settings, bugs_in
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy, RaftPolicy
-from cluster.supervisor.process import with_seed
 from cluster.supervisor.profiles import (
     PROFILES,
     check_spec,
@@ -20,6 +19,7 @@ from cluster.supervisor.profiles import (
     voters_of,
     with_quick_first_election,
 )
+from cluster.supervisor_main.process import with_seed
 from cluster.telemetry.specs import LabSpec
 
 

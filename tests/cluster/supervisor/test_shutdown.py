@@ -172,7 +172,7 @@ async def test_kept_lab_outlives_its_ui_process_until_stopped(labs: Labs) -> Non
 async def test_ui_process_dying_before_it_attaches_leaves_nothing_behind(labs: Labs) -> None:
     """Until the UI process attaches, the supervisor notices its death only through the stdin pipe."""
     front = subprocess.Popen(  # noqa: ASYNC220 - starting takes a moment, and the deadlines here are seconds
-        [sys.executable, "-m", "cluster.supervisor"],
+        [sys.executable, "-m", "cluster.supervisor_main"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         env={**os.environ, "PYTHONPATH": str(ROOT)},

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
-from cluster.external.server_file.addresses import PORT_MAX
-from cluster.external.server_file.arguments import is_address
-from cluster.external.server_file.loading import is_server_file
+from cluster.server_file.addresses import PORT_MAX
+from cluster.server_file.arguments import is_address
+from cluster.server_file.loading import is_server_file
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
@@ -49,7 +49,7 @@ def build_lab_spec(options: dict[str, Any]) -> LabSpec:
 
 
 def _build_server_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.session.server_spec import build_server_spec
+    from cluster.external.server_spec import build_server_spec
 
     path, *arguments = options["program"]
     if arguments and not any(map(is_address, options["program"])):

@@ -282,7 +282,7 @@ def _has_terminal(script: str) -> bool:
 def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     if not path:
         return []
-    from cluster.session.server_spec import dialect_of
+    from cluster.external.server_spec import dialect_of
 
     name, text = read_script(path)
     return parse_script_lines(text, name, spec.node_names, dialect_of(spec))

@@ -20,9 +20,10 @@ from msgspec.structs import replace
 import cluster
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
-from cluster.external.server_file.model import LOOPBACK, Server
+from cluster.external.server_spec import NO_WORKLOAD, build_server_spec
+from cluster.server_file.addresses import LOOPBACK
+from cluster.server_file.model import Server
 from cluster.session.live import LiveSession
-from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec

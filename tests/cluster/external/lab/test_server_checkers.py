@@ -7,7 +7,7 @@ import pytest
 from cluster.core.types import MS
 from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.maelstrom.control import Problem, ProblemKind
-from cluster.external.server_file.model import Server, ServerFile
+from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import NodeTraffic, TrafficCounted

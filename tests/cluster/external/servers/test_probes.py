@@ -7,8 +7,8 @@ import socket
 
 import pytest
 
-from cluster.external.server_file.model import Probe
 from cluster.external.servers import monitor, probes
+from cluster.server_file.model import Probe
 from tests.cluster.external.servers.mock_server import http_response, responding
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.session.server_spec import NO_WORKLOAD, build_server_spec
+from cluster.external.server_spec import NO_WORKLOAD, build_server_spec
 from tests.programs import needs
 from tui.tools.bench.baselines.interface import LoadResult
 from tui.tools.bench.proxy_overhead import SERVER_FILE, Overhead, Round, compare, without_proxies

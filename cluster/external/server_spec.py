@@ -16,12 +16,12 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.maelstrom.workloads import WORKLOADS
-from cluster.external.server_file.config import check_addresses, check_workload
-from cluster.external.server_file.host import resolve_localhost
-from cluster.external.server_file.loading import load_server_file, require_programs
-from cluster.external.server_file.model import Server, ServerFile
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
+from cluster.server_file.config import check_addresses, check_workload
+from cluster.server_file.host import resolve_localhost
+from cluster.server_file.loading import load_server_file, require_programs
+from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.servers import build_server_dialect, count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.core.errors import UsageError
-from cluster.external.server_file.addresses import PORT_MAX, parse_address
+from cluster.server_file.addresses import PORT_MAX, parse_address
 
 _NAMED: Final = re.compile(r"([\w-]+)=(.*)", re.ASCII | re.DOTALL)
 _HOST_AND_PORT: Final = re.compile(r"(?:.*@)?(?:[\w.-]*|\[[\w:.]+\]):[0-9]+", re.ASCII)

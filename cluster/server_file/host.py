@@ -12,9 +12,9 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.external.server_file.addresses import LOOPBACK
-from cluster.external.server_file.model import Server
-from cluster.external.server_file.placeholders import expand_constants
+from cluster.server_file.addresses import LOOPBACK
+from cluster.server_file.model import Server
+from cluster.server_file.placeholders import expand_constants
 
 
 def read_host_values(path: str) -> dict[str, str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.external.server_file.passwords import MaskedStream, list_spellings, mask_passwords
+from cluster.server_file.passwords import MaskedStream, list_spellings, mask_passwords
 
 OUTPUT = b"auth hunter2 ok\nhunter hunter2hunter2 hun"
 

@@ -16,9 +16,9 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
-from cluster.external.server_file.errors import ServerFileError
-from cluster.external.server_file.model import Allocation, Client, Probe, Server, ServerFile
-from cluster.external.server_file.passwords import list_spellings
+from cluster.server_file.errors import ServerFileError
+from cluster.server_file.model import Allocation, Client, Probe, Server, ServerFile
+from cluster.server_file.passwords import list_spellings
 from cluster.text.input_limits import SERVER_EXPANDED_CHARS_MAX
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"

@@ -9,8 +9,8 @@ import pytest
 
 from cluster.commands.grammar import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.external.server_spec import build_server_spec, dialect_of
 from cluster.processes.valkey import find_embedded_valkey
-from cluster.session.server_spec import build_server_spec, dialect_of
 from cluster.telemetry.specs import UserNodeOptions
 
 SERVER = f'[server.db]\ncommand = ["{sys.executable}"]\nports = ["client"]\n'

@@ -13,8 +13,7 @@ from typing import Literal
 import msgspec
 
 from cluster.core.types import Micros, NodeId
-from cluster.external.server_file.addresses import LOOPBACK as LOOPBACK
-from cluster.external.server_file.addresses import parse_address
+from cluster.server_file.addresses import LOOPBACK, parse_address
 
 
 class Probe(msgspec.Struct, frozen=True, kw_only=True):

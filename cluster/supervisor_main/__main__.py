@@ -5,7 +5,7 @@ import sys
 
 gc.disable()  # imported objects are never garbage, and scanning them takes a fifth of the startup time
 
-from cluster.supervisor.process import main  # noqa: E402
+from cluster.supervisor_main.process import main  # noqa: E402
 
 gc.freeze()
 gc.enable()

@@ -32,7 +32,6 @@ from cluster.clock import lab_clock
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
-from cluster.external.server_file.host import switches_user
 from cluster.processes import ports, rundir
 from cluster.processes.accounts import create_shared_dir
 from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_limit_error
@@ -40,6 +39,7 @@ from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.scheduling_delay import sleep_and_measure_delay
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.standard_streams import install_lossy_stderr
+from cluster.server_file.host import switches_user
 from cluster.session.startup import STARTUP_RESPONSE, read_spec
 from cluster.supervisor import data_dir, startup
 from cluster.supervisor.attach import LabAttachServer
@@ -334,7 +334,7 @@ async def _run_periodic_work(lab: Lab, output_files: OutputFiles, attach_server:
 
 
 def main() -> int:
-    """Run `python -m cluster.supervisor`. The spec arrives on standard input, which stays open while the UI runs."""
+    """Run the supervisor. The spec arrives on standard input, which stays open while the UI runs."""
     response_pipe = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
     null = os.open(os.devnull, os.O_RDWR)
     os.dup2(null, 1)

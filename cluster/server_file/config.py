@@ -28,11 +28,11 @@ from cluster.commands.quantities import parse_duration
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.external.server_file.addresses import LOOPBACK, PORT_MAX, format_address, is_loopback, parse_address
-from cluster.external.server_file.errors import ServerFileError, quote
-from cluster.external.server_file.model import Allocation, Client, EachTemplate, Probe, Server, ServerFile
-from cluster.external.server_file.placeholders import build_constants, expand_constants, expand_servers
-from cluster.external.server_file.tables import FileTable, ReadyTable, RoleTable, ServerTable, Word
+from cluster.server_file.addresses import LOOPBACK, PORT_MAX, format_address, is_loopback, parse_address
+from cluster.server_file.errors import ServerFileError, quote
+from cluster.server_file.model import Allocation, Client, EachTemplate, Probe, Server, ServerFile
+from cluster.server_file.placeholders import build_constants, expand_constants, expand_servers
+from cluster.server_file.tables import FileTable, ReadyTable, RoleTable, ServerTable, Word
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
 from cluster.text.schema import SchemaCheck

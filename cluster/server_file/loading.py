@@ -9,11 +9,11 @@ import shutil
 from collections.abc import Collection, Mapping, Sequence
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.external.server_file.arguments import is_address, parse_arguments
-from cluster.external.server_file.config import parse_server_file
-from cluster.external.server_file.host import build_search_path, read_host_values, switches_user
-from cluster.external.server_file.model import Server, ServerFile
-from cluster.external.server_file.placeholders import expand_constants
+from cluster.server_file.arguments import is_address, parse_arguments
+from cluster.server_file.config import parse_server_file
+from cluster.server_file.host import build_search_path, read_host_values, switches_user
+from cluster.server_file.model import Server, ServerFile
+from cluster.server_file.placeholders import expand_constants
 from cluster.text.escaping import escape_line
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
