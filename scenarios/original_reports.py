@@ -1,8 +1,7 @@
 """Reads `seed.toml`, which holds the original report of every incident, including any that are not implemented.
 
-An original report is the short description of a failure on which an incident is based. "Seed" in the file and table
-names refers to this text, not to a random seed. Each incident spec repeats its report verbatim in `[seed]`, and a test
-compares the two.
+An original report is the short description of a failure on which an incident is based. "Seed" in the file's name
+refers to this text, not to a random seed. Each incident spec repeats its report verbatim, and a test compares the two.
 """
 
 from __future__ import annotations
@@ -14,6 +13,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UsageError
+from scenarios.spec.aliases import convert_to_internal_names
 from scenarios.spec.model import Mechanism, OriginalReport
 
 FILE = Path(__file__).with_name("seed.toml")
@@ -22,7 +22,7 @@ FILE = Path(__file__).with_name("seed.toml")
 class IncidentSummary(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The catalog data of one incident, implemented or not. For a built-in incident, it is read from `seed.toml`.
 
-    `family` and `mechanism` are as in `ScenarioInfo`. The file uses the keys `n` for `number` and `seed` for `report`.
+    `family` and `mechanism` are as in `ScenarioInfo`. The file uses the key `n` for `number`.
     """
 
     number: int = msgspec.field(name="n")
@@ -40,6 +40,9 @@ class _ReportsFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def load_incident_summaries() -> tuple[IncidentSummary, ...]:
     """Return the summaries in `seed.toml`, ordered by number. Raise `UsageError` if the file is invalid."""
     try:
-        return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _ReportsFile).incident
+        document = tomllib.loads(FILE.read_text(encoding="utf-8"))
+        for incident in document.get("incident", ()):
+            convert_to_internal_names(incident)
+        return msgspec.convert(document, _ReportsFile).incident
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise UsageError(f"{FILE}: {error}") from error

@@ -33,8 +33,7 @@ _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 class Alert(SpecTable, frozen=True, kw_only=True):
     """One alert rule.
 
-    In TOML, users write `expression` and `message`; the older keys `is` and `say` also work. `compare_to` is written
-    as `against`, and `former_names` as `formerly`.
+    In TOML, `compare_to` is written as `against`, and `former_names` as `formerly`.
 
     Attributes:
         when: The test that fires the alert, such as "> 0".

@@ -39,6 +39,7 @@ _INTERNAL_KEYS: Final[dict[str, dict[str, str]]] = {
     "view.column": _SOURCE_KEY,
     "view.column.stage": {**_SOURCE_KEY, "text": "says"},
     "view.counter": _SOURCE_KEY,
+    "view.counter.stage": {**_SOURCE_KEY, "text": "says"},
     "view.curve": _SOURCE_KEY,
     "demo": {"caption": "say", "correct": "right"},
     "demo.say": {"trigger": "on", "text": "says"},

@@ -3,7 +3,7 @@
     [[drill.diagnosis]]
     id = "expired_lock"                 # used in saved drills and by the `diagnose` command; never change it
     text = "Write under an expired lock"
-    right = true                        # exactly one diagnosis has this
+    correct = true                      # exactly one diagnosis has this
     formerly = ["a holder paused …"]    # its texts in earlier releases; keep them, because old drill scripts use them
 
     [[drill.diagnosis]]

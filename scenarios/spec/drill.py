@@ -3,8 +3,6 @@
 An `expression` attribute computes a number from the records (`scenarios.spec.expressions`).
 
 In the TOML file, users write the attribute's name, unless its description gives another key, as in "(key `alert`)".
-If a field's `name=` differs from the key that users write, `name=` is an older spelling that is still accepted
-(see `scenarios.spec.aliases`).
 """
 
 from __future__ import annotations

@@ -13,7 +13,6 @@ Each violation has *subjects*, which are the things that it concerns, such as an
 prove it. A process is *faulted* if a fault paused, terminated or restarted it, or skewed its clock.
 
 A spec uses an attribute's name as its TOML key, unless the attribute's description gives another, as in "(key `per`)".
-`of` is an older spelling of `source`, and is still accepted (see `scenarios.spec.aliases`).
 """
 
 from __future__ import annotations

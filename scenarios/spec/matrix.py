@@ -5,10 +5,10 @@ For example:
     [matrix]
     rows = "write_level"
     columns = "read_level"
-    says = "What the table shows."
-    figures = ["saved"]
+    caption = "What the table shows."
+    metrics = ["saved"]
     starred = { ONE = ["ALL"] }
-    star = "every read reaches every replica"
+    footnote = "every read reaches every replica"
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ class MatrixSpec(SpecTable, frozen=True):
     Attributes:
         rows: The setting whose values label the rows.
         columns: The setting whose values label the columns.
-        caption: The text above the table (TOML key "says").
-        metrics: The run metrics to show in each cell (TOML key "figures").
+        caption: The text above the table.
+        metrics: The run metrics to show in each cell.
         starred: The cells to mark with a star. `{ ONE = ["ALL"] }` marks the cell in row ONE and column ALL.
-        footnote: The explanation of the star (TOML key "star").
+        footnote: The explanation of the star.
     """
 
     rows: str

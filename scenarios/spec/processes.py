@@ -1,4 +1,4 @@
-"""The `[[proc]]` tables of an incident spec: the application processes of a run and their arguments."""
+"""The `[[process]]` tables of an incident spec: the application processes of a run and their arguments."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from scenarios.spec.links import PROXY_PREFIX
 from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import NAME, SpecTable, find_trigger, unknown_setting_error
 
-COUNT_MAX = 64  # processes per `[[proc]]` table
+COUNT_MAX = 64  # processes per `[[process]]` table
 _PROXY_NAME = re.compile(rf"{PROXY_PREFIX}\d+\Z")
 
 
@@ -26,8 +26,8 @@ class ProcessSpec(SpecTable, frozen=True):
             of 0 starts one process, whose name has no number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends
             in `_ms` are multiplied by the time scale.
-        baseline_args: Overrides of `args` for a run without faults. Users write this key as `calm`. The overrides are
-            needed if load or data growth, rather than a fault, causes the incident.
+        baseline_args: Overrides of `args` for a run without faults. They are needed if load or data growth, rather
+            than a fault, causes the incident.
         client: Whether it is a client. The run ends when all clients have finished.
         editor: Whether the user can send text to it with the `type` command.
         start_on: The trace event that starts the process, as "trace:EVENT@PROCESS". By default, the process starts

@@ -14,8 +14,7 @@ one:
 
 Colors are only visual hints, and never affect the run's verdict.
 
-Each attribute has the name of its TOML key, except that users write `source` for `of`. The older keys `of` and `says`
-(for `text`) are still accepted.
+Each attribute has the name of its TOML key, except that users write `source` for `of`.
 """
 
 from __future__ import annotations

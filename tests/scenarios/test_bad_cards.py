@@ -130,10 +130,10 @@ def test_many_spec_errors_take_one_line_of_the_list(folder: Path) -> None:
         (r"\A", "a = " + "9" * 5_000 + "\n", "digits"),
         (r"\A", "a." * 30_000 + "a = 1\n", "nested"),
         (r"\A", "#\n" * 600_000, "1 MiB"),
-        (r"par_detect_s = \S+", "par_detect_s = nan", "drill.par_detect_s"),
-        (r"par_detect_s = \S+", "par_detect_s = inf", "drill.par_detect_s"),
+        (r"target_ack_s = \S+", "target_ack_s = nan", "drill.target_ack_s"),
+        (r"target_ack_s = \S+", "target_ack_s = inf", "drill.target_ack_s"),
         (r"count = \d+", "count = 1000000000000", "count"),
-        (r"\[\[proc\]\]", "[[proc]]\ncount = 1000000000000", "proc[0].count"),
+        (r"\[\[process\]\]", "[[process]]\ncount = 1000000000000", "process[0].count"),
     ],
     ids=lambda text: text[:20],
 )

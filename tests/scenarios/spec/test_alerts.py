@@ -14,25 +14,29 @@ from tests.scenarios.spec.test_model import TEXT
     [
         ('name = "DuplicateCharges"', 'name = "paid twice"', "name: expected one word"),
         (
-            'is = "surplus',
-            'is = "surplice',
-            "is: invalid metric expression 'surplice ledger/payd:charged by order' (functions: count, ",
+            'expression = "surplus',
+            'expression = "surplice',
+            "expression: invalid metric expression 'surplice ledger/payd:charged by order' (functions: count, ",
         ),
-        (" by order", "", "is: invalid metric expression 'surplus ledger/payd:charged'"),
+        (" by order", "", "expression: invalid metric expression 'surplus ledger/payd:charged'"),
         (
             "ledger/payd:charged by",
             "ledger/paid:charged by",
-            "is: invalid record source",
+            "expression: invalid record source",
         ),
-        ("payd:charged by", "payd:charged where cents by", "is: expected a condition such as 'left > 0', not 'cents'"),
+        (
+            "payd:charged by",
+            "payd:charged where cents by",
+            "expression: expected a condition such as 'left > 0', not 'cents'",
+        ),
         ('when = "> 0"', 'when = "often"', "when: expected a comparison with a number such as '> 1', not 'often'"),
         (
             'when = "> 0"',
             'when = "> 0"\nagainst = "yesterday"',
             "against: invalid value 'yesterday'",
         ),
-        ('when = "> 0"', 'when = "> 0"\nlasting_s = -1', "lasting_s: expected 0 or more"),
-        ('{value}"', '{number}"', "say: unknown placeholder {number}"),
+        ('when = "> 0"', 'when = "> 0"\nfor_s = -1', "for_s: expected 0 or more"),
+        ('{value}"', '{number}"', "message: unknown placeholder {number}"),
     ],
 )
 def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) -> None:

@@ -1,5 +1,7 @@
 """A spec means the same with the standard names and with the released ones."""
 
+import re
+import tomllib
 from pathlib import Path
 from typing import get_args
 
@@ -7,36 +9,81 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
+from cluster.text.schema import join_key
 from scenarios.records.outcome import fault_name
-from scenarios.spec.aliases import documented_value
+from scenarios.spec.aliases import documented_key, documented_value, internal_key, internal_value
 from scenarios.spec.fault_types import FaultType
 from scenarios.spec.parser import parse_spec
 
-SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(
-    encoding="utf-8"
-)
+ROOT = Path(scenarios.__file__).parent
+SPEC = (ROOT / "aggregation" / "cms_collateral" / "incident.toml").read_text(encoding="utf-8")
 RELEASED_NAMES = {
+    "[[process]]": "[[proc]]",
+    "[[setting]]": "[[toggle]]",
+    "[report]": "[seed]",
+    "\nmodule = ": "\napp = ",
     "\nfixed = ": "\ncanonical = ",
-    "\nfixes = ": "\ncures = ",
+    "\nsource = ": "\nof = ",
+    "\ntarget_ack_s = ": "\npar_detect_s = ",
     ", fixed = ": ", cured = ",
-    'before = "fixed"': 'before = "cured"',
+    'baseline = "fixed"': 'before = "cured"',
 }
 
 
-def test_released_key_names_give_the_same_spec():
-    released = SPEC
+def with_released_names(text):
     for standard, old in RELEASED_NAMES.items():
-        assert standard in released
-        released = released.replace(standard, old)
-    assert parse_spec(released, "spec") == parse_spec(SPEC, "spec")
+        assert standard in text
+        text = text.replace(standard, old)
+    return text
 
 
-@pytest.mark.parametrize(("key", "value"), [("fixed", '"no such value"'), ("fixed", "5"), ("fixes", "[5]")])
-def test_error_names_the_key_and_line_that_the_file_uses(key, value):
-    lines = SPEC.split("\n")
+def find_older_names(value, path=""):
+    """Yield the keys and values of a decoded spec that have a newer name."""
+    if isinstance(value, dict):
+        for written, item in value.items():
+            key = internal_key(path, written)
+            if written != documented_key(path, key):
+                yield written
+            yield from find_older_names(item, join_key(path, key))
+    elif isinstance(value, list):
+        for item in value:
+            yield from find_older_names(item, path)
+    elif isinstance(value, str):
+        newer = documented_value(value)
+        if newer != value == internal_value(path, newer) or (path.endswith(".against") and value == "quiet"):
+            yield value
+
+
+def test_shipped_specs_have_no_older_names():
+    assert {"proc", "app", "before", "cured"} <= set(find_older_names(tomllib.loads(with_released_names(SPEC))))
+    documents = {file.parent.name: tomllib.loads(file.read_text("utf-8")) for file in ROOT.rglob("incident.toml")}
+    assert {"template", "cms_collateral"} <= documents.keys()
+    documents["seed.toml"] = tomllib.loads((ROOT / "seed.toml").read_text("utf-8"))["incident"]
+    assert [(name, older) for name, document in documents.items() for older in find_older_names(document)] == []
+
+
+def test_released_key_names_give_the_same_spec():
+    assert parse_spec(with_released_names(SPEC), "spec") == parse_spec(SPEC, "spec")
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+@pytest.mark.parametrize(
+    ("standard", "released", "value"),
+    [
+        ("setting[0].fixed", "toggle[0].canonical", '"no such value"'),
+        ("setting[0].fixed", "toggle[0].canonical", "5"),
+        ("process[0].module", "proc[0].app", "[5]"),
+        ("view.column[0].source", "view.column[0].of", '"nowhere"'),
+        ("drill.target_ack_s", "drill.par_detect_s", "nan"),
+    ],
+)
+def test_error_names_the_key_and_line_that_the_file_uses(standard, released, value, is_released):
+    text, path = (with_released_names(SPEC), released) if is_released else (SPEC, standard)
+    key = path.rpartition(".")[2]
+    lines = text.split("\n")
     index = next(index for index, line in enumerate(lines) if line.startswith(f"{key} = "))
     lines[index] = f"{key} = {value}"
-    with pytest.raises(UsageError, match=rf"^spec:{index + 1}: toggle\[\d\]\.{key}\b"):
+    with pytest.raises(UsageError, match=rf"^spec:{index + 1}: {re.escape(path)}: "):
         parse_spec("\n".join(lines), "spec")
 
 
@@ -47,21 +94,21 @@ def test_both_names_in_one_table_are_rejected():
 
 def spec_with_fault(verb: str, fields: str = "", trigger: str = "begin") -> str:
     """Return a spec that ends with a link fault and a demo caption."""
-    path = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
+    path = ROOT / "election" / "stale_lock_holder" / "incident.toml"
     return f"""{path.read_text(encoding="utf-8")}
 [[link]]
 src = "w2"
 dst = "payd"
 
 [[fault]]
-do = "{verb}"
+type = "{verb}"
 target = "w2 | payd"
 at_ms = 100
 {fields}
 
-[[demo.say]]
-on = "{trigger}"
-says = "The link is faulty."
+[[demo.caption]]
+trigger = "{trigger}"
+text = "The link is faulty."
 """
 
 

@@ -92,7 +92,7 @@ def test_invalid_cause_is_reported_with_its_line(old, new, error):
 
 def test_latent_cause_needs_a_fault():
     text = incident_file("bloom-skips-urls", "incident.toml").read_text()
-    text = text.replace('previous = ["autoscale=on"]', "").replace("calm = { history = 0 }", "")
+    text = text.replace('previous = ["autoscale=on"]', "").replace("baseline_args = { history = 0 }", "")
     assert any("no fault that could expose" in problem.message for problem in check_spec(text, "x").problems)
 
 

@@ -15,7 +15,7 @@ from tests.scenarios.spec.test_model import TEXT
     ("old", "new", "said"),
     [
         ('headline = "One', 'headlin = "One', "demo.headlin: unknown key"),
-        ('right = "all ten"', "", "demo.correct: missing required key"),
+        ('correct = "all ten"', "", "demo.correct: missing required key"),
         ('column = "charges"', 'colum = "charges"', "demo.counter.colum: unknown key"),
         (
             'column = "charges"',
@@ -36,22 +36,26 @@ from tests.scenarios.spec.test_model import TEXT
         ('column = "charges"', "", "demo.counter: set exactly one of the keys"),
         ('column = "charges"', 'column = "charges"\nmetric = "charges"', "demo.counter: set exactly one of the keys"),
         ('column = "charges"', 'rule = "duplicate"', "demo.counter.rule: 'duplicate' is not named in [verdict]"),
-        ('on = "fault:pause"', 'on = "fault:pause"\nwhen = "lock=etcd"', "demo.say[1].when: "),
+        ('trigger = "fault:pause"', 'trigger = "fault:pause"\nwhen = "lock=etcd"', "demo.caption[1].when: "),
         (
-            'on = "fault:pause"',
-            'on = "fault:paus"',
-            "demo.say[1].on: unknown trigger 'fault:paus' (did you mean 'fault:pause'?)",
+            'trigger = "fault:pause"',
+            'trigger = "fault:paus"',
+            "demo.caption[1].trigger: unknown trigger 'fault:paus' (did you mean 'fault:pause'?)",
         ),
-        ('on = "counter > 0"', 'on = "counter more"', "demo.say[3].on: unknown trigger 'counter more'"),
         (
-            'on = "ledger/payd:rejected"',
-            'on = "ledger/paid:rejected"',
-            "demo.say[4].on: invalid record source",
+            'trigger = "counter > 0"',
+            'trigger = "counter more"',
+            "demo.caption[3].trigger: unknown trigger 'counter more'",
+        ),
+        (
+            'trigger = "ledger/payd:rejected"',
+            'trigger = "ledger/paid:rejected"',
+            "demo.caption[4].trigger: invalid record source",
         ),
         (
             "{number} customers",
             "{nummer} customers",
-            "demo.say[3].says: unknown placeholder {nummer}; expected {number} or {bad}",
+            "demo.caption[3].text: unknown placeholder {nummer}; expected {number} or {bad}",
         ),
     ],
 )

@@ -160,7 +160,7 @@ def test_invalid_link_error_names_the_key_and_expected_value(link: str, said: st
 
 
 def test_process_cannot_have_a_proxys_name() -> None:
-    with pytest.raises(UsageError, match=r"proc\[0\]\.name: the name 'x1' is reserved"):
+    with pytest.raises(UsageError, match=r"process\[0\]\.name: the name 'x1' is reserved"):
         parse_spec(f"{BEFORE}{LINKS}{AFTER}".replace('name = "fraud"', 'name = "x1"'), "f")
 
 

@@ -29,37 +29,46 @@ TEXT = FILE.read_text(encoding="utf-8")
         ("n = 2", 'n = "2"', "scenario.n: expected an integer, not '2'"),
         ("duration_s = 12.0", "duration_s = 0.0", "scenario.duration_s: expected a number greater than 0"),
         ('slug = "stale-lock-holder"\n', "", "scenario.slug: missing required key; expected a string"),
-        ('name = "fraud"', 'nom = "fraud"', "proc[0].nom: unknown key (did you mean 'name'?); valid keys: name, "),
-        ('name = "fraud"', 'name = "payd"', "proc[1].name: the name 'payd' is already used by proc[0]"),
-        ('name = "fraud"', 'name = "a-name/with"', "proc[0].name: invalid name 'a-name/with'"),
-        ('"$lock"', '"$lok"', "proc[2].args.lock: '$lok' is neither $workload nor a setting (did you mean '$lock'?)"),
-        ('"$lock"', '"$fencing"', "proc[2].args.lock: fencing is a live setting"),
+        ('name = "fraud"', 'nom = "fraud"', "process[0].nom: unknown key (did you mean 'name'?); valid keys: name, "),
+        ('name = "fraud"', 'name = "payd"', "process[1].name: the name 'payd' is already used by process[0]"),
+        ('name = "fraud"', 'name = "a-name/with"', "process[0].name: invalid name 'a-name/with'"),
+        (
+            '"$lock"',
+            '"$lok"',
+            "process[2].args.lock: '$lok' is neither $workload nor a setting (did you mean '$lock'?)",
+        ),
+        ('"$lock"', '"$fencing"', "process[2].args.lock: fencing is a live setting"),
         (
             'name = "fraud"',
             'name = "fraud"\nwhen = "lock=raf"',
-            "proc[0].when: unknown setting or value in 'lock=raf'",
+            "process[0].when: unknown setting or value in 'lock=raf'",
         ),
-        ("worker.holds_all@w1", "worker.holds_all@w3", "proc[3].start_on: expected 'trace:EVENT@PROCESS'"),
-        ('fixed = "on"', 'fixed = "yes"', "toggle[0].fixed: 'yes' is not one of off, on"),
+        ("worker.holds_all@w1", "worker.holds_all@w3", "process[3].start_on: expected 'trace:EVENT@PROCESS'"),
+        ('fixed = "on"', 'fixed = "yes"', "setting[0].fixed: 'yes' is not one of off, on"),
         (
             'patterns = ["No fencing token"]',
             'patterns = ["No token"]',
-            "toggle[0].patterns: 'No token' is not listed in the original report",
+            "setting[0].patterns: 'No token' is not listed in the original report",
         ),
-        ("failpoint:pay.before_charge@w1", "pay.before_charge", "fault[0].on: invalid trigger 'pay.before_charge'"),
-        ('target = "w1"', 'target = "w2"', "fault[0].target: expected 'w1'"),
-        ('do = "pause"', 'do = "explode"', "fault[0].do: expected one of delay, drop_response, "),
-        ('do = "pause"', 'do = "Pause"', "not 'Pause' (did you mean 'pause'?)"),
         (
-            'ms = "ttl_ms * 2.5"',
-            'ms = "soon"',
-            "fault[0].ms: expected a number, a setting whose name ends in _ms, or 'SETTING * NUMBER', not 'soon'",
+            "failpoint:pay.before_charge@w1",
+            "pay.before_charge",
+            "fault[0].trigger: invalid trigger 'pay.before_charge'",
+        ),
+        ('target = "w1"', 'target = "w2"', "fault[0].target: expected 'w1'"),
+        ('type = "pause"', 'type = "explode"', "fault[0].type: expected one of delay, drop_response, "),
+        ('type = "pause"', 'type = "Pause"', "not 'Pause' (did you mean 'pause'?)"),
+        (
+            'duration_ms = "ttl_ms * 2.5"',
+            'duration_ms = "soon"',
+            "fault[0].duration_ms: expected a number, a setting whose name ends in _ms, "
+            "or 'SETTING * NUMBER', not 'soon'",
         ),
         ("nth = 10", "nth = 0", "fault[0].nth: expected 1 or more"),
         (
             "args = { check_ms = 300 }",
-            "args = { check_ms = 300 }\ncalm = { chek_ms = 0 }",
-            "proc[0].calm.chek_ms: cannot override",
+            "args = { check_ms = 300 }\nbaseline_args = { chek_ms = 0 }",
+            "process[0].baseline_args.chek_ms: cannot override",
         ),
         ('name = "fraud"', 'name = "kv2"', "backend.kv: the name 'kv2' is already used"),
         (
@@ -90,14 +99,14 @@ TEXT = FILE.read_text(encoding="utf-8")
         ),
         ("count = 5", "count = 0", "backend.redlock.count: expected 1 to 9"),
         (
-            'fencing = "on" }\nwhy',
-            'fenzing = "on" }\nwhy',
-            "conflict[0].toggles: unknown setting or value in 'fenzing=on'",
+            'fencing = "on" }\nreason',
+            'fenzing = "on" }\nreason',
+            "conflict[0].settings: unknown setting or value in 'fenzing=on'",
         ),
-        ("at_least = 10", "at_least = -10", "verdict.at_least: expected 1 or more"),
-        ('name = "fraud"', 'name = "fraud"\ncount = 65', "proc[0].count: expected at most 64"),
-        ('name = "fraud"', 'name = "w"\ncount = 2', "proc[2].name: the name 'w1' is already used by proc[0]"),
-        ('name = "fraud"', 'name = "fraudulently"\ncount = 2', "proc[0].name: invalid name 'fraudulently2'"),
+        ("min_violations = 10", "min_violations = -10", "verdict.min_violations: expected 1 or more"),
+        ('name = "fraud"', 'name = "fraud"\ncount = 65', "process[0].count: expected at most 64"),
+        ('name = "fraud"', 'name = "w"\ncount = 2', "process[2].name: the name 'w1' is already used by process[0]"),
+        ('name = "fraud"', 'name = "fraudulently"\ncount = 2', "process[0].name: invalid name 'fraudulently2'"),
         ("[verdict]", "[verdict", "Expected ']'"),
     ],
 )
@@ -114,8 +123,8 @@ def test_invalid_field_error_names_file_key_and_expected_value(old: str, new: st
     ("old", "new", "key"),
     [
         ("n = 2", 'n = "2"', "scenario.n"),
-        ('fixed = "on"', 'fixed = "yes"', "toggle[0].fixed"),
-        ('name = "fraud"', 'nom = "fraud"', "proc[0].nom"),
+        ('fixed = "on"', 'fixed = "yes"', "setting[0].fixed"),
+        ('name = "fraud"', 'nom = "fraud"', "process[0].nom"),
         ("nth = 10", "nth = 0", "fault[0].nth"),
         ('when = "lock=raft"', 'when = "lock=rift"', "backend.kv.when"),
         ('kind = "etcd"', 'kind = "ETCD"', "backend.kv.kind"),
@@ -194,7 +203,7 @@ def test_only_hot_settings_can_be_changed_during_a_run() -> None:
 def test_unavailable_value_is_rejected_with_a_reason() -> None:
     values = 'values = ["redis", "redlock5", "raft"]'
     assert values in TEXT
-    card = parse_spec(TEXT.replace(values, f'{values}\nrefused.paper = "it tears"'), "f")
+    card = parse_spec(TEXT.replace(values, f'{values}\nunsupported.paper = "it tears"'), "f")
     with pytest.raises(UsageError, match="lock=paper is not supported: it tears"):
         resolve_settings(card, "broken", ["lock=paper"])
 
@@ -284,26 +293,26 @@ def test_baseline_has_no_faults_and_uses_baseline_arguments() -> None:
 
 
 MANY = """
-[[proc]]
+[[process]]
 name = "n"
 count = 3
-app = "kit.payd"
+module = "kit.payd"
 args = { check_ms = 300 }
 
 [[fault]]
-on = "trace:worker.holds_all@w1"
-do = "kill"
+trigger = "trace:worker.holds_all@w1"
+type = "kill"
 target = "n"
 in_turn = true
-ms = 50
+duration_ms = 50
 
-[[proc]]
+[[process]]
 name = "payd"
 """
 
 
 def test_replicated_process_and_rolling_fault_are_expanded() -> None:
-    card = parse_spec(TEXT.replace('[[proc]]\nname = "payd"', MANY.strip()), "f")
+    card = parse_spec(TEXT.replace('[[process]]\nname = "payd"', MANY.strip()), "f")
     many = [proc for proc in card.processes if proc.name in ("n1", "n2", "n3")]
     assert [(proc.app, proc.args, proc.count) for proc in many] == [("kit.payd", {"check_ms": 300}, 0)] * 3
     killed = [(fault.target, fault.nth, fault.on) for fault in card.faults if fault.do == "kill"]
@@ -317,7 +326,7 @@ def test_replicated_process_and_rolling_fault_are_expanded() -> None:
 def test_rolling_fault_requires_several_processes(old: str, new: str) -> None:
     wrong = MANY.strip().replace(old, new)
     with pytest.raises(UsageError, match=r"fault\[0\]\.(in_turn: requires a target process with a `count`|target)"):
-        parse_spec(TEXT.replace('[[proc]]\nname = "payd"', wrong), "f")
+        parse_spec(TEXT.replace('[[process]]\nname = "payd"', wrong), "f")
 
 
 LINKS = """

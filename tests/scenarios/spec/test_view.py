@@ -24,14 +24,14 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
     ("old", "new", "said"),
     [
         (
-            'of = "ledger/payd:charged"\nshow',
-            'of = "payd"\nshow',
-            "view.column[2].of: invalid record source",
+            'source = "ledger/payd:charged"\nshow',
+            'source = "payd"\nshow',
+            "view.column[2].source: invalid record source",
         ),
         (
-            'of = "ledger/payd:charged"\nshow',
-            'of = "ledger/payed:charged"\nshow',
-            "view.column[2].of: invalid record source",
+            'source = "ledger/payd:charged"\nshow',
+            'source = "ledger/payed:charged"\nshow',
+            "view.column[2].source: invalid record source",
         ),
         (
             'show = "caller"',
@@ -40,9 +40,9 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
             "'repeats FIELD …' or a field",
         ),
         (
-            'of = "ledger/payd:charged"\nshow = "caller"',
-            'of = "ledger:charged"\nshow = "each caller"',
-            "view.column[2].of: must name a process",
+            'source = "ledger/payd:charged"\nshow = "caller"',
+            'source = "ledger:charged"\nshow = "each caller"',
+            "view.column[2].source: must name a process",
         ),
         ('bad = "> 1"', 'bad = "much"', "view.column[3].bad: expected a comparison such as '> 1', not 'much'"),
         (
@@ -55,13 +55,13 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         ('process = "w1"\nopens', 'process = "w9"\nopens', "window.process: unknown process 'w9'"),
         (
             "[window]",
-            '[[view.curve]]\ntitle = "c"\nof = "ledger/payd:charged"\nshow = "cents"\nfull = 0\n[window]',
+            '[[view.curve]]\ntitle = "c"\nsource = "ledger/payd:charged"\nshow = "cents"\nfull = 0\n[window]',
             "view.curve[0].full: expected",
         ),
         (
             "[window]",
-            '[[view.curve]]\ntitle = "c"\nof = "payd"\nshow = "cents"\nfull = 1\n[window]',
-            "view.curve[0].of: invalid record source",
+            '[[view.curve]]\ntitle = "c"\nsource = "payd"\nshow = "cents"\nfull = 1\n[window]',
+            "view.curve[0].source: invalid record source",
         ),
         ('closes = "history/w1:invoke"', 'closes = "invoke"', "window.closes: invalid record source"),
     ],
@@ -78,13 +78,13 @@ def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None
     [
         ('"rack 1" = ["db1"', '"rack 1" = ["db0"', "view.racks.rack 1: unknown process 'db0'"),
         (
-            'of = "trace:store.up"',
-            'of = "store.up"',
-            "view.column[0].stage[2].of: invalid record source",
+            'source = "trace:store.up"',
+            'source = "store.up"',
+            "view.column[0].stage[2].source: invalid record source",
         ),
         (
             'title = "state"',
-            'title = "state"\nof = "trace:store.up"',
+            'title = "state"\nsource = "trace:store.up"',
             "view.column[0]: set either the `source` key or the `stage` key, but not both",
         ),
     ],
