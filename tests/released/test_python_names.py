@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from cluster.commands import Roster, parse
-from cluster.compat import index, module_exists, table
+from cluster.compat import index, table
 from cluster.compat.__main__ import render_index
 from cluster.compat.patches import OldMember
 from cluster.compat.resolver import find_old_name
@@ -23,6 +23,7 @@ from cluster.core.raft.machine import Raft
 from cluster.core.raft.ready import Change, Persisted, Propose, Tick
 from cluster.runtime import native
 from scenarios.card import view
+from tests.architecture.source import sources
 from tests.released.samples import RELEASES, SECOND, copied
 from tests.released.signatures import find_problem, read_names
 from tests.released.test_exported_names import find_subclasses
@@ -84,7 +85,9 @@ def test_no_current_subclass_reuses_an_old_member_name():
 
 
 def test_no_old_path_is_taken_by_a_current_module():
-    assert [path for path in table.MODULES if module_exists(path)] == []
+    """Only source files count: `git pull` leaves a moved package's folder behind if it has a `__pycache__`."""
+    stems = [path.replace(".", "/") for path in table.MODULES]
+    assert [source.path for stem in stems for source in sources(f"{stem}.py", f"{stem}/")] == []
 
 
 def test_no_old_name_is_taken_by_a_different_object():
