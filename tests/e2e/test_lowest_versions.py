@@ -13,6 +13,7 @@ from contextlib import ExitStack, closing
 import click
 import pytest
 
+from cluster import __version__
 from cluster.runtime import native
 from tests.bootstrap.test_locks import CHECKOUT
 from tests.cluster.sweep.test_dask_engine import Farm
@@ -55,6 +56,11 @@ def test_wheel_has_type_markers_and_every_file_of_the_packages(shared_path):
     ).stdout
     assert {f"{package}/py.typed" for package in PACKAGES} <= shipped
     assert set(tracked.splitlines()) - shipped == set()
+
+
+def test_wheel_and_command_have_the_version_of_the_source(base, shared_path):
+    assert build_wheel(shared_path).name == f"faultline-{__version__}-py3-none-any.whl"
+    assert base.run(base.script, "--version").strip() == f"faultline, version {__version__}"
 
 
 def test_every_command_prints_its_help(base):

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from cluster import __version__
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras
 from tui.cli import run
@@ -20,7 +21,7 @@ ROOT = extras.ROOT
 
 
 def test_a_checkout_is_named() -> None:
-    assert doctor._check_installation().detail.endswith(f"checkout at {ROOT}")
+    assert doctor._check_installation().detail == f"{__version__}, checkout at {ROOT}"
 
 
 @pytest.mark.parametrize("was_left_out", [False, True])
