@@ -6,12 +6,15 @@ Validation imports the modules and generates one workload, so it runs the incide
 from __future__ import annotations
 
 import random
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
 import msgspec
 
+from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.catalog import builtin_slug, load_incident, read_spec_text, reserved_slug_error
 from scenarios.packs.code import PackCodeError, PackOracle, PackWorkload, check_process_module, is_builtin_module
@@ -22,6 +25,8 @@ from scenarios.spec.messages import format_choices
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import Problem, SpecCheck, check_spec
 from scenarios.spec.positions import line_by_key
+
+_QUOTED_TEXT = re.compile(r"""["']([^"'\n]+)(?=["'])""")
 
 
 class Validation(msgspec.Struct, frozen=True):
@@ -56,7 +61,7 @@ def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Vali
     spec = checked.spec
     if spec is not None:  # otherwise the text may exceed the limits of the TOML parser
         checked = msgspec.structs.replace(checked, line_numbers=line_by_key(text))
-    problems = list(checked.problems)
+    problems = [*checked.problems, *_timing_rule_problems(directory, checked)]
     if spec is not None and spec.slug in paths_by_slug:
         problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {paths_by_slug[spec.slug]}"))
     if (builtin := builtin_slug(directory)) is None:
@@ -73,6 +78,26 @@ def _parse_problem(file: str, error: str) -> Problem:
     location, _, message = error.partition(f"{SPEC_FILE}:")[2].partition(" ")
     line = location.removesuffix(":")
     return Problem(file, int(line) if line.isdigit() else 0, "", message or error)
+
+
+def _timing_rule_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
+    """Yield an error for each unknown name in `timing_rules`.
+
+    An oracle does not declare its rules, and a run reveals only the violated ones, so this searches the source code.
+    """
+    spec = spec_check.spec
+    if spec is None or not spec.verdict.timing_rules:
+        return
+    known = set(spec.view.rules)
+    for file in filter(Path.is_file, directory.glob("*.py")):
+        with suppress(OSError):  # if the incident needs this module, its import reports the error
+            known.update(_QUOTED_TEXT.findall(file.read_text(encoding="utf-8", errors="replace")))
+    for rule in spec.verdict.timing_rules:
+        if rule not in known:
+            yield spec_check.locate(
+                f"verdict.timing_rules: no module of the incident names {rule!r}{did_you_mean(rule, sorted(known))}; "
+                "if the oracle computes or imports this name, give it a label in [view.rules]"
+            )
 
 
 def _pack_spec_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:

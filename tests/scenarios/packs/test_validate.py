@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from scenarios.catalog import load_specs
 from scenarios.packs.scaffold import FILES, TEMPLATE
 from scenarios.spec.parser import check_spec
 from tests.scenarios.packs.samples import ROOT, edit, write_minimal, write_template
@@ -69,6 +70,30 @@ def test_new_never_overwrites(target):
 def test_minimal_and_builtin_incidents_are_valid(capsys):
     assert errors_of(write_minimal("a"), capsys) == []
     assert errors_of("stale-lock-holder", capsys) == []
+
+
+def test_misspelled_timing_rule_is_reported(capsys):
+    spec = write_minimal("a") / "incident.toml"
+    line = edit(spec, "[scenario]", 'verdict.timing_rules = ["bug", "bugg"]\n[scenario]')
+    (error,) = errors_of("a", capsys)
+    assert (error["line"], error["key"]) == (line, "verdict.timing_rules")
+    assert "'bugg' (did you mean 'bug'?)" in error["message"]
+    assert run(["show", "./a"]) == 0
+
+
+def test_computed_timing_rule_is_valid_with_a_label(capsys):
+    pack = write_minimal("a")
+    edit(pack / "oracle.py", 'Violation("bug"', 'Violation("slow_" + "read"')
+    keys = 'verdict.timing_rules = ["slow_read"]\nview.rules.slow_read = "slow read"'
+    edit(pack / "incident.toml", "[scenario]", f"{keys}\n[scenario]")
+    assert errors_of(pack, capsys) == []
+
+
+@pytest.mark.exhaustive
+def test_builtin_timing_rules_are_valid(capsys):
+    slugs = [spec.slug for spec in load_specs() if spec.verdict.timing_rules]
+    assert slugs
+    assert [error for slug in slugs for error in errors_of(slug, capsys)] == []
 
 
 def test_all_kinds_of_errors_are_reported_at_once_without_side_effects(capsys):
