@@ -13,13 +13,12 @@ from statistics import median
 from typing import Final
 
 import msgspec
-from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
-from scenarios.drill.trainee.observations import AlertState
+from scenarios.drill.trainee.observations import AlertState, AlertTracker
 
 # Alert kind -> display name.
 ALERT_NAMES: Final = {
@@ -59,6 +58,11 @@ class LabAlert(msgspec.Struct, frozen=True):
     def name(self) -> str:
         return ALERT_NAMES[self.kind]
 
+    @property
+    def severity(self) -> float:
+        """The value, with its sign chosen so that higher is worse."""
+        return -self.value if self.kind == "throughput" else self.value
+
 
 class LabAlertMonitor:
     """Evaluates the alert rules. Call `evaluate` after each update of the cluster view."""
@@ -68,12 +72,12 @@ class LabAlertMonitor:
         self._op_samples: deque[OpsCounted] = deque()
         self._baseline_p99_us: list[Micros] = []
         self._baseline_succeeded: list[int] = []  # successful requests per `SUCCESS_RATE_WINDOW_US`
-        self._states: dict[str, AlertState] = {}  # by kind
+        self._tracker = AlertTracker()
 
     @property
     def states(self) -> tuple[AlertState, ...]:
         """The present state of each alert that has fired."""
-        return tuple(self._states.values())
+        return tuple(self._tracker.states.values())
 
     def update_baseline(self, view: ClusterView) -> None:
         """Add the current latency and throughput to the baseline. Call this after `evaluate`."""
@@ -89,8 +93,7 @@ class LabAlertMonitor:
         firing = [
             alert for kind, alert in found.items() if view.now_us - self._firing_since_us[kind] >= FIRES_AFTER_US[kind]
         ]
-        self._states = {kind: replace(state, is_firing=False) for kind, state in self._states.items()}
-        self._states |= {alert.kind: AlertState(alert.name, is_firing=True, message=alert.message) for alert in firing}
+        self._tracker.update({alert.name: (alert.severity, alert.message) for alert in firing})
         return firing
 
     def _current_alerts(self, view: ClusterView) -> Iterator[LabAlert]:

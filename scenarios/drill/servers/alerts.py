@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 
-from msgspec.structs import replace
-
 from cluster.text.phrases import format_count
 from scenarios.drill.servers.application import LATENCY_MAX_S, Request
-from scenarios.drill.trainee.observations import AlertState
+from scenarios.drill.trainee.observations import AlertState, AlertTracker
 from scenarios.records.outcome import AlertFired
 
 WINDOW_S = 3
@@ -20,11 +18,11 @@ FIRING_COUNT_MIN = 5  # a stall of the host delays only the few requests that ar
 class ServerAlertMonitor:
     def __init__(self) -> None:
         self._window: deque[Request] = deque()
-        self._states: dict[str, AlertState] = {}
+        self._tracker = AlertTracker()
 
     @property
     def states(self) -> tuple[AlertState, ...]:
-        return tuple(self._states.values())
+        return tuple(self._tracker.states.values())
 
     def add(self, request: Request) -> None:
         self._window.append(request)
@@ -35,8 +33,7 @@ class ServerAlertMonitor:
         """Update `states`, and return the alerts that have begun to fire."""
         were_firing = {state.name for state in self.states if state.is_firing}
         firing = list(self._find_firing(lost_count, were_firing))
-        self._states = {name: replace(state, is_firing=False) for name, state in self._states.items()}
-        self._states |= {alert.name: AlertState(alert.name, is_firing=True, message=alert.message) for alert in firing}
+        self._tracker.update({alert.name: (alert.value, alert.message) for alert in firing})
         return [alert for alert in firing if alert.name not in were_firing]
 
     def _find_firing(self, lost_count: int, were_firing: set[str]) -> Iterator[AlertFired]:

@@ -9,7 +9,7 @@ or failpoints, or how the incident's definition describes them.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Literal
 
@@ -43,7 +43,7 @@ class AlertState(msgspec.Struct, frozen=True):
     """The present state of an alert that has fired at least once.
 
     Attributes:
-        message: The alert's text, which includes the measurement that last made it fire.
+        message: The alert's text, which includes a measurement that made it fire.
         current: The latest measurement, if there is a newer one; otherwise None.
     """
 
@@ -59,6 +59,27 @@ class AlertState(msgspec.Struct, frozen=True):
             return f"now {current}; was: {self.message}" if current else f"was: {self.message}"
         when = "so far in this batch" if is_batch_running else "at the end of the batch"
         return f"{self.message} ({current} {when})" if current else self.message
+
+
+class AlertTracker:
+    """Tracks the states of alerts that measure a sliding window.
+
+    A cleared alert shows the worst measurement of its latest firing, because the last one is always near the threshold.
+    """
+
+    def __init__(self) -> None:
+        self.states: dict[str, AlertState] = {}
+        self._worst: dict[str, tuple[float, str]] = {}
+
+    def update(self, firing: Mapping[str, tuple[float, str]]) -> None:
+        """Set the alerts that are firing now. Each name maps to a measurement (higher is worse) and its message."""
+        for name in self._worst.keys() - firing.keys():
+            _, message = self._worst.pop(name)
+            self.states[name] = AlertState(name, is_firing=False, message=message)
+        for name, (value, message) in firing.items():
+            self.states[name] = AlertState(name, is_firing=True, message=message)
+            if name not in self._worst or value > self._worst[name][0]:
+                self._worst[name] = value, message
 
 
 class ObservedProcess(msgspec.Struct, frozen=True):

@@ -111,3 +111,18 @@ def test_follower_that_acks_nothing_is_lagging() -> None:
 def test_stale_node_state_is_ignored() -> None:
     told = [state(node, SECOND, peer_statuses=(believed("n3", alive=False),)) for node in ("n1", "n2")]
     assert through(told, [], [], [], [])[-1] == ""
+
+
+def test_cleared_alerts_show_their_worst_values() -> None:
+    monitor, view, total = LabAlertMonitor(), LAB, 0
+    healthy = [(40, 20)] * 6
+    for second, (count, p99_ms) in enumerate([*healthy, *[(5, 900)] * 8, *[(20, 200)] * 4, *healthy], 1):
+        total += count
+        ops = e.OpsCounted(second * SECOND, total, total, 0, 0, 9 * MS, p99_ms * MS, 40)
+        view, _ = looked(monitor, view, second * SECOND, ops)
+        if second <= len(healthy):
+            monitor.update_baseline(view)
+    assert [alert.describe(is_batch_running=True) for alert in monitor.states] == [
+        "was: p99 latency 900 ms (baseline 20 ms)",
+        "was: 15 successful requests in 3 s (baseline 120)",
+    ]

@@ -73,3 +73,20 @@ def test_alert_pages_once_per_outage_and_clears(pattern, pages):
         fired += [alert.name for alert in monitor.evaluate(0)]
     assert fired == pages
     assert not any(state.is_firing for state in monitor.states)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "expected"),
+    [
+        ("x" * 20 + "." * 40, "was: 20 of"),
+        ("x" * 20 + "." * 40 + "x" * 10 + "." * 40, "was: 10 of"),
+        ("x" * 20 + "." * 21, "10 of"),
+    ],
+)
+def test_alert_shows_its_current_value_and_after_clearing_its_worst(pattern, expected):
+    monitor = ServerAlertMonitor()
+    for request in build_requests("." * 40 + pattern):
+        monitor.add(request)
+        monitor.evaluate(0)
+    (state,) = monitor.states
+    assert state.describe(is_batch_running=True).startswith(expected)
