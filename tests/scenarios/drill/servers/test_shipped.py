@@ -73,3 +73,13 @@ async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
 async def test_wrong_repair_fails(system, cause, seed):
     has_failed, text = await prove_cause(load_server_drill(system, seed, cause), print, uses_wrong_repair=True)
     assert has_failed, text
+
+
+@pytest.mark.slow
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@needs(*PROGRAMS["etcd"])
+async def test_restarting_all_members_only_mitigates_the_loss_of_a_members_data():
+    saved = await Responder(load_server_drill("etcd", 1, "lost_data_dir")).run(["restart all"])
+    assert saved.score.recovered
+    assert saved.log.servers.is_cause_gone is False
