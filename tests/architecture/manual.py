@@ -15,12 +15,12 @@ from itertools import groupby
 from pathlib import Path
 from shlex import quote
 
-from cluster.check.workloads import counters
 from cluster.commands import VERBS
 from cluster.commands.script import SCRIPT_LINES_MAX
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import INCIDENT_VERBS
-from cluster.commands.verbs.user_node_tables import SERVER_VERBS
+from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
+from cluster.commands.verbs.user_nodes import DUPLICATE_MESSAGE_VERB
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.sim import flight_recorder
@@ -47,7 +47,7 @@ from tui.widgets.legend import NODE_STATE_MEANINGS
 DOCS = Path(__file__).parents[2] / "docs"
 _TABLE = re.compile(r"<!-- ([a-z ]+) -->\n.*?<!-- end -->", re.DOTALL)
 MODES = load_modes()
-_LAB_GROUPS = ("break", "repair", "steer", "screens", "target", "look", "tool")
+KEY_GROUPS = ("break", "repair", "steer", "screens", "target", "look", "tool", "debugger")
 
 
 def _table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> Iterator[str]:
@@ -60,10 +60,10 @@ def _table(head: Iterable[str], rows: Iterable[Iterable[str]]) -> Iterator[str]:
 
 
 def _keys() -> Iterator[str]:
-    """List the keys under the topics of the `?` help, with the lab's topics first."""
-    for group in dict.fromkeys((*_LAB_GROUPS, *MODES.topics)):
+    """List the keys of a lab and its timeline, under the topics of the `?` help."""
+    for group in KEY_GROUPS:
         yield f"\n### {MODES.topics[group]}\n"
-        rows = ((f"`{action.key_label}`", action.help) for action in listed_actions(group))
+        rows = ((f"`{action.key_label}`", action.help) for action in _listed_actions(group))
         yield from _table(("Key", "Action"), rows)
     yield ""
 
@@ -73,22 +73,16 @@ def _server_keys() -> Iterator[str]:
     yield from _table(("Key", "Action"), ((f"`{action.key_label}`", action.help) for action in added))
 
 
-def listed_actions(group: str) -> list[Action]:
+def _listed_actions(group: str) -> list[Action]:
     """Return the actions of a help topic, without those that the preceding row already describes.
 
     In a pair of actions such as `n N` and `N`, the first shows and describes both keys.
     """
     listed: list[Action] = []
     for action in MODES.actions:
-        if action.group == group and not (listed and second_key(listed[-1]) == action.key_label):
+        if action.group == group and not (listed and action.key_label in listed[-1].key_label.split()):
             listed.append(action)
     return listed
-
-
-def second_key(action: Action) -> str | None:
-    """Return the second key of an action that shows two, such as `N` for `n N` and `⇧→` for `⇧← →`."""
-    pair = re.fullmatch(r"(⇧?)(?:←|\S )(\S)", action.key_label)
-    return pair[1] + pair[2] if pair else None
 
 
 def _code(words: Iterable[str], separator: str = ", ") -> str:
@@ -119,24 +113,17 @@ def _check_names() -> Iterator[str]:
 
 
 def _incidents() -> Iterator[str]:
-    """List each incident's symptom, root cause and fix, in one table per family."""
+    """List each incident's symptom and root cause, in one table per family."""
     specs = sorted(load_specs(), key=lambda spec: spec.scenario.number)
     for family, members in groupby(specs, key=lambda spec: spec.scenario.family):
         yield f"\n### {family}\n"
-        yield from _table(("#", "Incident", "Symptom", "Root cause", "Fix"), map(_incident_row, members))
+        yield from _table(("#", "Incident", "Symptom", "Root cause"), map(_incident_row, members))
     yield ""
 
 
 def _incident_row(spec: IncidentSpec) -> tuple[str, ...]:
     cause = next(diagnosis.text for diagnosis in spec.drill.diagnoses if diagnosis.right)
-    fix = spec.drill.fixing_actions[0]
-    return (
-        str(spec.scenario.number),
-        f"`{spec.slug}`",
-        spec.report.impact,
-        cause,
-        fix[0].upper() + fix[1:],
-    )
+    return (str(spec.scenario.number), f"`{spec.slug}`", spec.report.impact, cause)
 
 
 def _limits() -> Iterator[str]:
@@ -145,13 +132,7 @@ def _limits() -> Iterator[str]:
         ("Settings (`config.toml`)", "size", size(limits.SETTINGS_BYTES_MAX)),
         ("[Server file](servers.md)", "size", size(limits.SERVER_FILE_BYTES_MAX)),
         ("Server file", "servers; ports per server", f"{limits.SERVERS_MAX}; {limits.SERVER_PORTS_MAX}"),
-        ("Server file", "characters after placeholders are replaced", f"{limits.SERVER_EXPANDED_CHARS_MAX:,}"),
         ("Incident spec (`incident.toml`)", "size", size(limits.SPEC_BYTES_MAX)),
-        (
-            "Incident spec",
-            "absolute value of a number (`nan` is rejected, and `inf` is allowed only in process arguments)",
-            f"{limits.SPEC_NUMBER_MAX:,}",
-        ),
         ("Script, drill script, debugger commands", "size", size(limits.SCRIPT_BYTES_MAX)),
         ("Script, drill script", "lines", f"{SCRIPT_LINES_MAX:,}"),
         ("Script", "characters in a line", f"{LINE_CHARS_MAX:,}"),
@@ -165,33 +146,10 @@ def _limits() -> Iterator[str]:
         ("History", "size", size(limits.HISTORY_BYTES_MAX)),
         ("History", "lines", f"{limits.HISTORY_LINES_MAX:,}"),
         ("History", "characters in a record", f"{limits.HISTORY_RECORD_CHARS_MAX:,}"),
-        (
-            "History",
-            "leading records that are not operations (no `process` field)",
-            f"{limits.HISTORY_PREAMBLE_RECORDS_MAX:,}",
-        ),
-        ("History", "digits in a key or value", f"{limits.HISTORY_VALUE_DIGITS_MAX:,}"),
-        ("History", "digits in a counter's delta", f"{counters._DELTA_DIGITS_MAX:,}"),
-        ("History", "digits in `time`, `index` or `process`", str(limits.NUMBER_DIGITS_MAX)),
         ("File in a run directory", "size", size(limits.RUN_FILE_BYTES_MAX)),
         ("File in a run directory", "lines", f"{limits.RUN_FILE_LINES_MAX:,}"),
         ("File in a run directory", "size of a line", size(LINE_BYTES_MAX)),
         ("Log segment or snapshot in a data directory", "size", size(limits.NODE_FILE_BYTES_MAX)),
-        (
-            "Mitigation effects, `choices.json`, `version.json`, JSON files in a data directory",
-            "size",
-            size(limits.STATE_BYTES_MAX),
-        ),
-        ("TOML, JSON, EDN", "nesting depth, including the parts of a dotted key", str(limits.NESTING_MAX)),
-        ("TOML, JSON documents", "digits in a number (except in incident records)", str(limits.NUMBER_DIGITS_MAX)),
-        ("TOML", "keys and values", f"{limits.TOML_ITEMS_MAX:,}"),
-        ("TOML", "characters in a key, including the names of its tables", str(limits.TOML_KEY_CHARS_MAX)),
-        ("JSON documents, files in a run directory", "values", f"{limits.JSON_ITEMS_MAX:,}"),
-        (
-            "gzip data",
-            f"compression ratio, once the output exceeds {size(limits.GZIP_RATIO_EXEMPT_BYTES)}",
-            f"{limits.GZIP_RATIO_MAX}:1",
-        ),
         ("Named pipe", "time to wait for a writer to open the pipe", f"{limits.PIPE_WRITER_TIMEOUT_S} s"),
     )
     yield from _table(("Input", "Limit on", "Maximum"), rows)
@@ -224,6 +182,9 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "keys": _keys,
     "commands": lambda: _verbs(VERBS),
     "run commands": lambda: _verbs(INCIDENT_VERBS),
+    "node commands": lambda: _verbs(
+        [verb for verb in (*MESSAGE_NODE_VERBS, DUPLICATE_MESSAGE_VERB) if verb not in VERBS]
+    ),
     "server keys": _server_keys,
     "server commands": lambda: _verbs([verb for verb in SERVER_VERBS if verb not in VERBS]),
     "signs": _signs,
@@ -235,7 +196,7 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
         "7 -n 3 --calm", "to 1s", "crash leader for 2s", "to role leader", "why", "drop", "compare"
     ),
     "blame": lambda: _debugged(
-        "3 --break credit_acks_to_wrong_follower --faults crash,partition --steps 3000", "why violation", "blame"
+        "3 --break credit_acks_to_wrong_follower --faults crash,partition --steps 3000", "blame"
     ),
 }
 

@@ -46,7 +46,7 @@ def _invocations(text: str) -> Iterator[list[str]]:
     for found in _INVOCATION.findall("\n".join(blocks + inline)):
         words = shlex.split(found.replace("\\\n", " "), comments=True)
         end = next((index for index, word in enumerate(words) if word[0] in "|<>&"), len(words))
-        if end and words[0] not in ("test", "COMMAND"):
+        if end and words[0] not in ("test", "--version", "COMMAND"):
             yield words[:end]
 
 

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import re
-from itertools import pairwise
 from pathlib import Path
 
 import pytest
 
+from cluster import __version__
+from cluster.commands.verbs import INCIDENT_VERBS, VERBS
+from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
 from scenarios.catalog import load_specs
-from tests.architecture.manual import DOCS, TABLES, listed_actions, regenerate, second_key
+from tests.architecture.manual import DOCS, KEY_GROUPS, MODES, TABLES, regenerate
 from tests.marks import exhaustive_except
-from tui.modes.registry import load_modes
 
 ROOT = Path(__file__).parents[2]
-PAGES = [ROOT / "README.md", *sorted(DOCS.glob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(DOCS.glob("*.md"))]
 _TOP = ("cluster", "tui", "tests", "scenarios", "requirements", "screenshots")
 _PATH = re.compile(rf"`((?:{'|'.join(_TOP)})/[\w./-]*|\w+\.toml)`")
 
@@ -67,7 +68,7 @@ def test_every_generated_table_is_used() -> None:
 
 def test_readme_links_to_every_page() -> None:
     text = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert [page.name for page in PAGES[1:] if f"(docs/{page.name})" not in text] == []
+    assert [page.name for page in PAGES[1:] if f"({page.relative_to(ROOT)})" not in text] == []
 
 
 def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
@@ -77,17 +78,20 @@ def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
     assert all(cell.strip() for row in rows for cell in row)
 
 
-def test_key_table_lists_every_key() -> None:
-    text = "\n".join(TABLES["keys"]()).replace("\\|", "|")
-    for action in load_modes().actions:
-        has_own_row = f"| `{action.key_label}` | {action.help} |" in text
-        is_in_pair = action.key_label in map(second_key, listed_actions(action.group))
-        assert has_own_row or is_in_pair, action.name
+@pytest.mark.parametrize("group", KEY_GROUPS)
+def test_key_table_lists_each_key_once(group: str) -> None:
+    text = (DOCS / "keys.md").read_text(encoding="utf-8")
+    table = text.partition(f"### {MODES.topics[group]}\n")[2].partition("\n#")[0]
+    listed = " ".join(re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE)).split()
+    keys = {key for action in MODES.actions if action.group == group for key in action.key_label.split()}
+    assert sorted(listed) == sorted(keys)
 
 
-def test_key_table_has_one_row_per_pair_of_keys() -> None:
-    rows = (line.split(" | ")[0].strip("|` ") for line in TABLES["keys"]())
-    adjacent = set(pairwise(rows))
-    pairs = {"←→": "→", "← →": "→", "⇧← →": "⇧→", "n N": "N", ", .": ".", "[ ]": "]"}
-    assert pairs.keys() <= {first for first, _ in adjacent}
-    assert not adjacent & pairs.items()
+def test_commands_of_every_kind_of_lab_are_listed() -> None:
+    text = (DOCS / "keys.md").read_text(encoding="utf-8")
+    listed = set(re.findall(r"^\| `([\w-]+)", text, re.MULTILINE))
+    assert {verb.name for verb in (*VERBS, *INCIDENT_VERBS, *MESSAGE_NODE_VERBS, *SERVER_VERBS)} <= listed
+
+
+def test_current_version_has_upgrade_notes() -> None:
+    assert f"\n### {__version__}\n" in (DOCS / "formats.md").read_text(encoding="utf-8")
