@@ -21,13 +21,20 @@ import msgspec
 
 from cluster.backends.address import Address, UrlFormat, parse_urls
 from cluster.backends.group import load_backend_kind
-from cluster.backends.reachability import TLS_REJECTION_WAIT_S, build_tls_context, diagnose_connection, uses_tls
+from cluster.backends.reachability import (
+    RESPONSE_TIMEOUT_S,
+    TLS_REJECTION_WAIT_S,
+    build_tls_context,
+    diagnose_connection,
+    uses_tls,
+)
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import launch
 
-CHECK_TIMEOUT_S = 4.0  # for the check of one server
+# For the check of one server. A check can log in slowly and then wait for its own timeout, which names the cause.
+CHECK_TIMEOUT_S = 3 * RESPONSE_TIMEOUT_S
 _LATE_REJECTION_WAIT_S = 2.0
-PROBE_TIMEOUT_S = 10.0  # for the whole subprocess
+PROBE_TIMEOUT_S = 30.0  # for the whole subprocess: its startup, a check, and the diagnoses before and after it
 
 
 class ProbeRequest(msgspec.Struct, frozen=True):

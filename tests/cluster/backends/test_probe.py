@@ -11,6 +11,7 @@ import pytest
 
 from cluster.backends import probe
 from cluster.backends.address import ETCD, parse_urls
+from cluster.backends.mqtt.client import MqttClient
 from cluster.backends.mqtt.local import _hash_password as hashed
 from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.backends.reachability import diagnose_connection
@@ -100,6 +101,22 @@ def test_mqtt_with_password_and_acl(tmp_path: Path) -> None:
     assert "Not authorized" in found[1]
     assert "Not authorized" in found[2]
     assert "'faultline:' are not delivered" in found[3]
+
+
+@pytest.mark.exhaustive
+def test_missing_permission_is_named_after_a_slow_login(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    connect = MqttClient.__aenter__
+
+    async def connect_slowly(client: MqttClient) -> MqttClient:
+        await asyncio.sleep(1.5)
+        return await connect(client)
+
+    monkeypatch.setattr(MqttClient, "__aenter__", connect_slowly)
+    (tmp_path / "acl").write_text("topic read #\n", encoding="utf-8")
+    (tmp_path / "acl").chmod(0o600)
+    with mosquitto(tmp_path, "allow_anonymous true", f"acl_file {tmp_path / 'acl'}") as url:
+        result = asyncio.run(probe._check_servers(ProbeRequest("mqtt", (url,), 1)))
+    assert result.error.endswith("are not delivered: check this user's permissions")
 
 
 @pytest.mark.exhaustive
