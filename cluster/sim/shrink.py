@@ -13,7 +13,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from functools import partial
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -57,6 +57,10 @@ class Search(Generic[RunT]):
     def is_finished(self) -> bool:
         return self._runs_left <= 0
 
+    def finish(self) -> None:
+        """Give up the remaining runs."""
+        self._runs_left = 0
+
     def try_changes(self, **changes: object) -> bool:
         """Run the best setup with `changes`. Keep the outcome, and return True, if it still fails and is no larger."""
         if self.is_finished:
@@ -77,18 +81,23 @@ class Search(Generic[RunT]):
                 simplify(self)
             is_shrinking = self._size(self.best) < before
 
-    def remove_items(self, field: str) -> None:
-        """Try removing each half of a tuple in the setup, then each quarter, down to single items (delta debugging)."""
-        items = getattr(self.best.setup, field)
-        size = max(1, len(items) // 2)
-        while items and not self.is_finished:
-            candidates = (items[:start] + items[start + size :] for start in range(0, len(items), size))
-            if not any(self.try_changes(**{field: rest}) for rest in candidates):
-                if size == 1:
-                    return
-                size //= 2
-            items = getattr(self.best.setup, field)
-            size = min(size, max(1, len(items)))
+    def remove_items(self, field: str, spared: Container[object] = ()) -> None:
+        """Try removing each half of a tuple in the setup, then each quarter, down to single items (delta debugging).
+
+        The `spared` items are probably needed, so they are removed only one at a time.
+        """
+        size = len(getattr(self.best.setup, field))
+        while (count := len(getattr(self.best.setup, field))) and not self.is_finished:
+            size = (min(size, count) + 1) // 2
+            # Later items are first, because removing one leaves the run before it unchanged.
+            for start in reversed(range(0, count, size)):
+                items = getattr(self.best.setup, field)
+                kept = tuple(item for item in items[start : start + size] if size > 1 and item in spared)
+                rest = items[:start] + kept + items[start + size :]
+                if len(rest) < len(items):
+                    self.try_changes(**{field: rest})
+            if size == 1:
+                return
 
 
 def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:

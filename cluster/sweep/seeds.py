@@ -99,7 +99,7 @@ def collect_outcomes(
             hashes.update(outcome.trace_hash.encode())
             totals.wall_s = time.monotonic() - began_s
             progress()
-            if stop_after and totals.failing_seeds >= stop_after:
+            if totals.should_stop(stop_after):
                 break
     except KeyboardInterrupt:
         totals.interrupted = True

@@ -53,10 +53,9 @@ class BaseTotals(msgspec.Struct):
     error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
     script_results: list[LineResult] = []  # one for each script line, merged over all seeds
 
-    @property
-    def failing_seeds(self) -> int:
-        """The number of seeds that count towards `--stop`."""
-        return self.violating_seeds
+    def should_stop(self, stop_after: int) -> bool:
+        """Return whether to skip the remaining seeds. `stop_after` is the value of `--stop`."""
+        return 0 < stop_after <= self.violating_seeds
 
     def merge_script_results(self, results: Sequence[LineResult]) -> None:
         self.script_results = self.script_results or [LineResult(result.line) for result in results]

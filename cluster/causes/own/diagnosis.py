@@ -36,7 +36,7 @@ class Diagnosis(msgspec.Struct, frozen=True):
     Attributes:
         runs, runs_max: The number of reruns, and their budget.
         untested: The number of events for which the budget did not suffice.
-        unknown: For a run that could not be checked, the reason, followed by the messages of its loop.
+        unknown: For a run that could not be checked, the reason, followed by its loop or a hung node's stack.
     """
 
     check: str
@@ -50,7 +50,7 @@ class Diagnosis(msgspec.Struct, frozen=True):
 def summarize_experiments(diagnosis: Diagnosis) -> str:
     """Describe how much of the budget was used, and state it if no event was decisive."""
     if not diagnosis.runs and (diagnosis.untested or not diagnosis.runs_max):
-        return "no experiments: the run is too large, or the sweep was interrupted"
+        return "no experiments: the run is too large, hung or proved nothing, or the sweep was interrupted"
     if not diagnosis.runs:
         return "nothing to undo: no fault, thread switch, or late or lost message"
     effort = f"{diagnosis.runs} of at most {format_count(diagnosis.runs_max, 'rerun')}"

@@ -8,9 +8,10 @@ from typing import Any
 
 import msgspec
 
-from cluster.core.errors import UNDECODABLE
+from cluster.check.violation import UNKNOWN
+from cluster.core.errors import UNDECODABLE, EnvironmentFailed
 from cluster.core.types import SECOND
-from cluster.external.sim.driver import Output, ProgramOutcome, RunListener, run_program
+from cluster.external.sim.driver import HANG, Output, ProgramOutcome, RunListener, format_hang, run_program
 from cluster.external.sim.nodes import Launcher
 
 _SHOWN_BYTES_MAX = 200
@@ -45,7 +46,12 @@ def find_divergence(
     fresh = launcher._replace(is_fresh=True)
     setup = outcome.setup
     first: list[Output] = []
-    is_same = run_program(fresh, setup, listener, first).trace_hash == outcome.trace_hash
+    repeated = run_program(fresh, setup, listener, first)
+    if outcome.find((UNKNOWN, HANG)):  # real time decides this, so a slow node may hang in only one of the runs
+        return None
+    if hang := repeated.find((UNKNOWN, HANG)):
+        raise EnvironmentFailed(format_hang(setup.seed, hang))
+    is_same = repeated.trace_hash == outcome.trace_hash
     for other in (fresh,) if is_same else (fresh, launcher):
         second: list[Output] = []
         run_program(other, setup, outputs=second)

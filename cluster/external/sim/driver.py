@@ -12,7 +12,6 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from bisect import bisect_right
 from collections import Counter
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -39,7 +38,7 @@ from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.sim.commands import CommandRunner
 from cluster.external.sim.loops import LOOP, LoopDetector
 from cluster.external.sim.nodes import Launcher, SimulatedNodes
-from cluster.external.sim.operations import KeyedRng, PlannedGenerator
+from cluster.external.sim.operations import Invocations, KeyedRng, PlannedGenerator
 from cluster.external.sim.pins import Pins
 from cluster.external.sim.process import NodeHung, NodeRefused, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
@@ -48,7 +47,7 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import traffic
 from cluster.telemetry.control import HistoryBatch
-from cluster.telemetry.events import Event, LabClosed, NodeReady
+from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, NodeReady
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.script.results import LineResult
@@ -56,6 +55,8 @@ from cluster.telemetry.user_node_report import derive_user_node_verdict, list_wa
 
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
 HOP_US: Final[Micros] = 100
+HANG: Final = "hang"  # the code of a run that ended because a node did not become idle
+VACUOUS: Final = "vacuous"
 _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
 _TICKS_PER_REPORT = 10
@@ -64,6 +65,9 @@ _MESSAGES_PER_NODE_S_MAX = 500
 _MESSAGES_PER_NODE_OPERATION_MAX = 50
 _TURNS_PER_NODE_S_MAX = 5_000
 _FINISH_ALLOWANCE_S = 20
+_START_COST = 100
+_HANG_COST = 25_000
+_HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
 RunListener = Callable[[Event | HistoryLine], None]
@@ -103,6 +107,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         ended_us: When the faults were healed, on the setup's time scale. A violation can end the workload early.
         started: The planned operations that were started.
         cited: Those of them that the witness shows.
+        related: The cited ones, and the other writes to their keys that may have taken effect.
+        violated_us: When each check was first violated, on the setup's time scale.
         injected: The faults that began, with their targets resolved to nodes.
         warnings, notes: The first text of each kind, by a code for that kind.
         lost_changes: The file operations that a power loss discarded or tore.
@@ -124,6 +130,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     succeeded: int
     started: tuple[PlannedOperation, ...]
     cited: tuple[PlannedOperation, ...]
+    related: tuple[PlannedOperation, ...] = ()
+    violated_us: dict[str, Micros] = {}
     injected: tuple[ScriptLine, ...]
     script_results: tuple[LineResult, ...]
     warnings: dict[str, str]
@@ -132,8 +140,22 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     lost_changes: tuple[FileChange, ...] = ()
     crash_details: tuple[str, ...] = ()
 
+    @property
+    def cost(self) -> int:
+        """An estimate of the run's real time, in steps. Unlike a measured time, it is the same on every machine."""
+        hang_cost = _HANG_COST if self.find((UNKNOWN, HANG)) else 0
+        return max(self.turns, self.messages) + len(self.setup.nodes) * _START_COST + hang_cost
+
     def find(self, kind: tuple[str, str]) -> Finding | None:
+        """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
+        if kind == (UNKNOWN, VACUOUS) and self.verdict == VACUOUS:
+            return Finding(*kind, self.reason)
         return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
+
+
+def format_hang(seed: int, finding: Finding) -> str:
+    """Return the error message for a hung node, followed by its stack."""
+    return "\n  ".join((f"seed {seed}, {finding.evidence}", *finding.witness))
 
 
 class RunStopped(Exception):
@@ -155,7 +177,7 @@ def run_program(
 
     `watch` is called after every turn, and may raise `RunStopped`.
 
-    Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start or hangs.
+    Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start.
     """
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
@@ -164,9 +186,6 @@ def run_program(
             return run.run()
         except NodeRefused as error:
             raise UsageError(str(error)) from None
-        except NodeHung as error:
-            lines = (f"seed {setup.seed}, at {run.clock.lab_us / SECOND:.3f} s: {error}", *error.stack)
-            raise EnvironmentFailed("\n  ".join(lines)) from None
         finally:
             run.nodes.close()
 
@@ -212,6 +231,7 @@ class _Run:
             setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us
         )
         self._events.listen(self._checkers.handle_event)
+        self._events.listen(self._record_violation)
         if listener is not None:
             self._events.listen(listener)
         self.nodes = SimulatedNodes(
@@ -220,7 +240,8 @@ class _Run:
         self._commands = CommandRunner(setup, self._engine, self.nodes, self._checkers, self._events, clock)
         self._hasher = TraceHasher()
         self._problems: dict[tuple[control.ProblemKind, str], str] = {}  # the first text of each kind and code
-        self._invoked_us: dict[int, Micros] = {}  # by the request's message ID
+        self._invocations = Invocations(self._started)
+        self._violated_us: dict[str, Micros] = {}
         self._stalls: list[Stall] = []
         self._ticks = 0
         self._turns = 0
@@ -245,12 +266,19 @@ class _Run:
             result = self._checkers.finish_blocking()
             self._enter_phase(traffic.PHASE_FINISHED)
             undecided = self._find_undecided(result)
-        except RunStopped as error:
-            stop_reason = str(error)
-            undecided = error.finding
+        except (RunStopped, NodeHung) as error:
+            undecided = error.finding if isinstance(error, RunStopped) else self._report_hang(error)
+            stop_reason = undecided.evidence
             self._tick(must_report=True)
         self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
         return replace(self._build_outcome(result, stop_reason), undecided=undecided)
+
+    def _report_hang(self, error: NodeHung) -> Finding:
+        finding = Finding(UNKNOWN, HANG, f"at {self.clock.lab_us / SECOND:.3f} s: {error}", error.stack)
+        if self.nodes.is_starting:
+            raise EnvironmentFailed(format_hang(self._setup.seed, finding)) from None
+        self._log(error.node, error.turn.stderr[:_HANG_STDERR_LINES_MAX])
+        return finding
 
     def _start_nodes(self) -> None:
         setup = self._setup
@@ -384,9 +412,12 @@ class _Run:
     def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:
         self._log(node, (f"{traffic.DISK_TAG} {entry}" for entry in entries))
 
+    def _record_violation(self, event: Event) -> None:
+        if isinstance(event, CheckStatusChanged) and event.state == VIOLATED:
+            self._violated_us.setdefault(event.check_name, self.clock.lab_us - self._began_us)
+
     def _record_line(self, line: HistoryLine) -> None:
-        if line.kind == "invoke" and not line.is_final:
-            self._invoked_us[line.message_id] = line.at_us - self._began_us
+        self._invocations.record(line, line.at_us - self._began_us)
         if self._listener is not None:
             self._listener(line)
 
@@ -419,9 +450,7 @@ class _Run:
         verdict = derive_user_node_verdict(view, ())  # the sweep merges the script's results over all seeds
         findings = self._list_findings(result)
         vacuous_reason = view.traffic.result.vacuous_reason if view.traffic.result else ""
-        times_us = [operation.at_us for operation in self._started]
-        cited_us = (self._invoked_us.get(each.request_id) for each in (result.cited if result else ()))
-        cited = {bisect_right(times_us, at_us) - 1 for at_us in cited_us if at_us is not None}
+        cited = {each.request_id for each in (result.cited if result else ())}
         notes = {_derive_code(note): note for note in (view.traffic.result.notes if view.traffic.result else ())}
         machines = self.nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
@@ -439,7 +468,9 @@ class _Run:
             dropped=view.traffic.counts.dropped,
             succeeded=self._checkers.stats.counts["ok"],
             started=tuple(self._started),
-            cited=tuple(operation for index, operation in enumerate(self._started) if index in cited),
+            cited=self._invocations.select(cited),
+            related=self._invocations.select(cited | self._invocations.find_writes(cited)),
+            violated_us=self._violated_us,
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=self._list_warnings(),

@@ -21,12 +21,12 @@ from cluster.core.types import Micros
 from cluster.external.sim.changes import Change, Edit, RunChanges, list_records
 from cluster.external.sim.driver import Finding, ProgramOutcome, run_program
 from cluster.external.sim.nodes import Launcher
-from cluster.telemetry.events import CheckStatusChanged, Event
+from cluster.telemetry.events import CheckStatusChanged, Event, FaultEnded
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged, RunChecked
 
 RUNS_MAX: Final = 60
-_MESSAGES_MAX = 200_000  # over all runs, so that a large run gets fewer experiments
+COST_MAX: Final = 80_000  # over all runs, so that a large run gets fewer experiments
 _CAUSES_MAX = 5
 _DECISIVE_MAX = {"fault": _CAUSES_MAX, "overtaken": 2, "late": 2}  # per family; 1 for the others
 
@@ -58,9 +58,13 @@ def diagnose(
     recorded: Sequence[Event | HistoryLine],
     finding: Finding,
     progress: Callable[[int, int], None] = lambda _number, _count: None,
+    effort: int = 1,
 ) -> Diagnosis:
-    """Find the decisive events of a recorded run. `progress` receives the number of each rerun, and the budget."""
-    return _Experiments(launcher, outcome, recorded, finding, progress).run()
+    """Find the decisive events of a recorded run, with `effort` times the usual budget.
+
+    `progress` receives the number of each rerun, and the budget.
+    """
+    return _Experiments(launcher, outcome, recorded, finding, progress, effort).run()
 
 
 def skip_experiments(finding: Finding) -> Diagnosis:
@@ -76,6 +80,7 @@ class _Experiments:
         recorded: Sequence[Event | HistoryLine],
         finding: Finding,
         progress: Callable[[int, int], None],
+        effort: int,
     ) -> None:
         self._launcher = launcher
         self._outcome = outcome
@@ -88,8 +93,10 @@ class _Experiments:
         self._witness = {key for request, key in completed.items() if request in cited or not finding.witness}
         reports = (event for event in recorded if isinstance(event, CheckStatusChanged) and event.state == VIOLATED)
         self._failed_us = next((each.at_us for each in reports if each.check_name == finding.check), sys.maxsize)
-        self._runs_max = min(RUNS_MAX, _MESSAGES_MAX // max(1, outcome.messages, outcome.turns // 10))
+        self._runs_max = min(effort * RUNS_MAX, effort * COST_MAX // outcome.cost)
         self._runs = 0
+        self._cost_left = effort * COST_MAX  # a change can make a run much longer, or hang it
+        self._early_faults = _list_early_faults(recorded, cited)
 
     def run(self) -> Diagnosis:
         candidates = (
@@ -105,7 +112,7 @@ class _Experiments:
                 self._search(family, self._runs_max)
         return replace(
             skip_experiments(self._finding),
-            causes=_rank([family.found for family in families]),
+            causes=_rank([family.found for family in families], self._early_faults),
             runs=self._runs,
             runs_max=self._runs_max,
             untested=sum(len(batch) for family in families if not family.is_done for batch in family.batches),
@@ -114,7 +121,7 @@ class _Experiments:
     def _search(self, family: _Family, runs_max: int) -> None:
         """Test the family's batches. If the failure survives a batch, none of its changes is tried alone."""
         batches = family.batches
-        while not family.is_done and self._runs + bool(batches[0][0].control) < runs_max:
+        while not family.is_done and self._can_rerun(runs_max - bool(batches[0][0].control)):
             batch = batches.pop(0)
             rerun = self._rerun(change.undo for change in batch)
             if rerun.has_failure:
@@ -128,9 +135,12 @@ class _Experiments:
     def _narrow(self, change: Change, runs_max: int) -> Change:
         """Bisect for the smallest variant of a decisive change that still passes."""
         variants = self._changes.list_variants(change)
-        while (middle := len(variants) // 2) and self._runs < runs_max:
+        while (middle := len(variants) // 2) and self._can_rerun(runs_max):
             variants = variants[middle:] if self._rerun([variants[middle].undo]).passes else variants[:middle]
         return variants[0]
+
+    def _can_rerun(self, runs_max: int) -> bool:
+        return self._runs < runs_max and self._cost_left > 0
 
     def _rerun(self, edits: Iterable[Edit]) -> _Rerun:
         self._runs += 1
@@ -141,8 +151,9 @@ class _Experiments:
         recorded: list[Event | HistoryLine] = []
         try:
             outcome = run_program(self._launcher, setup, recorded.append)
-        except EnvironmentFailed:  # a hang is another bug
+        except EnvironmentFailed:  # a node that fails to start has another bug
             return _Rerun(has_failure=False, passes=False)
+        self._cost_left -= outcome.cost
         passes = (
             outcome.undecided is None
             and all(each.check != self._finding.check and self._outcome.find(each.kind) for each in outcome.findings)
@@ -169,12 +180,20 @@ def _list_completed(recorded: Sequence[Event | HistoryLine]) -> dict[int, _Opera
     return completed
 
 
-def _rank(found: Sequence[Sequence[Cause]]) -> tuple[Cause, ...]:
+def _list_early_faults(recorded: Sequence[Event | HistoryLine], cited: set[int]) -> set[int]:
+    """Return the IDs of the faults that ended before any cited operation of the workload began."""
+    lines = (line for line in recorded if isinstance(line, HistoryLine) and not line.is_final)
+    first_us = min((line.at_us for line in lines if line.message_id in cited), default=0)
+    return {event.id for event in recorded if isinstance(event, FaultEnded) and event.at_us < first_us}
+
+
+def _rank(found: Sequence[Sequence[Cause]], early_faults: set[int]) -> tuple[Cause, ...]:
     """Order the causes: the first single event of each family, the faults, and then the rest."""
     events = [family for family in found if family and family[0].kind != "fault"]
     first = sorted((family[0] for family in events), key=lambda cause: cause.kind == "lost")
     named = {number for cause in first for number in cause.messages[:1]}
     faults = [cause for family in found for cause in family if cause.kind == "fault"]
-    # Later faults often only expose the damage. A fault adds little if its message is already listed.
-    faults.sort(key=lambda cause: (not named.isdisjoint(cause.messages), cause.at_us))
+    # Early faults often only decide who leads, and later ones only expose the damage. A fault adds little if its
+    # message is already listed.
+    faults.sort(key=lambda cause: (not named.isdisjoint(cause.messages), cause.number in early_faults, cause.at_us))
     return (*first, *faults, *(cause for family in events for cause in family[1:]))[:_CAUSES_MAX]

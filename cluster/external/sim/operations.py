@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Sequence
 from functools import partial
@@ -13,6 +14,7 @@ from cluster.external.maelstrom.outbox import Clock
 from cluster.external.maelstrom.workloads.base import Workload
 from cluster.external.sim.setup import PlannedOperation
 from cluster.sim.rng import SeededRng
+from cluster.telemetry.history_line import HistoryLine
 
 
 class KeyedRng:
@@ -82,3 +84,37 @@ class PlannedGenerator(Generator):
                 self._started.append(planned)
                 self._workload_rng.restart(planned.seed)
                 self._clients.invoke(client, self._workload.next_operation(client), partial(self._mark_idle, client))
+
+
+class Invocations:
+    """Maps the requests of a history, by message ID, back to the planned operations in `started`."""
+
+    def __init__(self, started: Sequence[PlannedOperation]) -> None:
+        self._started = started
+        self._invoked_us: dict[int, Micros] = {}
+        self._keys: dict[int, str] = {}
+        self._writes: set[int] = set()  # without those that are known to have failed
+        self._latest: dict[int, int] = {}  # by client process
+
+    def record(self, line: HistoryLine, at_us: Micros) -> None:
+        """Follow one line of the history. `at_us` is its time on the setup's scale."""
+        if line.kind == "fail":
+            self._writes.discard(self._latest[line.process])
+        elif line.kind == "invoke":
+            request = self._latest[line.process] = line.message_id
+            self._keys[request] = line.key
+            if not line.is_final:
+                self._invoked_us[request] = at_us
+            if line.f != "read":
+                self._writes.add(request)
+
+    def find_writes(self, requests: set[int]) -> set[int]:
+        """Return the writes to the keys of these requests that may have taken effect."""
+        keys = {self._keys.get(request) for request in requests}
+        return {request for request in self._writes if self._keys[request] in keys}
+
+    def select(self, requests: set[int]) -> tuple[PlannedOperation, ...]:
+        """Return the planned operations of these requests, in time order. Final reads have none."""
+        times_us = [operation.at_us for operation in self._started]
+        indexes = {bisect_right(times_us, self._invoked_us[each]) - 1 for each in requests & self._invoked_us.keys()}
+        return tuple(operation for index, operation in enumerate(self._started) if index in indexes)

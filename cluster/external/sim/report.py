@@ -19,8 +19,6 @@ from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdic
 from cluster.telemetry.skips import RunWarning
 from cluster.text.phrases import format_count
 
-_NO_SEEDS = SeedsWith(0, "")
-
 
 def derive_sweep_verdict(totals: ProgramTotals) -> tuple[str, RunVerdict]:
     """Return the verdict, and its name as in the built-in sweep: "violated", "unknown", "vacuous" or "good".
@@ -36,7 +34,7 @@ def derive_sweep_verdict(totals: ProgramTotals) -> tuple[str, RunVerdict]:
         reason = _describe_seeds(totals, totals.verdicts["unknown"], "could not be checked")
     elif not totals.seed_count:
         reason = "no seed finished"
-    elif 2 * totals.verdicts.get("vacuous", _NO_SEEDS).count >= totals.seed_count:
+    elif totals.is_mostly_vacuous:
         name = "vacuous"
         reason = _describe_seeds(totals, totals.verdicts["vacuous"], "proved nothing")
     violations = totals.list_groups(are_unknown=False)
@@ -101,6 +99,7 @@ def _describe_group(group: FailureGroup) -> dict[str, Any]:
         "count": group.count,
         "seeds": group.seeds,
         "minimized": group.is_minimized,
+        "shrink_budget_spent": group.is_budget_spent,
         "repro": group.repro,
         "causes": msgspec.to_builtins(list(diagnosis.causes)) if diagnosis else [],
         "experiments": diagnosis and _describe_experiments(diagnosis),

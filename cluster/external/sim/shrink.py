@@ -1,10 +1,14 @@
 """Minimizes a failing run of a program, by removing operations, faults, latency, thread stalls and time.
 
-Invariant: the result has the same kind of finding.
+Invariants:
+- The result has the same kind of finding.
+- The budget counts runs and steps, not time, so the result is the same on every machine.
 """
 
 from __future__ import annotations
 
+import itertools
+from collections import Counter
 from collections.abc import Callable
 from typing import Final
 
@@ -12,55 +16,91 @@ from msgspec.structs import replace
 
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
-from cluster.core.types import MS, SECOND
-from cluster.external.sim.driver import ProgramOutcome, run_program
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.sim.driver import HANG, ProgramOutcome, RunStopped, TurnWatcher, run_program
 from cluster.external.sim.loops import LOOP
 from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.process import Turn
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sim.shrink import Search
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 RUNS_MAX: Final = 250
-# A run that cannot be checked has often hit a limit, which makes it expensive.
-_UNDECIDED_RUNS_MAX = 30
-_UNDECIDED_STEPS_MAX = 100_000
+COST_MAX: Final = 150_000  # over all runs
+_EXTRA_TURNS_MAX = 2_000
+_TOO_LONG = "too-long"
 
 
 def shrink(
-    launcher: Launcher, failing: ProgramOutcome, kind: tuple[str, str], progress: Callable[[ProgramOutcome], None]
-) -> ProgramOutcome:
-    """Return the smallest run with a finding of this kind. Before each attempt, pass the best so far to `progress`."""
+    launcher: Launcher,
+    failing: ProgramOutcome,
+    kind: tuple[str, str],
+    progress: Callable[[ProgramOutcome], None],
+    effort: int = 1,
+) -> Search[ProgramOutcome]:
+    """Search for the smallest run with a finding of this kind, with `effort` times the usual budget.
 
-    undecided_steps: list[int] = []
+    Before each attempt, pass the best run so far to `progress`.
+    """
+    cost_left = effort * COST_MAX
+    tried: list[ProgramSetup] = []
 
     def run_candidate(setup: ProgramSetup) -> ProgramOutcome | None:
-        if len(undecided_steps) >= _UNDECIDED_RUNS_MAX or sum(undecided_steps) >= _UNDECIDED_STEPS_MAX:
+        nonlocal cost_left
+        if setup in tried:
             return None
+        tried.append(setup)
         progress(search.best)
         try:
-            outcome = run_program(launcher, setup)
-        except EnvironmentFailed:  # a hang is another bug
+            outcome = run_program(launcher, setup, watch=_limit_growth(search.best))
+        except EnvironmentFailed:  # a node that fails to start has another bug
             return None
-        if outcome.undecided is not None and (outcome.undecided.code or kind[0] == UNKNOWN):
-            undecided_steps.append(max(outcome.messages, outcome.turns))
-        return outcome if outcome.find(kind) else None
+        cost_left -= outcome.cost
+        if cost_left <= 0:
+            search.finish()
+        # Nothing would stop a replay at the same point, so a stopped candidate cannot become the repro.
+        return outcome if outcome.find(kind) and not outcome.find((UNKNOWN, _TOO_LONG)) else None
 
-    search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, RUNS_MAX)
+    search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, effort * RUNS_MAX)
     if kind == (UNKNOWN, LOOP):
         search.try_changes(loop_stop="at-once")
-    if kind[0] == UNKNOWN:
+    if kind == (UNKNOWN, HANG):  # the last operation is the likeliest trigger
+        search.try_changes(operations=failing.started[-1:], faults=())
+    elif kind[0] == UNKNOWN:
         _keep_first(search)
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
-        search.repeat(_simplify_conditions, _remove_faults)
+        search.repeat(_simplify_conditions, _remove_fault_kinds, _remove_faults)
     else:
-        search.repeat(_shorten, _keep_cited, _simplify_conditions, _remove_faults, _remove_operations, _start_earlier)
-    return search.best
+        _end_at_violation(search, kind[0])
+        # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
+        guesses = (_shorten, _simplify_conditions, _keep_cited, _remove_fault_kinds)
+        search.repeat(*guesses, _remove_faults, _keep_cited, _remove_operations, _start_earlier)
+    return search
+
+
+def _limit_growth(original: ProgramOutcome) -> TurnWatcher:
+    """Return a watcher that stops a run once it is much longer than `original`, so that it cannot use up a budget."""
+    turns = itertools.count()
+    turns_max = 2 * original.turns + _EXTRA_TURNS_MAX
+
+    def watch(_now_us: Micros, _node: NodeId, _turn: Turn) -> None:
+        if next(turns) > turns_max:
+            raise RunStopped("the run is much longer than the original", _TOO_LONG)
+
+    return watch
 
 
 def _size(outcome: ProgramOutcome) -> tuple[int, int]:
     setup = outcome.setup
     inputs = len(setup.operations) + len(setup.faults) + setup.stalls_threads + bool(setup.options.latency_us)
     return inputs, outcome.messages
+
+
+def _end_at_violation(search: Search[ProgramOutcome], check: str) -> None:
+    setup = search.best.setup
+    end_us = search.best.violated_us.get(check, setup.duration_us) + MS
+    if end_us < search.best.ended_us and not setup.script:
+        search.try_changes(duration_us=end_us)
 
 
 def _shorten(search: Search[ProgramOutcome]) -> None:
@@ -103,13 +143,16 @@ def _keep_first(search: Search[ProgramOutcome]) -> None:
 
 
 def _keep_cited(search: Search[ProgramOutcome]) -> None:
-    """Try only the operations of the witness, or at least none after them. This often saves a long search."""
-    cited = search.best.cited
-    operations = search.best.setup.operations
-    if cited and len(cited) < len(operations) and not search.try_changes(operations=cited):
-        earlier = tuple(each for each in operations if each.at_us <= cited[-1].at_us)
-        if len(earlier) < len(operations):
-            search.try_changes(operations=earlier)
+    """Try only the operations of the witness, and then ever larger sets. This often saves a long search."""
+    best = search.best
+    operations = best.setup.operations
+    guesses = [best.cited, best.related]
+    if best.cited:
+        earlier = tuple(each for each in operations if each.at_us <= best.cited[-1].at_us)
+        guesses += [tuple(each for each in earlier if each.at_us >= best.cited[0].at_us), earlier]
+    for guess in dict.fromkeys(guesses):
+        if len(guess) < len(operations) and search.try_changes(operations=guess):
+            return
 
 
 def _simplify_conditions(search: Search[ProgramOutcome]) -> None:
@@ -120,10 +163,21 @@ def _simplify_conditions(search: Search[ProgramOutcome]) -> None:
         search.try_changes(options=replace(options, latency_us=0, latency_distribution="constant"))
 
 
+def _remove_fault_kinds(search: Search[ProgramOutcome]) -> None:
+    """Try without any fault, and then without all faults of one kind, for each kind."""
+    setup = search.best.setup
+    if not setup.faults or search.try_changes(faults=()):
+        return
+    verbs = {text: parse_lines(setup, [text])[0].command.verb for text in setup.faults}
+    for verb, count in Counter(verbs.values()).most_common():
+        faults = search.best.setup.faults
+        if 2 < count < len(faults):
+            search.try_changes(faults=tuple(text for text in faults if verbs[text] != verb))
+
+
 def _remove_faults(search: Search[ProgramOutcome]) -> None:
-    if search.best.setup.faults and not search.try_changes(faults=()):
-        search.remove_items("faults")
+    search.remove_items("faults")
 
 
 def _remove_operations(search: Search[ProgramOutcome]) -> None:
-    search.remove_items("operations")
+    search.remove_items("operations", spared=search.best.cited)

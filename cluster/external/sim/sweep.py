@@ -1,7 +1,8 @@
 """Runs a user's program for a range of seeds, groups the failures by kind, and shrinks and explains one of each.
 
 Invariants:
-- The first seed that runs to its end and every saved repro have repeated exactly in fresh processes.
+- The first seed that runs to its end and every saved repro, except of a hang, have repeated exactly in fresh
+  processes.
 - A vacuous seed never counts as a pass.
 """
 
@@ -25,7 +26,16 @@ from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.determinism import Divergence, find_divergence
-from cluster.external.sim.driver import Finding, ProgramOutcome, RunStopped, TurnWatcher, run_program
+from cluster.external.sim.driver import (
+    HANG,
+    VACUOUS,
+    Finding,
+    ProgramOutcome,
+    RunStopped,
+    TurnWatcher,
+    format_hang,
+    run_program,
+)
 from cluster.external.sim.experiments import diagnose, skip_experiments
 from cluster.external.sim.loops import LOOP
 from cluster.external.sim.nodes import Launcher
@@ -80,6 +90,7 @@ class FailureGroup(msgspec.Struct):
     seeds: list[int] = []
     count: int = 0
     is_minimized: bool = False
+    is_budget_spent: bool = False  # by shrinking
     diagnosis: Diagnosis | None = None
     repro: str = ""
 
@@ -103,6 +114,7 @@ class ProgramTotals(BaseTotals):
 
     Attributes:
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
+        hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
         strict_seed: The first seed that only `--strict` would fail.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
@@ -118,6 +130,7 @@ class ProgramTotals(BaseTotals):
     divergence: Divergence | None = None
     write_error: str = ""
     stopped_seeds: int = 0
+    hang: str = ""
     strict_seed: int | None = None
     activity: str = ""
     detail: str = ""
@@ -125,6 +138,13 @@ class ProgramTotals(BaseTotals):
     @property
     def failing_seeds(self) -> int:
         return self.violating_seeds + self.stopped_seeds
+
+    @property
+    def is_mostly_vacuous(self) -> bool:
+        return VACUOUS in self.verdicts and 2 * self.verdicts[VACUOUS].count >= self.seed_count
+
+    def should_stop(self, stop_after: int) -> bool:
+        return bool(self.hang) or 0 < stop_after <= self.failing_seeds
 
     def list_groups(self, *, are_unknown: bool) -> list[FailureGroup]:
         return [group for (check, _), group in self.groups.items() if (check == UNKNOWN) == are_unknown]
@@ -157,6 +177,11 @@ class ProgramTotals(BaseTotals):
         if outcome.verdict == UNKNOWN and outcome.undecided is not None:
             findings = (outcome.undecided,)
             self.stopped_seeds += _was_stopped(outcome)
+        elif vacuous := outcome.find((UNKNOWN, VACUOUS)):
+            findings = (vacuous,)
+        if hang := outcome.find((UNKNOWN, HANG)):
+            self.hang = format_hang(seed, hang)
+            findings = (*outcome.findings, hang)
         for finding in findings:
             if finding.kind in self.groups or len(self.groups) < _GROUPS_MAX:
                 group = self.groups.setdefault(finding.kind, FailureGroup(finding.kind, outcome))
@@ -181,6 +206,7 @@ def sweep_program(
     *,
     stop_after: int = 0,
     out: Path | None = None,
+    effort: int = 1,
     file_suffix: str = "",
     script: Sequence[ScriptLine] = (),
     progress: Callable[[ProgramTotals], None] = lambda _: None,
@@ -188,7 +214,7 @@ def sweep_program(
     """Run the seeds. If `out` is set, shrink and diagnose one failure of each kind, and save it in that directory.
 
     `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
-    start and after each seed, always with the same object.
+    start and after each seed, always with the same object. `effort` multiplies the budgets for each failure.
     """
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
     is_verified = False
@@ -214,15 +240,20 @@ def sweep_program(
     try:
         progress(totals)
         collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=lambda: progress(totals))
+        if len(totals.groups) > 1 or totals.interrupted or not totals.is_mostly_vacuous:
+            totals.groups.pop((UNKNOWN, VACUOUS), None)  # a correct program has some vacuous seeds too
         if out is not None:
             for group in totals.groups.values():
-                repro = _build_repro(program, plan, seeds, group, totals)
+                repro = _build_repro(program, plan, seeds, group, totals, effort)
                 path = out / _name_repro(program, group, file_suffix)
                 totals.write_error = _save(repro, path, group) or totals.write_error
     except _Diverged as diverged:
         totals.divergence = diverged.args[0]
     except KeyboardInterrupt:
         totals.interrupted = True
+    if totals.hang:
+        totals.interrupted = True
+        totals.error_message = totals.hang
     return totals
 
 
@@ -257,7 +288,7 @@ def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, se
 
 
 def _build_repro(
-    program: Program, plan: SweepPlan, seeds: range, group: FailureGroup, totals: ProgramTotals
+    program: Program, plan: SweepPlan, seeds: range, group: FailureGroup, totals: ProgramTotals, effort: int
 ) -> ProgramRepro:
     """Shrink and diagnose the group's run in place. After Ctrl-C, only record the smallest run so far."""
     launcher = program.launcher
@@ -273,17 +304,20 @@ def _build_repro(
     def count_rerun(number: int, runs_max: int) -> None:
         totals.detail = f"rerun {number}/{runs_max}"
 
-    if not totals.interrupted:
+    # Any run becomes vacuous when its operations are removed.
+    if not totals.interrupted and group.kind != (UNKNOWN, VACUOUS):
         with _interruptible(totals, f"shrinking seed {seed}"):
-            group.smallest = shrink(launcher, group.smallest, group.kind, keep)
+            search = shrink(launcher, group.smallest, group.kind, keep, effort)
+            group.smallest = search.best
+            group.is_budget_spent = search.is_finished
             group.is_minimized = True
     recorded: list[Event | HistoryLine] = []
     if divergence := find_divergence(launcher, group.smallest, recorded.append):
         raise _Diverged(divergence)
     group.diagnosis = skip_experiments(group.finding)
-    if not totals.interrupted:
+    if not totals.interrupted and group.kind not in ((UNKNOWN, VACUOUS), (UNKNOWN, HANG)):
         with _interruptible(totals, f"explaining seed {seed}"):
-            group.diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun)
+            group.diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
     return ProgramRepro(
         program=program.identity,
         finding=group.finding,

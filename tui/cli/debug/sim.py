@@ -171,6 +171,13 @@ class _SimCommand(ProgramCommand):
     help="Stop after this many failing seeds; 0 means no limit.",
 )
 @click.option(
+    "--effort",
+    type=click.IntRange(1, 100),
+    default=1,
+    show_default=True,
+    help="With PROGRAM: Multiply the budgets for shrinking and explaining each failure.",
+)
+@click.option(
     "--out",
     type=click.Path(file_okay=False),
     default=".",
@@ -219,7 +226,9 @@ def command(
 
         _reject_options(ctx, _BUILT_IN_OPTIONS, "applies only to the built-in cluster, not to a program")
         return simulate_program(ctx, _create_engine(engine, jobs))
-    _reject_options(ctx, _PROGRAM_OPTIONS, "applies only to a program, as in `faultline sim ./node.py -w echo`")
+    _reject_options(
+        ctx, (*_PROGRAM_OPTIONS, "effort"), "applies only to a program, as in `faultline sim ./node.py -w echo`"
+    )
     if repro:
         if ignored := list_given_options(ctx, allowed=("repro", "seeds", "out", "as_json")):
             print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)

@@ -37,7 +37,7 @@ from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_shared_options
 from tui.option_types import list_given_options
 
-_REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after")
+_REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort")
 _SEARCH_SEEDS_MIN = 50
 
 
@@ -129,6 +129,7 @@ def _sweep(
             seeds,
             engine,
             stop_after=options["stop_after"],
+            effort=options["effort"],
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
             script=script,
@@ -172,16 +173,19 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     difference = explain_difference(repro, program.identity, outcome)
     if not difference and (group := totals.groups.get(repro.finding.kind)):
         group.diagnosis = repro.diagnosis
+    is_reproduced = outcome.find(repro.finding.kind) is not None
     replay = {
         "file": ctx.params["repro"],
         "same": not difference,
         "difference": difference,
-        "reproduced": outcome.find(repro.finding.kind) is not None,
-        "swept": outcome.verdict in ("pass", "vacuous") and totals.divergence is None,
+        "reproduced": is_reproduced,
+        "swept": outcome.verdict in ("pass", "vacuous") and not is_reproduced and totals.divergence is None,
         "stored": {"monitor": repro.finding.check, "code": repro.finding.code, "evidence": repro.finding.evidence},
     }
     report = build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
-    if not replay["reproduced"] and totals.divergence is None and may_hide_failure(repro, program.identity):
+    if totals.hang:
+        return report | {"exit_code": int(ENVIRONMENT), "reason": totals.hang}
+    if not is_reproduced and totals.divergence is None and may_hide_failure(repro, program.identity):
         return _search(ctx, program, repro, engine, report)
     if not replay["swept"]:
         return report

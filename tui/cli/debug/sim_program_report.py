@@ -8,6 +8,7 @@ from typing import Any
 
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
+from cluster.external.sim.driver import HANG, VACUOUS
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
@@ -73,9 +74,10 @@ def _summary_rows(report: Mapping[str, Any]) -> list[Row]:
 
 
 def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
-    is_unknown = failure["monitor"] == violation.UNKNOWN
-    if is_unknown:
-        rows = [("unknown", failure["evidence"])]
+    witness_label = "  witness"
+    if failure["monitor"] == violation.UNKNOWN:
+        witness_label = "  stack" if failure["code"] == HANG else "  cycle"
+        rows = [(VACUOUS if failure["code"] == VACUOUS else "unknown", failure["evidence"])]
     else:
         rows = [("violation", f"{display_check(failure['monitor'])}: {failure['evidence']}")]
     if is_sweep:
@@ -96,10 +98,11 @@ def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
     ]
     rows += [
         ("  shrunk" if failure["minimized"] else "  run", f"seed {failure['seed']}: {', '.join(size)}"),
+        *([("", "the budget ran out; raise --effort to shrink further")] if failure["shrink_budget_spent"] else []),
         ("  setup", ", ".join(settings)),
         *_list_rows("  faults", failure["faults"], _FAULTS_SHOWN_MAX),
         *_list_rows("  crashes", failure["crash_details"], _FAULTS_SHOWN_MAX),
-        *_list_rows("  cycle" if is_unknown else "  witness", failure["witness"], _WITNESS_LINES_MAX),
+        *_list_rows(witness_label, failure["witness"], _WITNESS_LINES_MAX),
         *_cause_rows(failure),
     ]
     return [*rows, ("  repro", failure["repro"] or "not written")] if is_sweep else rows

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
-from cluster.external.sim import determinism, driver
+from cluster.external.sim import determinism, driver, shrink
 from cluster.external.sim.driver import Output, run_program
 from cluster.external.sim.plan import FAULT_KINDS, build_plan, choose_setup
 from cluster.external.sim.repro import encode_recording
@@ -158,10 +158,14 @@ def test_surge_with_thread_stalls_is_reported_as_the_loop_that_it_is_without_the
 
 
 @pytest.mark.exhaustive
-def test_node_that_never_becomes_idle_is_reported_with_its_seed_and_stack(monkeypatch):
-    monkeypatch.setattr("cluster.external.sim.process._READ_BYTES", 8)  # as when the reader keeps up with the writer
-    with open_planted("spin") as program, pytest.raises(EnvironmentFailed, match=r"(?s)^seed 3, at .* in add\n"):
-        run_program(program.launcher, choose_setup(make_plan(), 3))
+def test_candidate_that_was_stopped_for_its_length_is_not_kept(monkeypatch):
+    with open_planted("crash") as program:
+        failing = run_program(program.launcher, choose_setup(make_plan(faults="none"), 0))
+        # Every candidate is stopped halfway, which is after the crash.
+        monkeypatch.setattr(shrink, "_EXTRA_TURNS_MAX", -3 * failing.turns // 2)
+        monkeypatch.setattr(shrink, "RUNS_MAX", 3)
+        best = shrink.shrink(program.launcher, failing, failing.findings[0].kind, lambda _: None).best
+        assert run_program(program.launcher, best.setup) == best
 
 
 @pytest.mark.exhaustive

@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.external.sim import driver, loops
+from cluster.external.sim import driver, experiments, loops, process, shrink
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tests.cluster.external.sim import planted_node
 from tests.cluster.external.sim.programs import PYTHON
@@ -153,10 +153,43 @@ def test_nondeterministic_program_exits_with_3_and_shows_both_messages(sim):
     assert "uses sys.getallocatedblocks (planted_node.py" in out
 
 
-def test_sweep_in_which_no_write_succeeds_is_vacuous(sim):
+def test_sweep_in_which_no_write_succeeds_is_vacuous_and_saves_a_run(sim):
     code, out, _ = sim(*NODE, "unavailable", *SMALL, "--seeds", "0..1")
     assert code == 3
     assert "verdict    VACUOUS: 2 of 2 seeds proved nothing; seed 0: no add operation succeeded" in out
+    (repro,) = Path().glob("repro-planted_node-vacuous-*.json")
+    code, out, _ = sim(*NODE, "unavailable", "--repro", str(repro), "--json")
+    replay = json.loads(out)["replay"]
+    assert (code, replay["reproduced"], replay["swept"]) == (3, True, False)
+
+
+@pytest.mark.exhaustive
+def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeypatch, capsys):
+    monkeypatch.setattr(process, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
+    monkeypatch.setattr(shrink, "RUNS_MAX", 1)
+    code, out, err = sim(*NODE, "spin", *SMALL, "--seeds", "3..9", "--json")
+    report = json.loads(out)
+    (hang,) = report["unknowns"]
+    assert (code, report["seeds"], hang["code"], hang["operations"], hang["faults"]) == (4, 1, "hang", 1, [])
+    assert "faultline: seed 3, at " in err
+    assert hang["witness"][0].endswith(" in add")
+    run(["debug", hang["repro"], "--do", "why violation"])
+    assert " in add" in capsys.readouterr().out
+    code, out, _ = sim(*NODE, "spin", "--repro", hang["repro"])
+    assert code == 4
+    assert "the same run" in out
+
+
+@pytest.mark.exhaustive
+def test_spent_budgets_are_reported_and_effort_raises_them(sim, monkeypatch):
+    monkeypatch.setattr(shrink, "COST_MAX", 500)
+    monkeypatch.setattr(experiments, "COST_MAX", 500)
+    arguments = (*NODE, "no retry", *SMALL, "--seeds", "0..0")
+    _, out, _ = sim(*arguments)
+    assert "raise --effort" in out
+    assert "no experiments" in out
+    (failure,) = json.loads(sim(*arguments, "--effort", "100", "--json")[1])["violations"]
+    assert (failure["shrink_budget_spent"], failure["operations"], len(failure["causes"])) == (False, 1, 2)
 
 
 @pytest.mark.parametrize(
@@ -165,6 +198,7 @@ def test_sweep_in_which_no_write_succeeds_is_vacuous(sim):
         ((*NODE, "socket", *SMALL), 2, "faultline own"),
         ((PYTHON, "-w", "echo", "--", "-c", "raise SystemExit(7)"), 4, "a node failed during init: n0 exited with 7"),
         (("-w", "echo"), 2, "--workload applies only to a program"),
+        (("--effort", "2"), 2, "--effort applies only to a program"),
         ((*NODE, "--steps", "5"), 2, "--steps applies only to the built-in cluster"),
         ((*NODE, "--faults", "disk"), 2, "'disk' is not a fault for a program"),
         ((*NODE, "--verbose"), 2, "Put the program's own options after --"),
