@@ -50,7 +50,7 @@ def find_older_names(value, path=""):
             yield from find_older_names(item, path)
     elif isinstance(value, str):
         newer = documented_value(value)
-        if newer != value == internal_value(path, newer) or (path.endswith(".against") and value == "quiet"):
+        if newer != value == internal_value(path, newer):
             yield value
 
 
