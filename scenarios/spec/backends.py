@@ -27,8 +27,6 @@ BUILTIN_CLUSTERS = {"etcd": build_raft_policy, "ringstore": build_store_policy}
 class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One backend and its servers.
 
-    The documented TOML keys are the attribute names. `name=` gives older keys, such as `use`, that still work.
-
     Attributes:
         description: What the incident uses the backend for.
         when: A condition, "SETTING=VALUE". The backend is started only if it holds.

@@ -20,8 +20,7 @@ one number in large digits (the *headline number*) and a caption that explains w
 Both runs use the same list of captions. Each run shows the last caption in the list that it has triggered so far, so
 list the captions in chronological order. A caption that is true of only one run names a setting, in `when`.
 
-In a spec, write the key that the class docstring gives, as in "(key `correct`)", or else the attribute's name. Some
-fields have an older key in `name=`, such as "right" for `correct`. `scenarios.spec.aliases` keeps both keys valid.
+In a spec, write the key that the class docstring gives, as in "(key `correct`)", or else the attribute's name.
 """
 
 from __future__ import annotations

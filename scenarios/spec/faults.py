@@ -16,8 +16,7 @@ Each fault has exactly one trigger, which is one of these:
 A target can also be part of a backend. The role `kv.leader` means the server that is the leader when the fault starts.
 
 Some attributes of `Fault` have a different key in TOML. For example, "do (key `type`)" below means that a spec writes
-`type` for the attribute `do`. Older keys, such as `do` and the `ms` in `name="ms"`, are still accepted (see
-`scenarios.spec.aliases`).
+`type` for the attribute `do`.
 """
 
 from __future__ import annotations
