@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Final, Literal
 
 import msgspec
 
 from cluster.core.types import Micros, NodeId
 from cluster.text.phrases import format_count
+
+# The codes of two kinds of run that cannot be checked, and get no experiments.
+HANG: Final = "hang"
+VACUOUS: Final = "vacuous"
 
 CauseKind = Literal["overtaken", "late", "lost", "duplicated", "fault", "thread-switch", "unsynced-write"]
 
@@ -37,6 +41,7 @@ class Diagnosis(msgspec.Struct, frozen=True):
         runs, runs_max: The number of reruns, and their budget.
         untested: The number of events for which the budget did not suffice.
         unknown: For a run that could not be checked, the reason, followed by its loop or a hung node's stack.
+        code, node: The kind of failure, and the node that hung, if any.
     """
 
     check: str
@@ -45,12 +50,16 @@ class Diagnosis(msgspec.Struct, frozen=True):
     runs_max: int = 0
     untested: int = 0
     unknown: tuple[str, ...] = ()
+    code: str = ""
+    node: NodeId = ""
 
 
 def summarize_experiments(diagnosis: Diagnosis) -> str:
     """Describe how much of the budget was used, and state it if no event was decisive."""
+    if diagnosis.code in (HANG, VACUOUS):
+        return f"no experiments for a {'hang' if diagnosis.code == HANG else 'vacuous run'}"
     if not diagnosis.runs and (diagnosis.untested or not diagnosis.runs_max):
-        return "no experiments: the run is too large, hung or proved nothing, or the sweep was interrupted"
+        return "no experiments: the run is too large for this --effort, or the sweep was interrupted"
     if not diagnosis.runs:
         return "nothing to undo: no fault, thread switch, or late or lost message"
     effort = f"{diagnosis.runs} of at most {format_count(diagnosis.runs_max, 'rerun')}"

@@ -23,6 +23,7 @@ from cluster.causes.own.claims import (
     MessageRole,
     MessagesAltered,
 )
+from cluster.causes.own.diagnosis import HANG, VACUOUS
 from cluster.causes.own.evidence import Evidence
 from cluster.causes.own.exchanges import (
     Period,
@@ -87,14 +88,32 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
 
 def explain_unknown_run(trace: RunTrace, evidence: Evidence, step: int) -> list[Claim]:
     """Explain the repro of a run that could not be checked. Return [] for any other run."""
-    if evidence.diagnosis is None or not evidence.diagnosis.unknown:
+    diagnosis = evidence.diagnosis
+    if diagnosis is None or not diagnosis.unknown:
         return []
-    reason, *cycle = map(mask_controls, evidence.diagnosis.unknown)
-    lines = [f"verdict unknown: {reason}", *(f"  {line}" for line in cycle)]
-    return [
-        *(ProofItem(step, "", line) for line in lines),
-        *_list_causes(trace, evidence, evidence.diagnosis.check, step),
+    reason, *details = map(mask_controls, diagnosis.unknown)
+    verdict = VACUOUS if diagnosis.code == VACUOUS else "unknown"
+    lines = [f"verdict {verdict}: {reason}", *(f"  {line}" for line in details)]
+    claims = [ProofItem(step, "", line) for line in lines]
+    if diagnosis.code == HANG:
+        return [*claims, *_list_last_actions(trace, evidence, diagnosis.node, step)]
+    if diagnosis.code == VACUOUS:
+        return [*claims, *_cite_last_error(trace, evidence, step)]
+    return [*claims, *_list_causes(trace, evidence, diagnosis.check, step)]
+
+
+def _cite_last_error(trace: RunTrace, evidence: Evidence, step: int) -> list[Claim]:
+    """Cite the last error that a node sent to a client, and the node's stderr at that time."""
+    errors = [
+        message
+        for message in find_messages(trace, Period(0, step))
+        if message.sent.receiver == ALL_CLIENTS and record_of(message.sent).type == "error"
     ]
+    if not errors:
+        return []
+    sent = errors[-1].sent
+    stderr = list_stderr(trace, evidence.stderr, sent.sender, Period(sent.step, sent.step))
+    return [cite_message(trace, errors[-1], MessageRole.SENT), *stderr]
 
 
 def _list_causes(trace: RunTrace, evidence: Evidence, check: str, step: int) -> Iterator[Claim]:

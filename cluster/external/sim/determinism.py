@@ -8,10 +8,11 @@ from typing import Any
 
 import msgspec
 
+from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed
 from cluster.core.types import SECOND
-from cluster.external.sim.driver import HANG, Output, ProgramOutcome, RunListener, format_hang, run_program
+from cluster.external.sim.driver import Output, ProgramOutcome, RunListener, format_hang, run_program
 from cluster.external.sim.nodes import Launcher
 
 _SHOWN_BYTES_MAX = 200

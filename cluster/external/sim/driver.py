@@ -22,6 +22,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from cluster.causes.own.diagnosis import HANG, VACUOUS
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.clock.lab_clock import LabClock
 from cluster.commands.script import ScriptLine
@@ -55,8 +56,6 @@ from cluster.telemetry.user_node_report import derive_user_node_verdict, list_wa
 
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
 HOP_US: Final[Micros] = 100
-HANG: Final = "hang"  # the code of a run that ended because a node did not become idle
-VACUOUS: Final = "vacuous"
 _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
 _TICKS_PER_REPORT = 10
@@ -65,8 +64,9 @@ _MESSAGES_PER_NODE_S_MAX = 500
 _MESSAGES_PER_NODE_OPERATION_MAX = 50
 _TURNS_PER_NODE_S_MAX = 5_000
 _FINISH_ALLOWANCE_S = 20
-_START_COST = 100
-_HANG_COST = 25_000
+_FORK_COST = 100
+_START_COST = 500  # of a node that cannot be forked
+_HANG_COST = 40_000
 _HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
@@ -89,6 +89,7 @@ class Finding(msgspec.Struct, frozen=True):
     code: str
     evidence: str
     witness: tuple[str, ...] = ()
+    node: NodeId = ""  # that hung
 
     @property
     def kind(self) -> tuple[str, str]:
@@ -105,6 +106,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
             stopped run has a code.
         trace_hash: A hash of the time, node and bytes of all output.
         ended_us: When the faults were healed, on the setup's time scale. A violation can end the workload early.
+        cost: An estimate of the real time that the run took, in steps. It is the same on every machine.
         started: The planned operations that were started.
         cited: Those of them that the witness shows.
         related: The cited ones, and the other writes to their keys that may have taken effect.
@@ -126,6 +128,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     ended_us: Micros
     turns: int
     messages: int
+    cost: int
     dropped: int
     succeeded: int
     started: tuple[PlannedOperation, ...]
@@ -139,12 +142,6 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     stalls: tuple[Stall, ...] = ()
     lost_changes: tuple[FileChange, ...] = ()
     crash_details: tuple[str, ...] = ()
-
-    @property
-    def cost(self) -> int:
-        """An estimate of the run's real time, in steps. Unlike a measured time, it is the same on every machine."""
-        hang_cost = _HANG_COST if self.find((UNKNOWN, HANG)) else 0
-        return max(self.turns, self.messages) + len(self.setup.nodes) * _START_COST + hang_cost
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
@@ -258,7 +255,6 @@ class _Run:
 
     def run(self) -> ProgramOutcome:
         result = None
-        stop_reason = ""
         try:
             self._start_nodes()
             self._run_workload()
@@ -268,13 +264,13 @@ class _Run:
             undecided = self._find_undecided(result)
         except (RunStopped, NodeHung) as error:
             undecided = error.finding if isinstance(error, RunStopped) else self._report_hang(error)
-            stop_reason = undecided.evidence
             self._tick(must_report=True)
+        stop_reason = undecided.evidence if undecided and undecided.code else ""
         self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
-        return replace(self._build_outcome(result, stop_reason), undecided=undecided)
+        return self._build_outcome(result, stop_reason, undecided)
 
     def _report_hang(self, error: NodeHung) -> Finding:
-        finding = Finding(UNKNOWN, HANG, f"at {self.clock.lab_us / SECOND:.3f} s: {error}", error.stack)
+        finding = Finding(UNKNOWN, HANG, f"at {self.clock.lab_us / SECOND:.3f} s: {error}", error.stack, error.node)
         if self.nodes.is_starting:
             raise EnvironmentFailed(format_hang(self._setup.seed, finding)) from None
         self._log(error.node, error.turn.stderr[:_HANG_STDERR_LINES_MAX])
@@ -445,7 +441,7 @@ class _Run:
 
     # ---- the outcome ------------------------------------------------------------------------------------------------
 
-    def _build_outcome(self, result: FinalResult | None, stop_reason: str) -> ProgramOutcome:
+    def _build_outcome(self, result: FinalResult | None, stop_reason: str, undecided: Finding | None) -> ProgramOutcome:
         view = self._events.view
         verdict = derive_user_node_verdict(view, ())  # the sweep merges the script's results over all seeds
         findings = self._list_findings(result)
@@ -459,12 +455,14 @@ class _Run:
             verdict=verdict_name(view, verdict.code),
             reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,
+            undecided=undecided,
             fails_if_strict=not findings and bool(list_warnings(view)),
             trace_hash=self._hasher.digest(),
             virtual_us=self.clock.lab_us,
             ended_us=self._ended_us,
             turns=self._turns,
             messages=view.traffic.counts.messages,
+            cost=self._estimate_cost(has_hung=undecided is not None and undecided.code == HANG),
             dropped=view.traffic.counts.dropped,
             succeeded=self._checkers.stats.counts["ok"],
             started=tuple(self._started),
@@ -479,6 +477,11 @@ class _Run:
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
         )
+
+    def _estimate_cost(self, *, has_hung: bool) -> int:
+        steps = max(self._turns, self._events.view.traffic.counts.messages)
+        start_cost = _FORK_COST if self._launcher.runtime.name == "python" else _START_COST
+        return steps + self.nodes.start_count * start_cost + (_HANG_COST if has_hung else 0)
 
     def _find_undecided(self, result: FinalResult) -> Finding | None:
         if result.status.state != UNKNOWN or result.vacuous_reason:

@@ -69,7 +69,8 @@ def diagnose(
 
 def skip_experiments(finding: Finding) -> Diagnosis:
     """Return what is known about a finding without any rerun."""
-    return Diagnosis(finding.check, unknown=(finding.evidence, *finding.witness) if finding.check == UNKNOWN else ())
+    unknown = (finding.evidence, *finding.witness) if finding.check == UNKNOWN else ()
+    return Diagnosis(finding.check, unknown=unknown, code=finding.code, node=finding.node)
 
 
 class _Experiments:

@@ -88,6 +88,10 @@ class SimulatedNodes:
         return len(self._ready) == len(self._processes)
 
     @property
+    def start_count(self) -> int:
+        return sum(self._epochs.values())
+
+    @property
     def next_due_us(self) -> Micros | None:
         due = (
             self._clock.lab_us if self._inboxes[node].buffer else wake_us

@@ -85,7 +85,9 @@ def build_plan(
         kinds = _parse_faults(faults)
     else:
         # No node can respond while it is paused, so a pause would violate any availability requirement.
-        kinds = tuple(kind for kind in DEFAULT_FAULT_KINDS if kind != "pause" or not options.availability)
+        kinds = tuple(
+            kind for kind in _list_possible(DEFAULT_FAULT_KINDS, nodes) if kind != "pause" or not options.availability
+        )
     plan = SweepPlan(
         nodes=nodes,
         clients=clients,
@@ -98,6 +100,10 @@ def build_plan(
     )
     check_plan(plan)
     return plan
+
+
+def _list_possible(kinds: Sequence[str], nodes: Sequence[NodeId]) -> list[str]:
+    return [kind for kind in kinds if len(nodes) > 1 or kind in ("pause", "crash", "power")]
 
 
 def _parse_faults(text: str) -> tuple[str, ...]:
@@ -189,7 +195,7 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
 
 def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -> list[str]:
     """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
-    possible = [kind for kind in plan.fault_kinds if len(plan.nodes) > 1 or kind in ("pause", "crash", "power")]
+    possible = _list_possible(plan.fault_kinds, plan.nodes)
     kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
     timed: list[tuple[int, str]] = []
     duration_ms = plan.duration_us // MS

@@ -14,10 +14,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.sim.driver import HANG, ProgramOutcome, RunStopped, TurnWatcher, run_program
+from cluster.external.sim.driver import ProgramOutcome, RunStopped, TurnWatcher, run_program
 from cluster.external.sim.loops import LOOP
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.process import Turn

@@ -20,15 +20,13 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import Diagnosis
+from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.determinism import Divergence, find_divergence
 from cluster.external.sim.driver import (
-    HANG,
-    VACUOUS,
     Finding,
     ProgramOutcome,
     RunStopped,
@@ -187,7 +185,8 @@ class ProgramTotals(BaseTotals):
                 group = self.groups.setdefault(finding.kind, FailureGroup(finding.kind, outcome))
                 group.count += 1
                 group.seeds += [seed] * (group.count <= FAILURES_MAX)
-                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
+                if finding.code != VACUOUS:  # the verdict quotes the first vacuous seed
+                    group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
 
 
 def _was_stopped(outcome: ProgramOutcome) -> bool:
@@ -305,7 +304,7 @@ def _build_repro(
         totals.detail = f"rerun {number}/{runs_max}"
 
     # Any run becomes vacuous when its operations are removed.
-    if not totals.interrupted and group.kind != (UNKNOWN, VACUOUS):
+    if not totals.interrupted and group.finding.code != VACUOUS:
         with _interruptible(totals, f"shrinking seed {seed}"):
             search = shrink(launcher, group.smallest, group.kind, keep, effort)
             group.smallest = search.best
@@ -315,7 +314,7 @@ def _build_repro(
     if divergence := find_divergence(launcher, group.smallest, recorded.append):
         raise _Diverged(divergence)
     group.diagnosis = skip_experiments(group.finding)
-    if not totals.interrupted and group.kind not in ((UNKNOWN, VACUOUS), (UNKNOWN, HANG)):
+    if not totals.interrupted and group.finding.code not in (VACUOUS, HANG):
         with _interruptible(totals, f"explaining seed {seed}"):
             group.diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
     return ProgramRepro(

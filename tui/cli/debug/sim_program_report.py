@@ -6,9 +6,9 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from cluster.causes.own.diagnosis import HANG, VACUOUS
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
-from cluster.external.sim.driver import HANG, VACUOUS
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count

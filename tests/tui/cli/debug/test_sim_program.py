@@ -153,12 +153,14 @@ def test_nondeterministic_program_exits_with_3_and_shows_both_messages(sim):
     assert "uses sys.getallocatedblocks (planted_node.py" in out
 
 
-def test_sweep_in_which_no_write_succeeds_is_vacuous_and_saves_a_run(sim):
+def test_sweep_in_which_no_write_succeeds_is_vacuous_and_saves_a_run(sim, capsys):
     code, out, _ = sim(*NODE, "unavailable", *SMALL, "--seeds", "0..1")
     assert code == 3
     assert "verdict    VACUOUS: 2 of 2 seeds proved nothing; seed 0: no add operation succeeded" in out
-    (repro,) = Path().glob("repro-planted_node-vacuous-*.json")
-    code, out, _ = sim(*NODE, "unavailable", "--repro", str(repro), "--json")
+    repro = "repro-planted_node-vacuous-0.json"
+    run(["debug", repro, "--do", "why violation"])
+    assert '"code":11' in capsys.readouterr().out
+    code, out, _ = sim(*NODE, "unavailable", "--repro", repro, "--json")
     replay = json.loads(out)["replay"]
     assert (code, replay["reproduced"], replay["swept"]) == (3, True, False)
 
@@ -174,10 +176,17 @@ def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeyp
     assert "faultline: seed 3, at " in err
     assert hang["witness"][0].endswith(" in add")
     run(["debug", hang["repro"], "--do", "why violation"])
-    assert " in add" in capsys.readouterr().out
+    explanation = capsys.readouterr().out
+    assert " in add" in explanation
+    assert '"type":"add"' in explanation
     code, out, _ = sim(*NODE, "spin", "--repro", hang["repro"])
     assert code == 4
     assert "the same run" in out
+
+
+def test_single_node_gets_no_network_fault_by_default(sim):
+    code, out, _ = sim(*NODE, "-w", "g-counter", "-n", "1", "--rate", "40", "--for", "3s", "--seeds", "0..0", "--json")
+    assert (code, json.loads(out)["warnings"]) == (0, [])
 
 
 @pytest.mark.exhaustive
