@@ -59,8 +59,9 @@ def shrink(
         cost_left -= outcome.cost
         if cost_left <= 0:
             search.finish()
-        # Nothing would stop a replay at the same point, so a stopped candidate cannot become the repro.
-        return outcome if outcome.find(kind) and not outcome.find((UNKNOWN, _TOO_LONG)) else None
+        # A hang is another bug, and nothing would stop the replay of a long candidate at the same point.
+        unwanted = {(UNKNOWN, HANG), (UNKNOWN, _TOO_LONG)} - {kind}
+        return outcome if outcome.find(kind) and not any(map(outcome.find, unwanted)) else None
 
     search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, effort * RUNS_MAX)
     if kind == (UNKNOWN, LOOP):

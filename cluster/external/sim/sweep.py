@@ -1,7 +1,7 @@
 """Runs a user's program for a range of seeds, groups the failures by kind, and shrinks and explains one of each.
 
 Invariants:
-- The first seed that runs to its end and every saved repro, except of a hang, have repeated exactly in fresh
+- The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
   processes.
 - A vacuous seed never counts as a pass.
 """
