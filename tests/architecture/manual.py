@@ -15,6 +15,7 @@ from itertools import groupby
 from pathlib import Path
 from shlex import quote
 
+from cluster.check.workloads import counters
 from cluster.commands import VERBS
 from cluster.commands.script import SCRIPT_LINES_MAX
 from cluster.commands.verb import Verb
@@ -132,7 +133,13 @@ def _limits() -> Iterator[str]:
         ("Settings (`config.toml`)", "size", size(limits.SETTINGS_BYTES_MAX)),
         ("[Server file](servers.md)", "size", size(limits.SERVER_FILE_BYTES_MAX)),
         ("Server file", "servers; ports per server", f"{limits.SERVERS_MAX}; {limits.SERVER_PORTS_MAX}"),
+        ("Server file", "characters after placeholders are replaced", f"{limits.SERVER_EXPANDED_CHARS_MAX:,}"),
         ("Incident spec (`incident.toml`)", "size", size(limits.SPEC_BYTES_MAX)),
+        (
+            "Incident spec",
+            "absolute value of a number (`nan` is rejected, and `inf` is allowed only in process arguments)",
+            f"{limits.SPEC_NUMBER_MAX:,}",
+        ),
         ("Script, drill script, debugger commands", "size", size(limits.SCRIPT_BYTES_MAX)),
         ("Script, drill script", "lines", f"{SCRIPT_LINES_MAX:,}"),
         ("Script", "characters in a line", f"{LINE_CHARS_MAX:,}"),
@@ -146,10 +153,33 @@ def _limits() -> Iterator[str]:
         ("History", "size", size(limits.HISTORY_BYTES_MAX)),
         ("History", "lines", f"{limits.HISTORY_LINES_MAX:,}"),
         ("History", "characters in a record", f"{limits.HISTORY_RECORD_CHARS_MAX:,}"),
+        (
+            "History",
+            "leading records that are not operations (no `process` field)",
+            f"{limits.HISTORY_PREAMBLE_RECORDS_MAX:,}",
+        ),
+        ("History", "digits in a key or value", f"{limits.HISTORY_VALUE_DIGITS_MAX:,}"),
+        ("History", "digits in a counter's delta", f"{counters._DELTA_DIGITS_MAX:,}"),
+        ("History", "digits in `time`, `index` or `process`", str(limits.NUMBER_DIGITS_MAX)),
         ("File in a run directory", "size", size(limits.RUN_FILE_BYTES_MAX)),
         ("File in a run directory", "lines", f"{limits.RUN_FILE_LINES_MAX:,}"),
         ("File in a run directory", "size of a line", size(LINE_BYTES_MAX)),
         ("Log segment or snapshot in a data directory", "size", size(limits.NODE_FILE_BYTES_MAX)),
+        (
+            "Mitigation effects, `choices.json`, `version.json`, JSON files in a data directory",
+            "size",
+            size(limits.STATE_BYTES_MAX),
+        ),
+        ("TOML, JSON, EDN", "nesting depth, including the parts of a dotted key", str(limits.NESTING_MAX)),
+        ("TOML, JSON documents", "digits in a number (except in incident records)", str(limits.NUMBER_DIGITS_MAX)),
+        ("TOML", "keys and values", f"{limits.TOML_ITEMS_MAX:,}"),
+        ("TOML", "characters in a key, including the names of its tables", str(limits.TOML_KEY_CHARS_MAX)),
+        ("JSON documents, files in a run directory", "values", f"{limits.JSON_ITEMS_MAX:,}"),
+        (
+            "gzip data",
+            f"compression ratio, once the output exceeds {size(limits.GZIP_RATIO_EXEMPT_BYTES)}",
+            f"{limits.GZIP_RATIO_MAX}:1",
+        ),
         ("Named pipe", "time to wait for a writer to open the pipe", f"{limits.PIPE_WRITER_TIMEOUT_S} s"),
     )
     yield from _table(("Input", "Limit on", "Maximum"), rows)
