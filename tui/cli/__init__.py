@@ -90,7 +90,7 @@ HELP_SECTIONS = {
         "doctor": "Check this machine for missing requirements.",
         "config": "Print the dashboard settings and their sources.",
         "completion": "Print the shell completion script.",
-        "compile": "Compile the simulator to run about twice as fast.",
+        "compile": "Compile the simulator to run up to twice as fast.",
         "bench": "Run benchmarks.",
         "screenshots": "Regenerate the screenshots.",
     },

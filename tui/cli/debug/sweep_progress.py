@@ -16,8 +16,8 @@ from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 
 _PROGRESS_INTERVAL_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
-# Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is about
-# twice as fast, so it then saves more time than compiling takes.
+# Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is up to
+# twice as fast, so it can then save more time than compiling takes.
 SUGGEST_COMPILE_REMAINING_S = 240.0
 
 
@@ -45,7 +45,7 @@ class Progress:
             self.end()
             print_error(
                 f"about {left_s / 60:.0f} minutes remaining; "
-                "`faultline compile` takes one minute and halves the time of later sweeps",
+                "`faultline compile` takes one minute and can halve the time of later sweeps",
                 GOOD,
             )
         rate = totals.messages / max(totals.wall_s, 1e-9)
