@@ -99,9 +99,14 @@ STAGED_TESTS = """
 import pathlib, pytest
 
 @pytest.mark.processes
+def test_gossip_storm():
+    assert len(list(pathlib.Path().glob("second-*"))) == 3
+
+@pytest.mark.processes
 @pytest.mark.parametrize("number", range(3))
 def test_second(number):
     assert len(list(pathlib.Path().glob("done-*"))) == 5
+    pathlib.Path(f"second-{number}").touch()
 
 @pytest.mark.parametrize("number", range(5))
 def test_first(number):
@@ -110,7 +115,7 @@ def test_first(number):
 
 
 @pytest.mark.exhaustive
-def test_real_xdist_runs_and_reports_both_stages(tmp_path):
+def test_real_xdist_runs_and_reports_every_stage(tmp_path):
     (tmp_path / "test_staged.py").write_text(STAGED_TESTS)
     command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", "-n", "3", "--basetemp", tmp_path / "temp"]
     environment = os.environ | {"PYTHONPATH": str(ROOT)}
@@ -118,6 +123,7 @@ def test_real_xdist_runs_and_reports_both_stages(tmp_path):
     assert done.returncode == 0, done.stdout
     assert "stage 1 (deterministic): 5 tests" in done.stdout
     assert "stage 2 (processes): 3 tests" in done.stdout
+    assert "stage 3 (alone): 1 tests" in done.stdout
 
 
 def test_long_modules_exist():

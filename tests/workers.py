@@ -1,9 +1,10 @@
-"""Runs the tests in two stages: first the deterministic ones, then those with real processes in real time.
+"""Runs the tests in stages: first the deterministic ones, then those with real processes in real time.
 
 The first stage keeps every core busy. The second mostly waits, and leaves CPU time for its processes to run on time.
+The third runs one test at a time, for the incidents that set `run_alone`.
 
 Invariants:
-- No test of the second stage starts before the first stage has ended, unless a worker crashes.
+- No stage starts before the previous one has ended, unless a worker crashes.
 - The tests of a *group* share their set-up: a module's fixtures or an incident's runs. A group stays on one worker,
   unless another worker has nothing else to do.
 """
@@ -33,11 +34,14 @@ _WORKERS_MAX = 8
 class Stage(IntEnum):
     DETERMINISTIC = 1
     PROCESSES = 2
+    ALONE = 3
 
 
-CONCURRENCY = {Stage.DETERMINISTIC: min(_WORKERS_MAX, _CORES), Stage.PROCESSES: min(_WORKERS_MAX, _CORES + 1)}
-# The group of all incidents that must not overlap with another. On several workers, they would wait for each other.
-_ALONE = "alone"
+CONCURRENCY = {
+    Stage.DETERMINISTIC: min(_WORKERS_MAX, _CORES),
+    Stage.PROCESSES: min(_WORKERS_MAX, _CORES + 1),
+    Stage.ALONE: 1,
+}
 # The longest groups. If one started late, the other workers would be idle at the end of its stage.
 LONG_MODULES = ("tests/e2e/test_compile.py", "tests/architecture/test_static.py")
 
@@ -54,18 +58,22 @@ def write_plan(path: Path, items: list[pytest.Item]) -> None:
 
 def _classify(item: pytest.Item) -> tuple[Stage, str]:
     module = item.nodeid.partition("::")[0]
-    if "real_runs" in item.fixturenames:
-        name = item.nodeid.replace("_", "-")
-        return Stage.PROCESSES, next((group for slug, group in _group_by_slug().items() if slug in name), module)
+    shares_runs = "real_runs" in item.fixturenames
     is_real_time = (
         item.get_closest_marker("processes") or item.get_closest_marker("terminal") or "browser" in item.fixturenames
     )
-    return Stage.PROCESSES if is_real_time else Stage.DETERMINISTIC, module
+    if not (shares_runs or is_real_time):
+        return Stage.DETERMINISTIC, module
+    name = item.nodeid.replace("_", "-")
+    for slug, stage in _stage_by_slug().items():
+        if slug in name:
+            return stage, slug if shares_runs else module
+    return Stage.PROCESSES, module
 
 
 @cache
-def _group_by_slug() -> dict[str, str]:
-    return {spec.slug: _ALONE if spec.scenario.must_run_alone else spec.slug for spec in load_specs()}
+def _stage_by_slug() -> dict[str, Stage]:
+    return {spec.slug: Stage.ALONE if spec.scenario.must_run_alone else Stage.PROCESSES for spec in load_specs()}
 
 
 class StagedScheduling(LoadScheduling):
@@ -94,8 +102,7 @@ class StagedScheduling(LoadScheduling):
         if self.collection is None and self._check_nodes_have_same_collection():
             self.collection = next(iter(self.node2collection.values()))
             self._plan = [(Stage(stage), group) for stage, group in json.loads(self._plan_path.read_text())]
-            first = (_ALONE, *LONG_MODULES)
-            self._add(sorted(range(len(self.collection)), key=lambda test: self._plan[test][1] not in first))
+            self._add(sorted(range(len(self.collection)), key=lambda test: self._plan[test][1] not in LONG_MODULES))
         self._start_tests(self.nodes)
 
     def check_schedule(self, node: WorkerController, duration: float = 0) -> None:
@@ -112,9 +119,9 @@ class StagedScheduling(LoadScheduling):
         """Return the size and duration of each stage that has run."""
         lines = []
         for stage, began_s in self._began_s.items():
-            duration_s = self._began_s.get(stage + 1, time.monotonic()) - began_s
+            ended_s = next((at_s for later, at_s in self._began_s.items() if later > stage), time.monotonic())
             tests = sum(planned is stage for planned, _ in self._plan)
-            lines.append(f"stage {stage.value} ({stage.name.lower()}): {tests} tests in {duration_s:.0f} s")
+            lines.append(f"stage {stage.value} ({stage.name.lower()}): {tests} tests in {ended_s - began_s:.0f} s")
         return lines
 
     def _add(self, tests: list[int]) -> None:

@@ -19,7 +19,7 @@ from tests.e2e import cli_process, test_drill_resume
 from tests.marks import exhaustive_except
 from tests.programs import needs
 from tests.scenarios.faultline_runs import faultline
-from tests.scenarios.real_runs import SEED, RealRuns
+from tests.scenarios.real_runs import SEED
 from tests.scenarios.test_attacks import paused_run
 
 pytestmark = [pytest.mark.processes, pytest.mark.usefixtures("emulated")]
@@ -107,8 +107,6 @@ def test_drill_resumes_after_its_terminal_is_lost(how, scratch):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("card", EACH_CARD)
-def test_pair_fails_broken_and_passes_fixed(card, shared_path):
-    real_runs = RealRuns(shared_path / "incidents")  # for its lock: some incidents must run alone
-    with real_runs.place(card.slug):
-        code, pair = faultline("pair", card.slug, "--seed", str(SEED), "--runs", real_runs.runs)
+def test_pair_fails_broken_and_passes_fixed(card, tmp_path):
+    code, pair = faultline("pair", card.slug, "--seed", str(SEED), "--runs", tmp_path)
     assert (pair["broken"]["verdict"], pair["canonical"]["verdict"], code) == ("FAIL", "PASS", 0), pair

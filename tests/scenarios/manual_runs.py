@@ -22,17 +22,16 @@ async def run_with_answer(
 ) -> RunView:
     """Answer each prompt after the run has been frozen for `stands_s`, and return the finished run."""
     run, told = RunView(), 0
-    with runs.place(slug):
-        session = await RunSession.open(RunRequest(slug, options, str(runs.runs)))
-        try:
-            async for batch in session.updates():
-                run = apply_updates(run, batch)
-                on_update(run)
-                if run.pending_faults and told == len(run.answers) and run.frozen_ns >= stands_s * 1e9:
-                    session.submit(answer)
-                    told += 1
-        finally:
-            await session.close()
+    session = await RunSession.open(RunRequest(slug, options, str(runs.runs)))
+    try:
+        async for batch in session.updates():
+            run = apply_updates(run, batch)
+            on_update(run)
+            if run.pending_faults and told == len(run.answers) and run.frozen_ns >= stands_s * 1e9:
+                session.submit(answer)
+                told += 1
+    finally:
+        await session.close()
     return run
 
 

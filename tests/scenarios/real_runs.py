@@ -2,7 +2,6 @@
 
 Invariants:
 - Only the command's output and the run directory are shared. This module interprets neither.
-- An incident marked `alone` runs with no other incident, by taking the shared lock exclusively.
 - A run uses the requested seed, so all tests that share it see the same run.
 """
 
@@ -43,25 +42,15 @@ class RealRuns:
         runs = self._root / f"runs-{slug}"  # a shared directory would exceed its limit, and lose runs that tests need
         command = ("run", slug, "--variant", variant, *options, "--seed", str(seed), "--runs", str(runs))
         said = self._root / f"{slug}-{hashlib.sha256(' '.join(command).encode()).hexdigest()[:12]}.json"
-        with _locked(said.with_suffix(".lock"), fcntl.LOCK_EX):
+        with _locked(said.with_suffix(".lock")):
             if not said.exists():
-                with self.place(slug):
-                    _, document = faultline(*command)
+                _, document = faultline(*command)
                 said.write_bytes(msgspec.json.encode(document))
             return msgspec.json.decode(said.read_bytes(), type=Outcome)
 
     @property
     def runs(self) -> Path:
         return self._root / "runs"
-
-    @contextmanager
-    def place(self, slug: str) -> Iterator[None]:
-        """Hold the lock that a run of this incident needs: exclusive if it must run alone, otherwise shared."""
-        with _locked(
-            self._root / "all.lock",
-            fcntl.LOCK_EX if load_incident(slug).spec.scenario.must_run_alone else fcntl.LOCK_SH,
-        ):
-            yield
 
     def pair(self, slug: str) -> Any:
         """Return both variants, in the format of `faultline pair`."""
@@ -82,7 +71,7 @@ class RealRuns:
 
 
 @contextmanager
-def _locked(path: Path, how: int) -> Iterator[None]:
+def _locked(path: Path) -> Iterator[None]:
     with path.open("a") as file:
-        fcntl.flock(file, how)
+        fcntl.flock(file, fcntl.LOCK_EX)
         yield

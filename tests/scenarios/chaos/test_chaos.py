@@ -16,7 +16,6 @@ from scenarios.spec.model import IncidentSpec
 from tests.scenarios.chaos.case_runner import run_case, run_until_injected
 from tests.scenarios.chaos.cases import Case, sample_case
 from tests.scenarios.chaos.checks import find_problems
-from tests.scenarios.real_runs import RealRuns
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
 
@@ -28,9 +27,8 @@ each_card = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) fo
 
 @pytest.mark.slow
 @each_card
-def test_run_ends_cleanly_after_a_random_fault(card: IncidentSpec, real_runs: RealRuns, tmp_path: Path) -> None:
-    with real_runs.place(card.slug):
-        ended = asyncio.run(run_until_injected(sample_case(card.slug, SEED), tmp_path))
+def test_run_ends_cleanly_after_a_random_fault(card: IncidentSpec, tmp_path: Path) -> None:
+    ended = asyncio.run(run_until_injected(sample_case(card.slug, SEED), tmp_path))
     assert find_problems(ended) == [], ended
 
 

@@ -73,22 +73,21 @@ async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRu
     """The freeze begins during the planned pause and lasts longer than the pause."""
     run, begun, stood_ns = RunView(), False, 0
     clock = ClockCheck(4 * TTL_S)
-    with real_runs.place(SLUG):
-        session = await RunSession.open(RunRequest(SLUG, RunOptions(seed=7, waits_for_go=True), str(real_runs.runs)))
-        try:
-            async for batch in session.updates():
-                run = apply_updates(run, batch)
-                clock.record(run)
-                if run.phase == "waiting" and not begun:
-                    begun = bool(session.submit(START_WORKLOAD))
-                elif run.faults and not stood_ns:
-                    session.submit(FREEZE)
-                    stood_ns = 1
-                elif run.frozen_ns > 4 * TTL_S * 1e9 and stood_ns == 1:
-                    stood_ns = run.frozen_ns
-                    session.submit(RESUME)
-        finally:
-            await session.close()
+    session = await RunSession.open(RunRequest(SLUG, RunOptions(seed=7, waits_for_go=True), str(real_runs.runs)))
+    try:
+        async for batch in session.updates():
+            run = apply_updates(run, batch)
+            clock.record(run)
+            if run.phase == "waiting" and not begun:
+                begun = bool(session.submit(START_WORKLOAD))
+            elif run.faults and not stood_ns:
+                session.submit(FREEZE)
+                stood_ns = 1
+            elif run.frozen_ns > 4 * TTL_S * 1e9 and stood_ns == 1:
+                stood_ns = run.frozen_ns
+                session.submit(RESUME)
+    finally:
+        await session.close()
     outcome = outcome_of(run)
     assert stood_ns > 1
     assert (outcome.verdict, outcome.violations.count, outcome.manual_action_log) == ("FAIL", 10, ())
