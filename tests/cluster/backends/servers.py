@@ -11,6 +11,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Coroutine, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -111,11 +112,12 @@ def _running(argv: list[str], allocated: ports.Ports, ready: str) -> Iterator[in
     process = subprocess.Popen(
         argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=server_environment()
     )
-    with process:
+    with process, ThreadPoolExecutor(1) as reader:
         assert process.stdout is not None
         try:
             said = next((line for line in process.stdout if ready in line), None)
             assert said is not None, f"{argv[0]} ended with {process.wait()}"
+            reader.submit(process.stdout.read)  # a full pipe would block the server
             yield allocated.ports[0]
         finally:
             process.kill()
