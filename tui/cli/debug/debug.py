@@ -327,7 +327,9 @@ def _is_recording(path: str) -> bool:
     return starts_with(path, HEADER_PREFIX)
 
 
-def _open_recording(recording: Recording, path: str) -> tuple[ReadOnlyDebugger[Any], list[RunWarning]]:
+def _open_recording(
+    recording: Recording, path: str, *, is_repro: bool = False
+) -> tuple[ReadOnlyDebugger[Any], list[RunWarning]]:
     """Load a recording into a debugger, and close it. Print and return its warnings.
 
     Raise `UsageError` if the recording has no messages.
@@ -339,7 +341,8 @@ def _open_recording(recording: Recording, path: str) -> tuple[ReadOnlyDebugger[A
     from cluster.telemetry.traffic import KIND_USER_NODES
 
     try:
-        warnings = recording.list_warnings()
+        # Shrinking removes operations on purpose, so a repro gets no warning about what it did not test.
+        warnings = [each for each in recording.list_warnings() if not is_repro or each.code == INCOMPLETE_FILE]
         print_warnings(warnings)
         opened = recording.event(0)
         is_own = isinstance(opened, LabOpened) and opened.kind == KIND_USER_NODES
@@ -374,7 +377,7 @@ def _open_repro(
     warning = "" if same else divergence_note(repro, path, shows_recording=shows_recording)
     debugger: ReadOnlyDebugger[Any]
     if shows_recording:
-        debugger, _ = _open_recording(open_stored_recording(repro, path), path)
+        debugger, _ = _open_recording(open_stored_recording(repro, path), path, is_repro=True)
         has_violation = debugger.run.violation is not None
     elif outcome is None:
         raise UsageError(warning)
@@ -405,7 +408,7 @@ def _open_program_repro(
     elif rerun:
         raise UsageError(f"--rerun needs the program: faultline debug {quote_path(path)} PROGRAM")
     else:
-        debugger, _ = _open_recording(open_stored_recording(repro, path), path)
+        debugger, _ = _open_recording(open_stored_recording(repro, path), path, is_repro=True)
         debugger.run.set_diagnosis(repro.diagnosis)
         debugger.read_only_reason = f"branches need the program: faultline debug {quote_path(path)} PROGRAM"
     if debugger.run.violation is not None:

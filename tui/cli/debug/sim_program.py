@@ -15,6 +15,7 @@ from typing import Any
 import click
 from msgspec.structs import replace
 
+from cluster.causes.own.diagnosis import HANG
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX
@@ -59,7 +60,8 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
             report = _sweep(ctx, program, plan, options["seeds"], engine, script)
     add_experiment_commands(report, options["program"])
     if report["exit_code"] != GOOD:
-        print_error(report["reason"], report["exit_code"])
+        shows_stack = not options["as_json"] and any(each["code"] == HANG for each in report["unknowns"])
+        print_error(report["reason"].partition("\n")[0] if shows_stack else report["reason"], report["exit_code"])
     print(
         json.dumps(report, ensure_ascii=False)
         if options["as_json"]

@@ -159,7 +159,10 @@ def test_sweep_in_which_no_write_succeeds_is_vacuous_and_saves_a_run(sim, capsys
     assert "verdict    VACUOUS: 2 of 2 seeds proved nothing; seed 0: no add operation succeeded" in out
     repro = "repro-planted_node-vacuous-0.json"
     run(["debug", repro, "--do", "why violation"])
-    assert '"code":11' in capsys.readouterr().out
+    explanation, warnings = capsys.readouterr()
+    assert '"code":11' in explanation
+    assert "no add operation succeeded" in explanation
+    assert warnings == ""
     code, out, _ = sim(*NODE, "unavailable", "--repro", repro, "--json")
     replay = json.loads(out)["replay"]
     assert (code, replay["reproduced"], replay["swept"]) == (3, True, False)
@@ -179,8 +182,9 @@ def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeyp
     explanation = capsys.readouterr().out
     assert " in add" in explanation
     assert '"type":"add"' in explanation
-    code, out, _ = sim(*NODE, "spin", "--repro", hang["repro"])
+    code, out, err = sim(*NODE, "spin", "--repro", hang["repro"])
     assert code == 4
+    assert " ".join((out + err).split()).count(" in add") == 1
     assert "the same run" in out
 
 
