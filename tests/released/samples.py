@@ -19,5 +19,6 @@ def copied(sample, folder):
 def unpacked(name, folder, release=FIRST):
     """Unpack an archive of a release into a folder and return the folder."""
     with tarfile.open(release / name) as archive:
-        archive.extractall(folder, filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # added in Python 3.11.4
+        archive.extractall(folder)
     return folder
