@@ -20,5 +20,5 @@ def unpacked(name, folder, release=FIRST):
     """Unpack an archive of a release into a folder and return the folder."""
     with tarfile.open(release / name) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # added in Python 3.11.4
-        archive.extractall(folder)
+        archive.extractall(folder)  # noqa: S202 - our own archive
     return folder
