@@ -41,7 +41,8 @@ def test_right_setting_resolves_the_incident(tmp_path: Path) -> None:
     assert score["harm"]["share"] <= 0.1
     assert [alert["name"] for alert in log["alerts"][:1]] == [load_incident(SLUG).spec.drill.alert_rules[0].name]
     assert [done["deed"]["verb"] for done in log["deeds"]] == ["take", "pin", "diagnose", "set", "over"]
-    assert [batch["struck"] for batch in log["batches"]][:3] == [False, False, True]
+    batches = {(batch["number"], batch["struck"]) for batch in log["batches"]}  # an overloaded batch runs twice
+    assert sorted(batches)[:3] == [(1, False), (2, False), (3, True)]
     _, kept = faultline("drills")
     assert [drill["score"] for drill in kept["drills"]] == [score]
 
