@@ -19,6 +19,7 @@ from typing import Any, ClassVar, NamedTuple
 from msgspec.structs import replace
 from textual import events, on
 from textual.app import App
+from textual.filter import LineFilter
 
 from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
@@ -48,6 +49,7 @@ from tui.terminal.complete_frames import CompleteFrames
 from tui.terminal.suspend import Suspender
 from tui.terminal.title import TerminalTitle
 from tui.widgets.borders import make_printable
+from tui.widgets.control_filter import CONTROL_FILTER
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
@@ -209,6 +211,9 @@ class FaultlineApp(App[None]):
         self.request_animation_frame()
 
     # ---- painting ---------------------------------------------------------------------------------------------------
+
+    def get_line_filters(self) -> Sequence[LineFilter]:
+        return [*super().get_line_filters(), CONTROL_FILTER]
 
     def paint(self) -> None:
         """Paint one frame by updating the rows of every visible pane."""

@@ -252,3 +252,18 @@ def test_check_reads_a_descriptor_of_the_calling_thread(tmp_path):
     path.write_text("".join(f"{json.dumps(record)}\n" for record in records))
     with path.open() as file:
         assert faultline.check(f"/proc/thread-self/fd/{file.fileno()}").operations == 1
+
+
+def test_errors_and_reasons_have_no_control_characters(tmp_path):
+    with pytest.raises(faultline.UsageError, match=r"\\u001b]0;T\\u0007"):
+        faultline.check(tmp_path / "\x1b]0;T\x07")
+    node = tmp_path / "node.py"
+    node.write_text(
+        "import json, sys\n"
+        "for request in map(json.loads, sys.stdin):\n"
+        "    body = request['body']\n"
+        "    body = dict(type=body['type'] + '_ok', in_reply_to=body['msg_id'], echo='\\x9b2J')\n"
+        "    print(json.dumps(dict(src=request['dest'], dest=request['src'], body=body)), flush=True)\n"
+    )
+    report = faultline.simulate(program=[sys.executable, str(node)], workload="echo", nodes=1, seeds=range(1))
+    assert r"\u009b2J" in report.reason

@@ -29,6 +29,6 @@ def format_bug_list(live: bool) -> str:
 def list_bugs_if_requested(ctx: click.Context, param: click.Parameter, names: Iterable[str]) -> tuple[str, ...]:
     """Handle `--break`: print the list of bugs and exit if a value is "?", or else return the values."""
     if LIST_BUGS_VALUE in (names := tuple(names)):
-        click.echo(with_launcher_name(format_bug_list(live=ctx.info_name == "live")))
+        print(with_launcher_name(format_bug_list(live=ctx.info_name == "live")))
         ctx.exit(0)
     return names

@@ -19,6 +19,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import summary_bar, title
 from tui.state import Row, UiState
+from tui.widgets.borders import make_row_printable
 
 ENTER_ALT_SCREEN = "\x1b[?1049h\x1b[?25l\x1b[2J"
 LEAVE_ALT_SCREEN = "\x1b[?25h\x1b[?1049l"
@@ -97,6 +98,7 @@ class Splash:
                 self._write(text)
 
     def _render_row(self, row: Row) -> str:
+        row = make_row_printable(row)
         return "".join(
             [f"\x1b[{code}m{text}\x1b[m" if (code := self._styles.get(style)) else text for text, style in row]
         )

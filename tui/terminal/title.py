@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from cluster.text.escaping import escape_line
+
 # xterm's sequences that push the title onto a stack and pop it.
 PUSH_TITLE = "\x1b[22;2t"
 POP_TITLE = "\x1b[23;2t"
@@ -34,4 +36,4 @@ class TerminalTitle:
     def refresh(self) -> None:
         if self._is_active and (title := self._title()) != self._written:
             self._written = title
-            self._write(f"\x1b]2;{title}\x07")
+            self._write(f"\x1b]2;{escape_line(title)}\x07")

@@ -57,8 +57,8 @@ def fill_to_width(row: Row, width: int) -> Row:
 def border_row(left_corner: str, right_corner: str, title: Row, footer: Row, width: int, style: str) -> Row:
     """Build a top or bottom border: `╭─ title ───── footer ─╮`."""
     available = width - 8
-    title = _clip_with_ellipsis(title, available)
-    footer = _clip_with_ellipsis(footer, available - width_of(title))
+    title = _clip_with_ellipsis(make_row_printable(title), available)
+    footer = _clip_with_ellipsis(make_row_printable(footer), available - width_of(title))
     before: Row = (("─ ", style), *title, (" ", style)) if title else (("──", style),)
     after: Row = ((" ", style), *footer, (" ─", style)) if footer else (("──", style),)
     line = width - 2 - width_of(before) - width_of(after)

@@ -29,6 +29,7 @@ from textual.widget import Widget
 
 from tui.state import Row
 from tui.widgets.borders import border_row, fill_to_width, make_row_printable, to_ascii
+from tui.widgets.control_filter import ControlFilter
 from tui.widgets.selection import CellPosition, Selection
 from tui.widgets.themes import ThemeStyles
 
@@ -150,7 +151,7 @@ class RowPane(Widget):
         available = self.content_height
         content_width = self.content_width
         if width < 2 or self.outer_size.height < 2:
-            return rows
+            return list(map(make_row_printable, rows))
         rows += [BLANK_ROW] * (available - len(rows))
         key = (width, style)
         cache = self._framed_rows if key == self._frame_key else {}
@@ -196,8 +197,8 @@ class RowPane(Widget):
         return [self._strips[key] for key in keys]
 
     def _colour_filters(self) -> list[LineFilter]:
-        """Return Textual's line filters, without the ANSI conversion: all theme colours are already RGB."""
-        return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor)]
+        """Return the line filters that a pane needs. Its colours are already RGB, and its rows are already masked."""
+        return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor | ControlFilter)]
 
     def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
         """Render the given lines as text with terminal escape sequences."""

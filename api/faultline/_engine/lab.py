@@ -25,6 +25,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import ServerInfo
+from cluster.text.escaping import escape_controls
 from cluster.text.plaintext import mask_controls
 from faultline._base_lab import CommandResult, Endpoint, Fault, LabState
 from faultline._engine.client import LabClient
@@ -151,7 +152,7 @@ class EngineLab:
 
     def _report_unexpected_end(self) -> None:
         if self._started_client is not None and not self._is_stopping:
-            self._send({"failure": str(self._started_client.describe_end())})
+            self._send({"failure": escape_controls(str(self._started_client.describe_end()))})
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 

@@ -20,6 +20,7 @@ import threading
 import traceback
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from importlib import import_module
 from queue import SimpleQueue
 from typing import Any
@@ -28,7 +29,9 @@ import msgspec
 
 from cluster.core import errors
 from cluster.processes import prestart
+from cluster.text.escaping import escape_controls
 from faultline import _errors
+from faultline._verdicts import BaseReport
 
 Request = dict[str, Any]
 
@@ -70,13 +73,19 @@ class _Channel:
 
     @contextmanager
     def respond(self, request: Request) -> Iterator[dict[str, object]]:
-        """Yield the response to `request`, and send it when the block ends. An exception becomes an error response."""
+        """Yield the response to `request`, and send it when the block ends. An exception becomes an error response.
+
+        Error messages, reasons and warnings are escaped, because Python and pytest print them unchanged.
+        """
         response = {"id": request["id"]}
         try:
             yield response
         except Exception as error:  # noqa: BLE001 - the user's process raises it
             public = _convert_error(error)
-            response |= {"error": type(public).__name__, "arguments": public.args}
+            response |= {"error": type(public).__name__, "arguments": [escape_controls(text) for text in public.args]}
+        if isinstance(report := response.get("result"), BaseReport):
+            warnings = tuple(map(escape_controls, report.warnings))
+            response["result"] = replace(report, reason=escape_controls(report.reason), warnings=warnings)
         self.send(response)
 
 

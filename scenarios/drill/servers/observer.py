@@ -9,7 +9,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from cluster.telemetry.view import ClusterView
-from cluster.text.escaping import escape_line
+from cluster.text.escaping import escape_controls, escape_line
 from scenarios.drill.servers.application import APPLICATION, Request
 from scenarios.drill.trainee.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import NS, BatchObservation, ObservedProcess
@@ -92,7 +92,7 @@ class ServerObserver:
     def _save(self, process: str, lines: list[str]) -> None:
         # The trainee may delete or replace anything in the directory.
         with suppress(OSError), (self._log_dir / f"{process}.log").open("a", encoding="utf-8") as file:
-            file.writelines(f"{line}\n" for line in lines)
+            file.writelines(f"{escape_controls(line)}\n" for line in lines)
 
     def _add_line(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
         self._event_counts[f"{process} {event}"] += 1

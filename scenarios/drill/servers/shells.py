@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.processes import rundir
+from cluster.text.escaping import escape_controls
 from scenarios.drill.servers import guard
 from scenarios.drill.servers.operations import Operations
 
@@ -47,7 +48,7 @@ async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> Asyn
                     response = f"0{await operations.execute(words)}\n"
                 except FaultlineError as error:
                     response = f"1{words[0]}: {error}\n"
-                writer.write(response.encode())
+                writer.write(escape_controls(response).encode())
         writers.discard(writer)
         writer.close()
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from cluster.core.errors import EnvironmentFailed
 from cluster.telemetry.servers import ServerInfo
 from cluster.text.columns import align_columns
+from cluster.text.escaping import escape_controls
 from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.causes_file import ShellTable
 from scenarios.drill.servers.guard import FOLDER_NAME, SOCKET_NAME
@@ -66,7 +67,7 @@ def create_workspace(run_dir: Path, shell: ShellTable, servers: Sequence[ServerI
     files = {
         "environment": _build_environment(folder, shell, search_path),
         ".zshrc": Path(__file__).with_name("startup.sh").read_text(encoding="utf-8"),  # bash accepts any name
-        "help": _build_help(shell),
+        "help": escape_controls(_build_help(shell)),
         "commands": "",
         "events": "",
         "home/.hushlogin": "",

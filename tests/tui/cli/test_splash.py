@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.telemetry.events import ProcessChanged
 from tests.tui.sample_raft_gossip import healthy
@@ -82,3 +83,9 @@ def test_no_color_uses_only_text_attributes(terminal, monkeypatch: pytest.Monkey
     with Splash(healthy(), UiState()):
         codes = {code for found in re.findall(r"\x1b\[([0-9;]*)m", terminal()) for code in found.split(";")}
     assert codes == {"", "1", "2", "7"}
+
+
+def test_control_characters_are_masked(terminal):
+    view = healthy()
+    with Splash(replace(view, lab=replace(view.lab, injected_bugs=("\x1b]0;T\x07",))), UiState()):
+        assert "?]0;T?" in terminal()

@@ -24,6 +24,7 @@ from tui.shell.help_screen import HelpScreen
 from tui.shell.overlays import ConfirmScreen
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
+from tui.terminal.snapshot import render_text
 from tui.widgets.rows import RowPane
 
 
@@ -51,6 +52,15 @@ async def test_quorum_loss_needs_confirmation(keys: list[str], asked: list[str])
         await painted(pilot)
         assert isinstance(app.screen, ModeScreen)
         assert session.submitted == asked
+
+
+async def test_dialog_interprets_neither_controls_nor_markup():
+    text = "a\x1b\x9b\u202e[/b]"
+    async with dashboard() as (app, _, pilot):
+        await app.push_screen(ConfirmScreen(text, text, text))
+        app.screen.query_one(Input).value = text
+        await painted(pilot)
+        assert render_text(app).count("a[/b]") == 4
 
 
 async def test_wipe_requires_typing_the_node_name() -> None:

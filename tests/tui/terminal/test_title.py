@@ -52,3 +52,9 @@ def test_title_is_written_on_change_and_restored() -> None:
     title.restore()
     store.set_ui_fields(presenting=False)
     assert written == [PUSH_TITLE, "\x1b]2;faultline: leader n3\x07", "\x1b]2;faultline\x07", POP_TITLE]
+
+
+def test_title_cannot_end_its_escape_sequence():
+    written = []
+    TerminalTitle(lambda: "a\x07\x1b[2J\x9c\n\udcff", written.append).activate()
+    assert written[1] == "\x1b]2;" + r"a\u0007\u001b[2J\u009c \udcff" + "\x07"

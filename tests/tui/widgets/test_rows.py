@@ -173,3 +173,12 @@ async def test_click_reports_the_row_and_position() -> None:
         await pilot.click("#pane", offset=(7, 4))
         (message,) = app.clicked
         assert (message.pane, message.text, message.column, message.line) == ("pane", "second row", 7, 1)
+
+
+async def test_control_characters_in_borders_are_masked():
+    pane = RowPane("pane", SHEET, framed=True)
+    (row,) = plain("\x1b]0;T\x07\u202e[/b]")
+    async with OnePane(pane).run_test(size=(20, 3)):
+        pane.show([row], title=row, footer=row)
+        lines = [strip.text for strip in pane.render_strips(range(3))]
+    assert lines == ["╭─ ?]0;T??[/b] ────╮", "│?]0;T??[/b]       │", "╰──── ?]0;T??[/b] ─╯"]

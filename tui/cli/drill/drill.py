@@ -476,7 +476,7 @@ def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) ->
     text = with_launcher_name(_QUIT_NOTICE) if drill.stop_reason == QUIT else format_drill_report(drill)
     print_result(build_drill_json(drill), lambda: text, as_json=as_json)
     if as_json and interactive and not sys.stdout.isatty():
-        click.echo(text, err=True)
+        print(text, file=sys.stderr)
     for notice in sink.notices:
         print_progress(notice)
     for error in sink.errors:

@@ -16,8 +16,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
-import click
-
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.escaping import escape_controls
@@ -309,4 +307,4 @@ def _stop_on_signals(prompt: HostPrompt) -> list[signal.Signals]:
 
 def _print_to_host(text: str) -> None:
     with suppress(OSError):  # the terminal or the pipe has closed, which must not end the team's drill
-        click.echo("\n".join(map(escape_controls, text.split("\n"))), err=True)
+        print("\n".join(map(escape_controls, text.split("\n"))), file=sys.stderr)

@@ -10,6 +10,7 @@ A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS 3, ERROR 4.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -191,4 +192,4 @@ def pair_exit_code(pair: PairResult) -> int:
 
 
 def print_progress(text: str) -> None:
-    click.echo(f"faultline: {text}", err=True)
+    print(f"faultline: {text}", file=sys.stderr)

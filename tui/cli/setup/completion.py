@@ -17,5 +17,5 @@ def command(shell: str) -> int:
 
     completion = get_completion_class(shell)
     assert completion is not None
-    click.echo(completion(faultline, {}, "faultline", "_FAULTLINE_COMPLETE").source())
+    print(completion(faultline, {}, "faultline", "_FAULTLINE_COMPLETE").source())
     return 0

@@ -39,9 +39,9 @@ def command() -> int:
     config = load_config({}, os.environ, file, state_home())
     width = max(_VALUE_WIDTH_MIN, *(len(value.text) for value in config.values.values()))
     for name, value in config.values.items():
-        click.echo(f"{name:<10} {value.text or 'none':<{width}} {value.source}")
+        print(f"{name:<10} {value.text or 'none':<{width}} {value.source}")
     if file is not None and not file.exists():
-        click.echo(with_launcher_name(f"{file} does not exist\nsee `faultline config --help` for its format"))
+        print(with_launcher_name(f"{file} does not exist\nsee `faultline config --help` for its format"))
     for error in missing_directory_errors(pack_directories()):
         print_error(f"warning: {error}", GOOD)
     for warning in config.warnings:
