@@ -19,7 +19,7 @@ from cluster.core.types import NodeId
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.model import Allocation, Client, Probe, Server, ServerFile
 from cluster.server_file.passwords import list_spellings
-from cluster.text.input_limits import SERVER_EXPANDED_CHARS_MAX
+from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
 _PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME})\}}")
@@ -35,6 +35,26 @@ def build_constants(text: str, params: Mapping[str, str], host: Mapping[str, str
 def expand_constants(template: str, constants: Mapping[str, str]) -> str:
     """Replace the placeholders that are in `constants`, and keep all others."""
     return _PLACEHOLDER.sub(lambda found: constants.get(found["name"], found[0]), template)
+
+
+class ExpansionBudget:
+    """Limits the expanded size of the file at `path`. An error names the key at which the limit was exceeded."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._chars = 0
+
+    def spend(self, key: str, chars: int) -> None:
+        self._chars += chars
+        if self._chars > SERVER_EXPANDED_CHARS_MAX:
+            reason = f"the expanded file exceeds {SERVER_EXPANDED_CHARS_MAX:,} characters"
+            raise ServerFileError(self._path, key, reason)
+
+    def expand(self, key: str, template: str, constants: Mapping[str, str]) -> str:
+        """Call `expand_constants`, unless the result would exceed the limit."""
+        inserted = sum(len(constants.get(found["name"], "")) for found in _PLACEHOLDER.finditer(template))
+        self.spend(key, len(template) + inserted)
+        return expand_constants(template, constants)
 
 
 def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> tuple[Server, ...]:
@@ -55,7 +75,7 @@ class _Expander:
 
     def __init__(self, file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> None:
         self._file = file
-        self._expanded_chars = 0
+        self._budget = ExpansionBudget(file.path)
         self._lists: dict[str, str] = {}
         shared = file.constants | {"run_id": run_id}
         for server in file.programs:
@@ -101,6 +121,9 @@ class _Expander:
         for pattern in server.path:
             if found := _PLACEHOLDER.search(expand_constants(pattern, dict.fromkeys(self._file.constants, ""))):
                 raise self._error(server, "path", f"{found[0]} is not known before the run; use {{dir}} or a parameter")
+            expanded = self._expand(server, "path", pattern)
+            if "\0" in expanded or expanded.count("/") > NESTING_MAX:  # `glob` recurses for each level
+                raise self._error(server, "path", f"expected at most {NESTING_MAX} levels and no NUL character")
         return replace(
             server,
             command=self._expand_words(server, "command", server.command),
@@ -156,10 +179,7 @@ class _Expander:
         return _PLACEHOLDER.sub(substitute, template)
 
     def _count(self, server: Server, key: str, chars: int) -> None:
-        """Add `chars` to the size of the expanded file, and raise `ServerFileError` if that exceeds the limit."""
-        self._expanded_chars += chars
-        if self._expanded_chars > SERVER_EXPANDED_CHARS_MAX:
-            raise self._error(server, key, f"the expanded file exceeds {SERVER_EXPANDED_CHARS_MAX:,} characters")
+        self._budget.spend(f"{server.table}.{key}", chars)
 
     def _describe_unknown(self, server: Server, key: str, name: str) -> str:
         values = self._values[server.node]

@@ -13,6 +13,7 @@ from scenarios.spec.view_matching import parse_show, selectors_of
 
 # The valid values of a column's `show` key, such as "count", "sum amount" or a field name.
 _SHOW_VALUE = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)+\Z|\w+\Z")
+_STAGE_PLACEHOLDERS_MAX = 100  # each is replaced by a record's field, which can be large
 
 
 def view_errors(view: View, window: VulnerableWindow | None, processes: tuple[str, ...]) -> Iterator[str]:
@@ -64,11 +65,19 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
         yield f"{key}.bad: expected a comparison such as '> 1', not {curve.bad!r}"
 
 
+def _stage_errors(key: str, column: Column) -> Iterator[str]:
+    for i, stage in enumerate(column.stage):
+        for name, template in (("says", stage.text), ("value", stage.value)):
+            if template.count("{") > _STAGE_PLACEHOLDERS_MAX:
+                yield f"{key}.stage[{i}].{name}: expected at most {_STAGE_PLACEHOLDERS_MAX} placeholders"
+
+
 def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_row_field: bool) -> Iterator[str]:
     if bool(column.of) == bool(column.stage):
         yield f"{key}: set either the `source` key or the `stage` key, but not both"
     for i, part in enumerate(selectors_of(column)):
         yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
+    yield from _stage_errors(key, column)
     for source in column.until:
         yield from source_errors(f"{key}.until", source, processes)
     if column.until and parse_show(column)[0] != "newest":

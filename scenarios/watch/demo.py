@@ -88,9 +88,10 @@ def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
     if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(violation_rule, 0) if run.outcome is not None else 0
-    return caption.text.format(
-        number=format_headline_number(run, demo.headline_number), bad=_format_with_digit_groups(bad)
-    )
+    number = format_headline_number(run, demo.headline_number)
+    values = {"{number}": number, "{bad}": _format_with_digit_groups(bad), "{{": "{", "}}": "}"}
+    # Unlike `str.format`, this keeps a brace that has no partner.
+    return re.sub("|".join(map(re.escape, values)), lambda found: values[found[0]], caption.text)
 
 
 def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:

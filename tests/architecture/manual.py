@@ -133,7 +133,11 @@ def _limits() -> Iterator[str]:
         ("Settings (`config.toml`)", "size", size(limits.SETTINGS_BYTES_MAX)),
         ("[Server file](servers.md)", "size", size(limits.SERVER_FILE_BYTES_MAX)),
         ("Server file", "servers; ports per server", f"{limits.SERVERS_MAX}; {limits.SERVER_PORTS_MAX}"),
-        ("Server file", "characters after placeholders are replaced", f"{limits.SERVER_EXPANDED_CHARS_MAX:,}"),
+        (
+            "Server or causes file",
+            "characters after placeholders are replaced",
+            f"{limits.SERVER_EXPANDED_CHARS_MAX:,}",
+        ),
         ("Incident spec (`incident.toml`)", "size", size(limits.SPEC_BYTES_MAX)),
         (
             "Incident spec",

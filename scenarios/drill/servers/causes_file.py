@@ -5,21 +5,21 @@ from __future__ import annotations
 import random
 import re
 from collections.abc import Iterator, Mapping
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.server_file.errors import ServerFileError, quote
-from cluster.server_file.placeholders import expand_constants
+from cluster.server_file.placeholders import ExpansionBudget
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
+from cluster.text.patterns import compile_pattern
 from cluster.text.schema import SchemaCheck
 from scenarios.drill.servers.operations import USAGES
 from scenarios.spec.causes import RANDOM_CAUSE
 
-T = TypeVar("T")
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
@@ -83,23 +83,27 @@ def read_causes_file(path: str, seed: int) -> CausesFile:
         if len(candidates) < len(names):
             raise ServerFileError(path, f"vary.{key}", "expected at least one value for each name")
         values.update(zip(names, random.Random(f"{seed}/{key}").sample(candidates, len(names)), strict=True))
-    file = fill_placeholders(file, values)
+    return fill_placeholders(file, values, path)
+
+
+def fill_placeholders(file: CausesFile, values: Mapping[str, str], path: str) -> CausesFile:
+    """Replace the placeholders that are in `values`. Keep all other braces, which shell scripts need.
+
+    Raise `ServerFileError` if the result is too large or invalid.
+    """
+    budget = ExpansionBudget(path)
+
+    def fill(value: Any, *keys: str) -> Any:
+        if isinstance(value, dict):
+            return {key: fill(item, *keys, key) for key, item in value.items()}
+        if isinstance(value, tuple | list):
+            return [fill(item, *keys) for item in value]
+        return budget.expand(".".join(keys), value, values) if isinstance(value, str) else value
+
+    file = msgspec.convert(fill(msgspec.to_builtins(file)), CausesFile)
     for key, reason in _find_errors(file):
         raise ServerFileError(path, key, reason)
     return file
-
-
-def fill_placeholders(table: T, values: Mapping[str, str]) -> T:
-    """Replace the placeholders that are in `values`. Keep all other braces, which shell scripts need."""
-
-    def fill(value: Any) -> Any:
-        if isinstance(value, dict):
-            return {key: fill(item) for key, item in value.items()}
-        if isinstance(value, tuple | list):
-            return list(map(fill, value))
-        return expand_constants(value, values) if isinstance(value, str) else value
-
-    return msgspec.convert(fill(msgspec.to_builtins(table)), type(table))
 
 
 def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
@@ -130,9 +134,9 @@ def _find_cause_errors(cause: ServerCause) -> Iterator[tuple[str, str]]:
         yield "loses_writes_s", "expected 0 or more seconds"
     for key in ("hide", "evidence"):
         try:
-            re.compile(getattr(cause, key))
-        except re.error as error:
-            yield key, f"invalid regular expression: {error}"
+            compile_pattern(getattr(cause, key))
+        except UsageError as error:
+            yield key, str(error)
     for key in ("diagnosis", "why_wrong", "detail", "key_evidence", "trigger", "hints", "lesson", "action_items"):
         if found := re.search(r"\{[a-z_]+\}", "".join(getattr(cause, key))):
             yield key, f"unknown placeholder {found[0]}; define it in [vary]"

@@ -100,9 +100,8 @@ class ServerDriver:
     def _create_parts(self) -> None:
         assert self._lab.view.lab is not None
         servers = self._lab.view.lab.servers
-        self._drill = replace(
-            self._drill, file=fill_placeholders(self._drill.file, workspace.list_placeholders(servers))
-        )
+        file = fill_placeholders(self._drill.file, workspace.list_placeholders(servers), self._drill.source)
+        self._drill = replace(self._drill, file=file)
         run_dir = self._lab.session.run_dir
         folder = workspace.create_workspace(run_dir, self._drill.file.shell, servers, self._drill.search_path)
         self._observer = ServerObserver(folder / "home/logs")

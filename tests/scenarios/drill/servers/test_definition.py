@@ -6,6 +6,7 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.servers.causes_file import fill_placeholders, read_causes_file
 from scenarios.drill.servers.definition import build_spec, load_server_drill
 from scenarios.drill.trainee.actions import parse_drill_script
 from tests.e2e.cli_process import faultline
@@ -29,6 +30,31 @@ from tests.scenarios.drill.servers.files import CAUSES, write_drill
 def test_invalid_causes_file_names_the_key(tmp_path, correct, planted, message):
     with pytest.raises(UsageError, match=re.escape(message)):
         load_server_drill(write_drill(tmp_path, CAUSES.replace(correct, planted)), 1)
+
+
+@pytest.mark.filterwarnings("ignore::FutureWarning")  # only the product may turn it into an error
+@pytest.mark.parametrize("key", ["hide", "evidence"])
+@pytest.mark.parametrize(
+    "pattern", ["a{99999999999999999999}", "[[:digit:]]+", "(?a)(?u)", pytest.param("(" * 5000 + ")" * 5000, id="deep")]
+)
+def test_unusable_pattern_names_the_key(tmp_path, key, pattern):
+    causes = CAUSES.replace('hide = "CONFIG REWRITE"', f'{key} = "{pattern}"')
+    with pytest.raises(UsageError, match=f"cause.no_replicas.{key}: invalid regular expression"):
+        load_server_drill(write_drill(tmp_path, causes), 1)
+
+
+def test_pattern_is_checked_again_with_the_values_of_running_servers(tmp_path):
+    write_drill(tmp_path, CAUSES.replace("CONFIG REWRITE", "{cache.data}"))
+    file = read_causes_file(str(tmp_path / "shop.causes.toml"), 1)
+    with pytest.raises(UsageError, match="hide: invalid regular expression"):
+        fill_placeholders(file, {"cache.data": "/runs/1)"}, "shop")
+
+
+@pytest.mark.parametrize("hints", [["{big}" * 20], ["{big}"] * 20], ids=["one string", "many strings"])
+def test_expansion_of_vary_is_limited(tmp_path, hints):
+    causes = f'vary.big = ["{"x" * 100_000}"]{CAUSES}hints = {hints}'
+    with pytest.raises(UsageError, match=r"cause\.no_replicas\.hints: the expanded file exceeds 1,000,000"):
+        load_server_drill(write_drill(tmp_path, causes), 1)
 
 
 def test_running_server_is_refused(tmp_path, refused_port):
