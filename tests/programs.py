@@ -21,6 +21,7 @@ import pytest
 
 REQUIRE_VARIABLE = "FAULTLINE_TEST_REQUIRE_PROGRAMS"
 _GO_MINOR_MIN = 21  # the first release that compiles for WASI
+_OXLINT_VERSION = "1.99.0"  # each release adds rules; `.ci/run` reads this line
 
 # `@needs("etcd", "etcdctl")` calls `require` for each program, before the test's fixtures are set up.
 needs = pytest.mark.needs
@@ -59,6 +60,14 @@ def _find_node_release(name: str) -> str | None:
     return path if output.startswith(f"v{name.removeprefix('node')}.") else None
 
 
+def _find_oxlint(name: str) -> str | None:
+    path = shutil.which(name)
+    if path is None:
+        return None
+    output = subprocess.run([path, "--version"], capture_output=True, text=True, check=False).stdout
+    return path if _OXLINT_VERSION in output.split() else None
+
+
 def _find_python_header(name: str) -> str | None:
     path = Path(sysconfig.get_path("include"), name)
     return str(path) if path.is_file() else None
@@ -73,6 +82,7 @@ class Program(NamedTuple):
 
 
 _INSTALL_PATRONI = "pipx install 'patroni[etcd3,psycopg3]'"
+_INSTALL_OXLINT = f"npm install --global oxlint@{_OXLINT_VERSION}"
 PROGRAMS = {
     "Python.h": Program("apt-get install python3-dev", "brew install python", _find_python_header),
     "cc": Program("apt-get install gcc libc6-dev", "xcode-select --install"),
@@ -87,6 +97,7 @@ PROGRAMS = {
     "node20": Program("nvm install 20", "brew install node@20", _find_node_release),
     "node24": Program("nvm install 24", "brew install node@24", _find_node_release),
     "openssl": Program("apt-get install openssl", "brew install openssl"),
+    "oxlint": Program(_INSTALL_OXLINT, _INSTALL_OXLINT, _find_oxlint),
     "patroni": Program(_INSTALL_PATRONI, _INSTALL_PATRONI),
     "postgres": Program("apt-get install postgresql", "brew install postgresql@17", _find_postgres),
     "promtool": Program("apt-get install prometheus", "brew install prometheus"),
@@ -95,6 +106,7 @@ PROGRAMS = {
     "redis-cli": Program("apt-get install redis-tools", "brew install redis"),
     "redis-server": Program("apt-get install redis-server", "brew install redis"),
     "setpriv": Program("apt-get install util-linux", "not available"),
+    "shellcheck": Program("apt-get install shellcheck", "brew install shellcheck"),
     "tmux": Program("apt-get install tmux", "brew install tmux"),
     "zsh": Program("apt-get install zsh", "brew install zsh"),
 }

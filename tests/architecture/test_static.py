@@ -1,9 +1,10 @@
-"""The checkout passes ruff and strict mypy."""
+"""The checkout passes ruff, strict mypy, oxlint and ShellCheck."""
 
 from __future__ import annotations
 
 import fcntl
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -11,24 +12,36 @@ from pathlib import Path
 import pytest
 
 from tests.architecture.source import CHECKOUT, paths
+from tests.programs import require
 
 
 def run(*command: str | Path) -> subprocess.CompletedProcess[str]:
     # Drop the launcher's PYTHONPATH: mypy treats packages found there as third-party.
     environ = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-    return subprocess.run(
-        [sys.executable, "-m", *command],
-        cwd=CHECKOUT,
-        env=environ,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    return subprocess.run(command, cwd=CHECKOUT, env=environ, capture_output=True, text=True, check=False)
 
 
-def test_ruff_finds_nothing() -> None:
+@pytest.mark.parametrize("command", ["check --output-format concise", "format --check"], ids=["check", "format"])
+def test_ruff_finds_nothing(command: str) -> None:
     python = [path for path in paths() if path.endswith(".py")]
-    done = run("ruff", "check", "--output-format", "concise", *python)
+    done = run(sys.executable, "-m", "ruff", *command.split(), *python)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_oxlint_finds_nothing() -> None:
+    scripts = [path for path in paths() if path.endswith((".js", ".cjs", ".mjs"))]
+    done = run(require("oxlint"), "--config", Path(__file__).with_name("oxlint.json"), "--format", "unix", *scripts)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def is_shell_script(path: Path) -> bool:
+    return path.suffix == ".sh" or (not path.suffix and re.match(rb"#!.*sh\b", path.read_bytes()) is not None)
+
+
+def test_shellcheck_finds_nothing() -> None:
+    scripts = [path for path in paths() if is_shell_script(CHECKOUT / path)]
+    assert "faultline" in scripts
+    done = run(require("shellcheck"), "--norc", "--severity", "info", "--format", "gcc", *scripts)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -38,7 +51,7 @@ def mypy(*args: str | Path) -> subprocess.CompletedProcess[str]:
     cache.mkdir(parents=True, exist_ok=True)
     with (cache / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        return run("mypy", "--no-error-summary", "--cache-dir", cache, *args)
+        return run(sys.executable, "-m", "mypy", "--no-error-summary", "--cache-dir", cache, *args)
 
 
 @pytest.mark.exhaustive

@@ -101,10 +101,7 @@ def test_released_oracle_checks_released_run(fork, tmp_path):
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
     "slug",
-    [
-        pytest.param(slug, marks=[] if slug == IN_CI else [pytest.mark.slow])
-        for slug in (*SLUGS, *SCHEDULED_SLUGS)
-    ],
+    [pytest.param(slug, marks=[] if slug == IN_CI else [pytest.mark.slow]) for slug in (*SLUGS, *SCHEDULED_SLUGS)],
 )
 def test_broken_variant_fails_and_canonical_variant_passes(slug, fork):
     done = run_python(fork, "-m", "tui", "pair", slug, "--seed", "7", "--json")

@@ -1,5 +1,6 @@
 # The start-up file of a drill's interactive shell, for zsh and for bash 3.2 or later.
 # It appends NUL-terminated records to $DRILL_DIR/commands: "begin PID NUMBER COMMAND" and "end PID EXIT_CODE".
+# shellcheck shell=bash source=/dev/null
 
 . "$DRILL_DIR/environment" || exit 1
 
@@ -15,6 +16,7 @@ cat <&9 >/dev/null
 HISTSIZE=10000
 
 if [ -n "${ZSH_VERSION-}" ]; then
+    # shellcheck disable=SC2034  # zsh reads SAVEHIST
     HISTFILE=$DRILL_DIR/zsh-history SAVEHIST=10000
     setopt interactive_comments
     bindkey -e
@@ -23,17 +25,18 @@ if [ -n "${ZSH_VERSION-}" ]; then
     zshexit() { _drill_record end $?; }
     PS1='drill %~ %# '
 else
-    HISTFILE=$DRILL_DIR/bash-history HISTCONTROL= HISTIGNORE=
+    HISTFILE=$DRILL_DIR/bash-history HISTCONTROL='' HISTIGNORE=''
     shopt -s histappend
-    _drill_begin() { _drill_record begin "$(HISTTIMEFORMAT= history 1)"; }
+    _drill_begin() { _drill_record begin "$(HISTTIMEFORMAT='' history 1)"; }
     _drill_note_command() {
         local entry
-        entry=$(HISTTIMEFORMAT= history 1)
+        entry=$(HISTTIMEFORMAT='' history 1)
         [ "$entry" = "${_drill_entry-$entry}" ] || _drill_begin
         _drill_entry=$entry
     }
     # PS0 needs bash 4.4. The trap covers older versions, but sees a (subshell) only when it has ended. It is set at the
     # first prompt, when the earlier history has been loaded.
+    # shellcheck disable=SC2016  # bash expands it for each command
     PS0='$(_drill_begin)'
     PROMPT_COMMAND='trap "_drill_note_command \"\$_\"" DEBUG; PROMPT_COMMAND=_drill_end'
     trap '_drill_record end $?' EXIT

@@ -37,7 +37,7 @@ export class Input {
   #send;
   #lastKey = null;
   #wheelPx = 0;
-  #wheelTimer = null;
+  #wheelTimer = null; // oxlint-disable-line no-unused-private-class-members -- `??=` reads it
   #resizeTimer = null;
 
   /** `send` receives each message while input is enabled. */

@@ -533,7 +533,10 @@ function warnOnRead(stats, name) {
     warn('file times outside $FAULTLINE_DATA');
     return value;
   };
-  Object.defineProperty(stats, name, { get, set: (next) => (value = next) });
+  const set = (next) => {
+    value = next;
+  };
+  Object.defineProperty(stats, name, { get, set });
 }
 
 // Between turns, the simulator replaces the real mtimes in the data directory. It cannot set the other times, so the
