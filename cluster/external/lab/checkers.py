@@ -27,6 +27,7 @@ from cluster.external.lab.idle_faults import CLIENT_ADVICE, IdleFaults
 from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.external.lab.missed_clients import MissedClients
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
+from cluster.external.lab.recovery import RecoveryCheck
 from cluster.external.maelstrom.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
@@ -95,7 +96,9 @@ class UserNodeCheckers(Checkers):
         # The proxies between servers attribute a drop to every partition that blocks the link.
         self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
         self._healthy_timeouts = 0
-        self._recovered_us: Micros = 0
+        self._recovered_us: Micros = 0  # in lab time
+        self._recovery = RecoveryCheck()
+        self._were_messages_manipulated = False
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
         self.idle_faults = IdleFaults(has_servers=bool(self._servers))
@@ -112,6 +115,8 @@ class UserNodeCheckers(Checkers):
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
                 self._successes.feed(line)
+                is_excused = self._were_messages_manipulated or self._has_recent_fault(line.at_us)
+                self._recovery.feed(in_lab_time, is_excused=is_excused or line.is_final)
             if not line.is_final and line.f != "assign":
                 self.stats.count(line)
                 self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
@@ -119,6 +124,9 @@ class UserNodeCheckers(Checkers):
                     self.stats.notify_write_acked(line.at_us)
         self.stats.latencies_us += history.latencies_us
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
+
+    def _has_recent_fault(self, at_us: Micros) -> bool:
+        return bool(self._active_fault_ids) or self._clock.past_lab_time(at_us) < self._recovered_us
 
     def _feed_check(self, line: HistoryLine) -> None:
         if self._servers and line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
@@ -132,7 +140,7 @@ class UserNodeCheckers(Checkers):
             case LabOpened():
                 self._opened_us = event.at_us
             case TrafficCounted():
-                if not self._active_fault_ids and event.at_us >= self._recovered_us:
+                if not self._has_recent_fault(event.at_us):
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
                 self.idle_faults.record_traffic(event)
@@ -142,6 +150,7 @@ class UserNodeCheckers(Checkers):
                     self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
             case MessagesManipulated():
                 self._were_requests_blocked = True
+                self._were_messages_manipulated = True
             case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
             case FaultBegan():
@@ -151,7 +160,7 @@ class UserNodeCheckers(Checkers):
                 self._partitions.record_began(event)
             case FaultEnded():
                 self._active_fault_ids.discard(event.id)
-                self._recovered_us = event.at_us + _RECOVERY_US
+                self._recovered_us = self._clock.past_lab_time(event.at_us) + _RECOVERY_US
                 self._partitions.record_ended(event.id)
                 self.idle_faults.record_ended(event.id)
 
@@ -235,7 +244,7 @@ class UserNodeCheckers(Checkers):
         return result
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
-        warnings = [*self.idle_faults.describe(), *result.warnings]
+        warnings = [*self.idle_faults.describe(), *self._recovery.describe(), *result.warnings]
         if self._options.is_strict:  # a warning would fail the run
             notes = [*self._missed_clients.describe(), *notes]
         else:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.core.types import MS
+from cluster.core.types import MS, SECOND
 from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.maelstrom.control import Problem, ProblemKind
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.control import HistoryBatch
+from cluster.telemetry.events import FaultEnded
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
 from tests.cluster.external.lab.test_checkers import Run
@@ -19,8 +20,8 @@ FILE = ServerFile(
 
 
 class ServerRun(Run):
-    def __init__(self, workload="lin-kv"):
-        super().__init__(SUCCESSES_MIN if workload else 0, servers=FILE, workload=workload)
+    def __init__(self, workload="lin-kv", **options):
+        super().__init__(SUCCESSES_MIN if workload else 0, servers=FILE, workload=workload, **options)
 
     def access_slot(self, f, outcome, value, node="n1"):
         lines = (HistoryLine(2, kind, f, "slot/1", (value,), 1, node) for kind in ("invoke", outcome))
@@ -104,3 +105,32 @@ async def test_partition_must_block_traffic(workload, proxied, drops, is_vacuous
     view = await run.finish(reads=bool(workload))
     assert bool(view.traffic.result.vacuous_reason) == is_vacuous
     assert ("linearizable" in view.checks) == bool(workload)
+
+
+@pytest.mark.parametrize(
+    ("timeline", "state"),
+    [
+        ("+" * 20 + "-" * 7, "violated"),
+        ("+" * 20 + "-" * 6, "ok"),
+        ("+" * 20 + "-" * 30 + "+", "ok"),
+        ("+" * 20 + "[" + "-" * 30, "ok"),
+        ("+" * 20 + "[--]" + "-" * 17, "ok"),
+        ("+" * 20 + "[--]" + "-" * 30, "violated"),
+        ("+" * 20 + "-" * 7 + "[--", "violated"),
+        ("----+" * 20 + "-" * 12, "ok"),
+    ],
+)
+async def test_writes_that_never_recover_fail_a_strict_run(timeline, state):
+    """Each character takes 0.5 s: a write succeeds (+) or fails (-), or a fault begins ([) or ends (])."""
+    run = ServerRun(is_strict=True)
+    for number, symbol in enumerate(timeline, 1):
+        at_us = number * SECOND // 2
+        if symbol == "[":
+            run.partition(1, ends=False)
+        elif symbol == "]":
+            run.checkers.handle_event(FaultEnded(at_us, 1, "healed", ""))
+        else:
+            kinds = ("invoke", "ok" if symbol == "+" else "fail")
+            lines = tuple(HistoryLine(1, kind, "write", "0", ("1",), at_us, "n1") for kind in kinds)
+            run.checkers.add_history(HistoryBatch(lines, ()), at_us)
+    assert (await run.finish()).checks["strict"].state == state
