@@ -10,6 +10,7 @@ from cluster.causes.rendering import describe_effect_list, format_loss_cause, re
 from cluster.causes.trace import RunTrace
 from cluster.commands import display_command
 from cluster.commands.injected_bugs import INJECTED_BUGS
+from cluster.core.effects import FORGET
 from cluster.telemetry.check_names import display_check
 from cluster.text.phrases import join_words
 
@@ -42,6 +43,10 @@ def _ask_protocols(trace: RunTrace, chain: Sequence[Claim]) -> str:
 
 def _conclude_generic(chain: Sequence[Claim]) -> str:
     match chain:
+        case [claims.ProcessStateChanged(node=node, state="down"), *later]:
+            forget = claims.OperatorInput(FORGET, node)
+            if any(isinstance(claim, claims.InputHandled) and claim.input == forget for claim in later):
+                return f"{node} crashed and was then forgotten, so it is no longer part of the cluster"
         case [claims.MessageLost(message=message, cause=cause, fault=fault), *_]:
             return (
                 f"{message.sender}'s {message.kind} to {message.receiver} was lost: {format_loss_cause(cause, fault)}"

@@ -303,7 +303,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         if not reasons:
             raise NotReached(self._no_reason_text(command))
         width = len(str(max(reason.step for reason in reasons)))
-        conclusion = conclude(self.run.trace, claims, self.run.injected_bugs if command.violation else ())
+        conclusion = conclude(self.run.trace, claims, self._list_injected_bugs() if command.violation else ())
         lines = [conclusion] if conclusion else []
         lines += [f"{each.step:>{width}}  {each.text}" for each in (in_time_order(reasons) if conclusion else reasons)]
         return msgspec.structs.replace(self._build_result(*lines, reasons=reasons), conclusion=conclusion)
@@ -355,7 +355,14 @@ class ReadOnlyDebugger(Generic[RunT]):
             self.run.at_us(self.step), first.check_name, "violated", first.evidence, 1
         )
         proof = self._build_proof(first) if violation.check_name == first.check_name else []
-        return explain_violation(trace, violation, self.step, self.run.nodes, self.run.injected_bugs, proof)
+        return explain_violation(trace, violation, self.step, self.run.nodes, self._list_injected_bugs(), proof)
+
+    def _list_injected_bugs(self) -> Sequence[str]:
+        """List the bugs behind the violation at the current step. In a live lab, `set` can turn them on and off."""
+        violation = dict(list_violations(self.run.trace)).get(self.step)
+        if violation is None or violation.injected_bugs is None:
+            return self.run.injected_bugs
+        return violation.injected_bugs
 
     def _build_proof(self, violation: ReportedViolation) -> list[ProofItem]:
         observations = [

@@ -235,6 +235,12 @@ class RunTrace:
         position = bisect_right(states, step, key=itemgetter(0))
         return states[position - 1][1] if position else "starting"
 
+    def last_process_change(self, node: NodeId, step: int) -> ExternalEvent | None:
+        for record in reversed(self.events):
+            if record.step <= step and isinstance(record.event, ProcessChanged) and record.event.node == node:
+                return record
+        return None
+
     def turn_index(self, turn: Turn) -> int:
         """Return a turn's index among the turns of its node. This orders turns that have the same step."""
         turns = self._turns_of_node[turn.node]

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from cluster.causes import claims
-from cluster.causes.claim_builders import build_external_event_claim
+from cluster.causes.claim_builders import build_external_event_claim, build_node_status_claims, build_turn_or_gap_claim
 from cluster.causes.claims import Claim
 from cluster.causes.patterns import (
     ROLE_OR_LEADER_CHANGE,
@@ -20,9 +20,10 @@ from cluster.causes.patterns import (
     resolve_targets,
 )
 from cluster.causes.reasons import remove_repeats
-from cluster.causes.silence import faults_on, gap_claims
+from cluster.causes.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_message, explain_step, explain_turn
+from cluster.core.effects import FORGET, OperatorCommand
 from cluster.core.types import NodeId
 
 
@@ -31,7 +32,7 @@ def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[Node
 
     The answer lists, in this order:
 
-    - The causes of the match.
+    - The causes of the match. For `why n1` while n1 is down, the end of its process replaces them.
     - If the pattern is only a node name (`why n1`), what affects that node at `step`, such as active faults.
     - Any missing parts of the trace that could hide a newer match.
     """
@@ -42,8 +43,24 @@ def explain_newest_match(trace: RunTrace, pattern: Pattern, nodes: Sequence[Node
     answer = _find_causes_of_newest_match(trace, pattern, step)
     gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
     if pattern.event == ROLE_OR_LEADER_CHANGE:
-        answer += _describe_node_condition(trace, pattern.at_nodes[0], nodes, step)
+        node = pattern.at_nodes[0]
+        if trace.process_state(node, step) == "down" and not trace.protocols.has_user_nodes:
+            answer = _explain_down_node(trace, node, step)
+        answer += _describe_node_condition(trace, node, nodes, step)
     return list(dict.fromkeys([*answer, *gaps]))
+
+
+def _explain_down_node(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+    """Describe the end of a node's process, the crash that caused it, and a later `forget` command."""
+    stop = trace.last_process_change(node, step)
+    if stop is None:  # it is older than the trace
+        return build_node_status_claims(trace, node, step)
+    answer = [build_external_event_claim(stop)]
+    answer += relevant_fault_claims(trace, (node,), stop.step, step, kinds=("crash",))
+    forget = OperatorCommand(FORGET, node)
+    if turn := next((turn for turn in trace.turns if stop.step <= turn.step <= step and turn.input == forget), None):
+        answer.append(build_turn_or_gap_claim(trace, turn))
+    return answer
 
 
 def _describe_node_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:

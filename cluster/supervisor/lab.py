@@ -12,6 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import ClassVar
 
+from msgspec.structs import replace
+
 from cluster.clock.lab_clock import LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, NodeId
@@ -31,7 +33,7 @@ from cluster.supervisor.opened_event import build_opened_event
 from cluster.supervisor.time_control import TimeControl
 from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
-from cluster.telemetry.events import Event, KeepRunningEnabled, LabOpened, MembershipReported
+from cluster.telemetry.events import CheckStatusChanged, Event, KeepRunningEnabled, LabOpened, MembershipReported
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.roster import current_members, find_running_leader
 from cluster.telemetry.specs import LabSpec
@@ -95,7 +97,12 @@ class Lab:
         self.time = TimeControl(self.clock, self.fault_table, event_hub, self.injector, self.nodes, self.clients)
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> Checkers:
-        return BuiltInCheckers(self.event_hub.emit, record_history, self.clock)
+        return BuiltInCheckers(self._emit_checker_event, record_history, self.clock)
+
+    def _emit_checker_event(self, event: Event) -> None:
+        if isinstance(event, CheckStatusChanged) and event.state == "violated":
+            event = replace(event, injected_bugs=tuple(sorted(self.launcher.started_bugs)))
+        self.event_hub.emit(event)
 
     def _build_opened_event(self) -> LabOpened:
         return build_opened_event(
@@ -179,6 +186,7 @@ class Lab:
         for node in self.launcher.nodes:
             self.wipe(node)
         self.tuner.reset(issuer)
+        self.launcher.started_bugs.clear()
         self.checkers.reset(now_us())
         self.injector.publish_plan()
         for node in self.launcher.nodes:

@@ -15,7 +15,8 @@ from pathlib import Path
 import msgspec
 
 from cluster.clock.monotonic import now_us
-from cluster.core.policy import Policy
+from cluster.commands.settings import bugs_in
+from cluster.core.policy import ClientPolicy, Policy
 from cluster.core.types import NodeId
 from cluster.faults.fault_table import FaultTable
 from cluster.processes import ports
@@ -71,6 +72,7 @@ class ProcessLauncher:
         forgotten: The nodes that `forget` has removed from the lab. They keep their ports, data and epochs.
         voters: The initial voters.
         policy: The protocol settings for processes that start from now on. `Tuner` updates them after a `tune` command.
+        started_bugs: The injected bugs with which a process has started since the last reset.
     """
 
     def __init__(
@@ -96,6 +98,7 @@ class ProcessLauncher:
         self.forgotten: tuple[NodeId, ...] = ()
         self.voters = voters_of(spec)
         self.policy: Policy = policy_of(spec)
+        self.started_bugs: set[str] = set()
         self._register_processes()
 
     def _register_processes(self) -> None:
@@ -165,6 +168,7 @@ class ProcessLauncher:
         return Path(self._resources.nodes_dir) / node
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> Launch:
+        self.started_bugs.update(bugs_in(msgspec.structs.replace(self.policy, client=ClientPolicy())))
         spec = NodeSpec(
             node=node,
             epoch=epoch,
@@ -190,6 +194,7 @@ class ProcessLauncher:
         return with_quick_first_election(self.policy, (self.voters.index(node) - self.seed) % len(self.voters))
 
     def _build_client_launch(self, client: str, epoch: int) -> Launch:
+        self.started_bugs.update(bugs_in(Policy(client=self.policy.client)))
         spec = WorkloadSpec(
             name=client,
             ports=self.ports,

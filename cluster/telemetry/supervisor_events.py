@@ -229,6 +229,8 @@ class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="ligh
     evidence: str
     checked_count: int = msgspec.field(name="checked")
     detail: ViolationDetail | None = None  # set if the state is "violated"
+    # For a violation in a live lab, the bugs that have run since the last reset. If None, those of `LabOpened` apply.
+    injected_bugs: tuple[str, ...] | None = None
 
 
 class AckedWritesVerified(msgspec.Struct, frozen=True, array_like=True, tag="acked"):

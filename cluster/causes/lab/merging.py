@@ -237,9 +237,12 @@ class TraceMerger:
     def _register_if_new(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> bool:
         """Return whether an event adds new information to the trace, and remember it so that repeats are skipped."""
         if isinstance(event, CheckStatusChanged):
-            # Of all check results, keep only the first violation of each invariant.
-            known = event.state != "violated" or event.check_name in self._violated_checks
-            self._violated_checks |= {event.check_name} if event.state == "violated" else set()
+            # Of all check results, keep only the first violation of each invariant since a reset cleared it.
+            if event.state != "violated":
+                self._violated_checks.discard(event.check_name)
+                return False
+            known = event.check_name in self._violated_checks
+            self._violated_checks.add(event.check_name)
             return not known
         if isinstance(event, FaultBegan):
             # The lab emits `FaultBegan` again when an active fault changes.

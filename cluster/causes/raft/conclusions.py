@@ -13,6 +13,7 @@ from cluster.causes.raft.configurations import current_configuration
 from cluster.causes.raft.election_claims import PeerSilent, TimerReset, VoteRejected
 from cluster.causes.raft.rendering import format_entry_range
 from cluster.causes.raft.rivals import describe_rivals
+from cluster.causes.raft.silence import explain_silent_peers, find_silencing_step_down
 from cluster.causes.raft.summaries import build_raft_effects
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
@@ -55,7 +56,7 @@ def _conclude_turn(trace: RunTrace, handled: InputHandled, effects: RaftEffects,
             rivals = "" if since_step is None else describe_rivals(trace, node, since_step, handled.step)
             return f"{node} became leader of term {role.term}{cause}{rivals}"
         if role.before == "leader":
-            return f"{node} stepped down{_explain_step_down(trace, handled, role.cause, chain)}"
+            return f"{node} stepped down{_explain_step_down(trace, handled, role.cause)}"
     if handled.input == RaftTimerInput(election=True) or (role is not None and role.after == "candidate"):
         return f"{node} started an election{_explain_election(trace, chain)[0]}"
     if effects.votes:
@@ -82,7 +83,10 @@ def _explain_election(trace: RunTrace, chain: Sequence[Claim], voters: Sequence[
             case TimerReset(
                 reset_by=InputHandled(node=node, effects=RaftEffects(role=RoleChange(before="leader", cause=reason)))
             ) if reason is not None:
-                return f" because {node} had stepped down ({describe_role_change(reason)})", claim.step
+                return (
+                    f" because {node} had stepped down ({_describe_step_down(trace, node, claim.step, reason)})",
+                    claim.step,
+                )
             case TimerReset(reset_by=InputHandled(node=node, input=reset_input)):
                 # A candidate can time out in vain for as long as its voters still receive the leader's messages.
                 contacts = filter(None, (_find_leader_contact(trace, voter, chain[0].step) for voter in voters))
@@ -112,33 +116,40 @@ def _find_leader_contact(trace: RunTrace, node: NodeId, until_step: int) -> Turn
 
 def _explain_lost_leader(trace: RunTrace, contact: Turn, until_step: int) -> str:
     leader = contact.sender
+    step_down = find_silencing_step_down(trace, contact, until_step)
+    if step_down is not None and (role := build_raft_effects(step_down).role) and role.cause:
+        return f"{leader} stepped down ({_describe_step_down(trace, leader, step_down.step, role.cause)})"
     since = trace.sending_turn(contact.trigger) or contact
     blocker = Silence(trace, since, until_step, is_periodic=True).find_one_way_blocker(leader, contact.node)
-    for turn in trace.changes_of(leader, "role", until_step) if blocker is None or blocker.node else ():
-        role = build_raft_effects(turn).role if turn.step >= since.step else None
-        if role is None or role.before != "leader" or role.cause is None:
-            continue
-        # A leader that is paused steps down only afterwards, and the pause is then the cause.
-        if not Silence(trace, since, turn.step, is_periodic=True).find_one_way_blocker(leader, contact.node):
-            return f"{leader} stepped down ({describe_role_change(role.cause)})"
     return describe_silence(blocker, leader, format_duration(trace.last_turn_until(until_step).at_us - contact.at_us))
 
 
-def _explain_step_down(trace: RunTrace, handled: InputHandled, reason: RoleReason, chain: Sequence[Claim]) -> str:
+def _explain_step_down(trace: RunTrace, handled: InputHandled, reason: RoleReason) -> str:
     if reason.code in (RoleEvent.HIGHER_TERM, RoleEvent.LEADER_DISCOVERED):
         return f" because {join_words(reason.nodes)} was already in the newer term {reason.term}"
     if reason.code is not RoleEvent.QUORUM_LOST:
         return f": {describe_role_change(reason)}"
-    text = f" because no majority responded for {reason.duration_ms} ms"
-    configuration = current_configuration(trace, handled.node, handled.step)
+    blockers = _explain_lost_quorum(trace, handled.node, handled.step)
+    return f" because no majority responded for {reason.duration_ms} ms{blockers}"
+
+
+def _describe_step_down(trace: RunTrace, leader: NodeId, step: int, reason: RoleReason) -> str:
+    blockers = _explain_lost_quorum(trace, leader, step) if reason.code is RoleEvent.QUORUM_LOST else ""
+    return describe_role_change(reason) + blockers
+
+
+def _explain_lost_quorum(trace: RunTrace, leader: NodeId, step: int) -> str:
+    """Return the clause that names the faults that made `leader` step down at `step`, or ""."""
+    step_down = trace.changes_of(leader, "role", step)[-1]
+    causes = list(explain_silent_peers(trace, step_down, trace.change_before(step_down, "role")))
+    configuration = current_configuration(trace, leader, step)
     for voters in () if configuration is None else configuration.membership.voter_sets:
-        silent = {claim.peer: claim.step for claim in chain if isinstance(claim, PeerSilent) and claim.peer in voters}
+        silent = {claim.peer: claim.step for claim in causes if isinstance(claim, PeerSilent) and claim.peer in voters}
         count = len(voters) - majority(len(voters)) + 1
         if len(silent) >= count:
             since = trace.last_turn_until(sorted(silent.values())[count - 1])
-            silence = Silence(trace, since, handled.step, is_periodic=True)
-            return text + _list_blockers(silence, handled.node, list(silent), count)
-    return text
+            return _list_blockers(Silence(trace, since, step, is_periodic=True), leader, list(silent), count)
+    return ""
 
 
 def _conclude_uncommitted(

@@ -10,7 +10,12 @@ from cluster.causes.claim_builders import build_gap_claim, build_turn_claim
 from cluster.causes.claims import Claim, MessageInput
 from cluster.causes.explainer import Causes
 from cluster.causes.raft.election_claims import RepeatedElectionTimeouts, TimerReset, VoteReceived
-from cluster.causes.raft.silence import explain_missing_votes, explain_silence, explain_silent_peers
+from cluster.causes.raft.silence import (
+    explain_missing_votes,
+    explain_silence,
+    explain_silent_peers,
+    find_silencing_step_down,
+)
 from cluster.causes.raft.summaries import build_raft_effects, is_election_timeout
 from cluster.causes.trace import Gap, RunTrace
 from cluster.causes.why import follow_causes
@@ -153,5 +158,7 @@ def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Causes:
         found += list(follow_causes(trace, reset))[1:]
     elif isinstance(awaited, str) and awaited != node:
         found += explain_silence(trace, node, awaited, reset, first)
+    if reset.sender == leader:
+        return Causes(found, find_silencing_step_down(trace, reset, first.step))
     # Without a leader, only an earlier election sends messages that reset the timer. Its cause is the real one.
     return Causes(found, reset if reset.sender and not leader else None)

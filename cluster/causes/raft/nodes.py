@@ -23,9 +23,7 @@ from cluster.causes.trace import RunTrace
 from cluster.causes.why import follow_causes
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import NodeId
-from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.input_kinds import REQUEST, START
-from cluster.telemetry.turns import ExternalEvent
 from cluster.telemetry.violations import ViolationDetail
 
 _LEADER_COMPLETENESS: Final = "leader completeness"
@@ -80,7 +78,7 @@ def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[
     for node in nodes:
         answer += silent_peers_of_leader(trace, node, step)
     for node in nodes:
-        process = _last_process_change(trace, node, step)
+        process = trace.last_process_change(node, step)
         if process is not None and trace.process_state(node, step) != "up":
             answer.append(build_external_event_claim(process))
     return shorten_chain(answer)
@@ -93,13 +91,6 @@ def silent_peers_of_leader(trace: RunTrace, node: NodeId, step: int) -> list[Cla
     if not turns or not is_leader or trace.gap_at(node, step) is not None:
         return []
     return list(explain_silent_peers(trace, turns[-1], trace.last_change(node, "role", step)))
-
-
-def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEvent | None:
-    earlier = (record for record in reversed(trace.events) if record.step <= step)
-    return next(
-        (record for record in earlier if isinstance(record.event, ProcessChanged) and record.event.node == node), None
-    )
 
 
 def _relevant_requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[ClientRequested]:

@@ -141,7 +141,8 @@ def _render_non_voter(claim: claims.NonVoter) -> str:
 def _render_node_status(claim: claims.NodeStatus) -> str:
     process = {"up": "", "down": "is down, was "}.get(claim.process_state, f"is {claim.process_state}, ")
     vote = f", voted for {claim.vote}" if claim.vote else ""
-    follows = f", follows {claim.leader}" if claim.leader not in (None, claim.node) else ""
+    verb = "followed" if claim.process_state == "down" else "follows"
+    follows = f", {verb} {claim.leader}" if claim.leader not in (None, claim.node) else ""
     synced = "" if claim.durable_index == claim.last_index else f", synced index {claim.durable_index}"
     log = f"last index {claim.last_index} (term {claim.last_term}){synced}, commit index {claim.commit}"
     return f"{claim.node}  {process}{claim.role}, term {claim.term}{vote}{follows}; {log}"

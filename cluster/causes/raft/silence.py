@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from cluster.causes.blockers import Silence
 from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, TrafficLost, TrafficPending
 from cluster.causes.raft.election_claims import PeerSilent
@@ -45,6 +46,21 @@ def explain_silence(trace: RunTrace, node: NodeId, peer: NodeId, since_turn: Tur
     yield from gap_claims(trace, (node, peer), begin, until_turn.step)
     faults = missing.fault_ids | find_delaying_faults(trace, deliveries, until_turn.step)
     yield from relevant_fault_claims(trace, (node, peer), since_turn.step, until_turn.step, faults)
+
+
+def find_silencing_step_down(trace: RunTrace, contact: Turn, until_step: int) -> Turn | None:
+    """Return the turn in which a leader stepped down, if that is why its follower received nothing after `contact`."""
+    leader = contact.sender
+    since = trace.sending_turn(contact.trigger) or contact
+    blocker = Silence(trace, since, until_step, is_periodic=True).find_one_way_blocker(leader, contact.node)
+    for turn in trace.changes_of(leader, "role", until_step) if blocker is None or blocker.node else ():
+        role = build_raft_effects(turn).role if turn.step >= since.step else None
+        if role is None or role.before != "leader" or role.cause is None:
+            continue
+        # A leader that is paused steps down only afterwards, and the pause is then the cause.
+        if not Silence(trace, since, turn.step, is_periodic=True).find_one_way_blocker(leader, contact.node):
+            return turn
+    return None
 
 
 def explain_silent_peers(trace: RunTrace, leader_turn: Turn, election_turn: Turn | Gap | None) -> Iterator[Claim]:

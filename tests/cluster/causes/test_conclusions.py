@@ -5,6 +5,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
+from cluster.causes.claims import FaultStarted
 from cluster.causes.conclusions import conclude
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.trace import RunTrace
@@ -140,6 +141,25 @@ def test_leader_that_is_elected_again_had_stepped_down():
     debugger = debug("at 0.5 crash n2,n3 for 1s", "at 0.5 crash n4,n5", "at 0.51 put k v", until="2.5s")
     won = election_wins(debugger.run.trace)[1]
     assert ask(debugger, won.step).startswith("n1 became leader of term 2 because n1 had stepped down")
+
+
+@pytest.mark.parametrize(
+    ("fault", "cause"),
+    [("partition followers > n1", "a partition (fault #2)"), ("loss followers > n1 100%", "packet loss (fault #2)")],
+)
+def test_election_after_a_step_down_names_the_fault_behind_it(fault, cause):
+    answer = debug("at 0.3 slow n2 > n3 25ms", f"at 0.5 {fault}", until="1.6s").execute("why role leader")
+    assert re.search(rf"because n1 stepped down \(no quorum for \d+ ms: {re.escape(cause)}", answer.conclusion)
+    assert [reason.claim.fault for reason in answer.reasons if isinstance(reason.claim, FaultStarted)] == [2]
+
+
+def test_node_that_is_down_does_not_follow_a_leader():
+    debugger = debug("at 0.4 crash n5", "at 0.5 remove n5", "at 0.8 forget n5", "at 1 add n5", until="0.7s")
+    assert ask(debugger, "n5").startswith("n5 is down")
+    debugger.execute("to 0.9s")
+    assert ask(debugger, "n5").startswith("n5 crashed and was then forgotten")
+    debugger.execute("to 1.5s")
+    assert not re.search("down|forgotten", ask(debugger, "n5"))
 
 
 def test_rival_with_a_stale_log():

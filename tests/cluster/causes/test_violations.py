@@ -95,6 +95,21 @@ def test_stale_leader_explanation_names_the_silent_peer_and_the_injected_bug() -
     assert reader.execute("why violation").reasons[-1].claim == claims.BugInjected(0, "check_quorum")
 
 
+def test_each_violation_names_the_bugs_that_ran_since_the_last_reset():
+    run = RecordedRun(replace(opened(), injected_bugs=("check_quorum",)), over=True)
+    rounds = [("pre_vote",), ("ack_before_fsync",), ()]
+    for number, bugs in enumerate(rounds, 1):
+        run.add_event(CheckStatusChanged(number * 10, "acked", "violated", "any text", 1, injected_bugs=bugs))
+        run.add_event(CheckStatusChanged(number * 10 + 1, "acked", "ok", "", 0))
+    run.merge_until(1 << 60)
+    reader = ReadOnlyDebugger(run, None)
+    for bugs in rounds:
+        reader.execute("to violation")
+        answer = reader.execute("why violation")
+        for text in (answer.conclusion, answer.reasons[-1].text):
+            assert tuple(name for name in INJECTED_BUGS if name in text) == bugs
+
+
 # The ids of the faults that expose each bug in its stored repro, read from the repro's events.
 EXPOSING_FAULTS = {
     "ack_before_fsync": {1, 2},  # the failing disk, and the crash that loses its writes

@@ -286,6 +286,13 @@ async def test_workload_command_sets_the_rate(lab: FakeLab) -> None:
     assert lab.order("workload on") == "7 operations per second"  # the previous rate
 
 
+async def test_violation_lists_only_the_bugs_with_which_a_process_started(lab: FakeLab) -> None:
+    for line in ("set ack_before_fsync on", "set retry_without_session on", "crash n2", "heal", "set pre_vote off"):
+        lab.order(line)
+    lab.lab.checkers._set_status("acked", "violated", "any text", 1, 1)
+    assert lab.event_hub.view.checks["acked"].injected_bugs == ("ack_before_fsync",)
+
+
 async def test_set_changes_the_policy_for_nodes_started_later(lab: FakeLab) -> None:
     assert (
         lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
