@@ -27,6 +27,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
         diskless: The nodes that cannot write to disk, because a fault makes the disk hang or fail.
         draw: A random number that selects the node for `any`: `running[draw % len(running)]`.
         forgotten: The former nodes that the `forget` command removed from `nodes`.
+        replicas: The servers whose role probe reports a follower, or None if the nodes are not servers.
     """
 
     nodes: tuple[NodeId, ...]
@@ -39,6 +40,7 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
     diskless: tuple[NodeId, ...] = ()
     draw: int = 0
     forgotten: tuple[NodeId, ...] = ()
+    replicas: tuple[NodeId, ...] | None = None
 
     @property
     def running(self) -> tuple[NodeId, ...]:
@@ -140,7 +142,8 @@ def _resolve_leader(roster: Roster) -> NodeId:
 
 def _resolve_followers(roster: Roster) -> tuple[NodeId, ...]:
     running = roster.running
-    return tuple(node for node in roster.voters if node in running and node != roster.leader)
+    candidates = roster.voters if roster.replicas is None else roster.replicas
+    return tuple(node for node in candidates if node in running and node != roster.leader)
 
 
 def _resolve_nth_follower(position: int, roster: Roster) -> NodeId:

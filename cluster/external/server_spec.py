@@ -18,6 +18,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
+from cluster.server_file.config import NO_WORKLOAD as NO_WORKLOAD
 from cluster.server_file.config import check_addresses, check_workload
 from cluster.server_file.host import resolve_localhost
 from cluster.server_file.loading import load_server_file, require_programs
@@ -25,7 +26,6 @@ from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.servers import build_server_dialect, count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 
-NO_WORKLOAD: Final = "none"
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
 
 _DEFAULT_OPTIONS = UserNodeOptions(command=())  # each server has its own command in the file
@@ -136,7 +136,7 @@ def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:
     If no workload is to run, the copy's `workload` is "" and its servers have no `client`.
     """
     has_clients = any(server.client for server in file.servers)
-    if workload == NO_WORKLOAD or (workload is None and not has_clients):
+    if (workload or file.workload) == NO_WORKLOAD or (workload is None and not has_clients):
         return replace(file, workload="", servers=tuple(replace(server, client=None) for server in file.servers))
     written = next((server for server in file.servers if server.is_attached and server.client), None)
     if written and workload is None and not file.names_workload:

@@ -37,6 +37,8 @@ from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
 from cluster.text.schema import SchemaCheck
 
+NO_WORKLOAD: Final = "none"
+
 _MERGED_TABLES: Final = ("env", "file", "each")  # `extends` merges these subtables instead of replacing them
 _NAME: Final = re.compile(r"[a-z][a-z0-9_-]{0,23}")
 # These words already have a meaning where a command expects a server's name.
@@ -96,7 +98,7 @@ def parse_server_file(
         raise ServerFileError(path, *errors[0])
     root = msgspec.convert(document, FileTable)
     groups = _resolve_inheritance(path, root.server, document["server"])
-    workload = _parse_choice(root.workload, workloads, path, "workload")
+    workload = _parse_choice(root.workload, (*workloads, NO_WORKLOAD), path, "workload")
     _add_setup_steps(path, groups, root)
     constants = build_constants(text, _resolve_params(path, root.param, params or {}), host or {})
     programs = _create_instances(groups, constants)
@@ -119,7 +121,7 @@ def parse_server_file(
 def check_workload(file: ServerFile, workload: str) -> None:
     """Raise `ServerFileError` if a server's client cannot run `workload`."""
     for server in file.servers:
-        if server.client and server.client.kind != "adapter" and workload != "lin-kv":
+        if server.client and server.client.kind != "adapter" and workload not in ("lin-kv", NO_WORKLOAD):
             reason = f"the {server.client.kind}:// client supports only lin-kv; {workload} needs an adapter program"
             raise ServerFileError(file.path, f"server.{server.group}.client", reason)
 
@@ -297,6 +299,7 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         role=role,
         client=client,
         is_leader_only=target == "leader",
+        needs_majority=_needs_majority(table.role, client),
         address=address,
         install=table.install,
         init=_parse_command(group, "init", table.init) if table.init else (),
@@ -431,6 +434,12 @@ def _parse_client(group: _Group) -> tuple[Client | None, str]:
     if password:
         raise group.error("client", "the etcd:// client does not support authentication; use an adapter")
     return Client(kind="etcd", address=address), password
+
+
+def _needs_majority(role: RoleTable | None, client: Client | None) -> bool:
+    if role is not None and role.majority is not None:
+        return role.majority
+    return client is not None and client.kind == "etcd"
 
 
 def _parse_probe(group: _Group, key: str, table: ReadyTable | RoleTable) -> Probe:

@@ -122,6 +122,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         ready: The readiness probe. None if the server has no ports; it is then ready as soon as it has started.
         role: The probe that reports whether the server is a leader, if any.
         is_leader_only: Whether the workload uses this server only while it is a leader (`target = "leader"`).
+        needs_majority: Whether it can lead only while it reaches a majority (`role.majority`).
         address: The HOST:PORT at which applications connect, or "" if the server has no ports.
         install: How to install the program, for the error that reports it missing.
     """
@@ -141,6 +142,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     role: Probe | None = None
     client: Client | None = None
     is_leader_only: bool = False
+    needs_majority: bool = False
     address: str = ""
     install: str = ""
     init: tuple[str, ...] = ()

@@ -23,6 +23,7 @@ class RoleTable(_ProbeTable, frozen=True):
     leader: str = ""
     term: str = ""
     shard: str = ""
+    majority: bool | None = None
 
 
 class EachTable(msgspec.Struct, frozen=True):

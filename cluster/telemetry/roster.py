@@ -9,6 +9,7 @@ from __future__ import annotations
 from cluster.commands.roster import Roster
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.quorum import faulty_disks
+from cluster.telemetry.servers import FOLLOWER, LEADER
 from cluster.telemetry.view import ClusterView
 
 STATE_AGE_MAX_US: Micros = 2 * SECOND
@@ -19,6 +20,7 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
 
     `draw` is a random number that selects the node for the target `any`. The supervisor derives it from the lab's seed.
     """
+    replicas = tuple(server.node for server in view.traffic.counts.nodes if server.role == FOLLOWER)
     return Roster(
         nodes=view.lab.nodes if view.lab else (),
         voters=view.lab.voters if view.lab else (),
@@ -30,6 +32,7 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
         diskless=tuple(faulty_disks(view)),
         draw=draw,
         forgotten=view.forgotten,
+        replicas=replicas if view.servers else None,
     )
 
 
@@ -61,7 +64,22 @@ def find_running_leader(view: ClusterView) -> NodeId | None:
         state = view.nodes[node].state
         if state is not None and state.role == Role.LEADER and state.at_us > ended_at.get((state.term, node), -1):
             claims.append((state.term, node))
-    return max(claims, default=(0, None))[1]
+    if claims:
+        return max(claims)[1]
+    # `leader_terms` follows only the newest leader, but other shards keep theirs.
+    return next((node for shard, node in find_shard_leaders(view).items() if shard and node in running), None)
+
+
+def find_shard_leaders(view: ClusterView) -> dict[str, NodeId | None]:
+    """Return the current leader of each shard, as the servers' role probes report it. Without shards, the key is ""."""
+    counts = view.traffic.counts
+    leaders = {
+        server.shard: server.node
+        for server in counts.nodes
+        if server.role == LEADER and server.node not in counts.stale_leaders
+    }
+    shards = [server.shard for server in counts.nodes if server.shard] or [""]
+    return {shard: leaders.get(shard) for shard in shards}
 
 
 def current_observers(view: ClusterView) -> list[NodeId]:

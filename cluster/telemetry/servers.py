@@ -54,6 +54,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         client_address: The HOST:PORT at which applications connect, or "" if the server has no ports. For a server
             that was already running, this is its proxy.
         data_dir: The server's `{data}` directory.
+        needs_majority: Whether it can lead only while it reaches a majority of the servers that have a role probe.
     """
 
     node: NodeId
@@ -65,6 +66,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     has_role: bool = False
     client_address: str = ""
     data_dir: str = ""
+    needs_majority: bool = False
 
     @property
     def is_attached(self) -> bool:

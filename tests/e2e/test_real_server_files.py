@@ -48,6 +48,7 @@ async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch
     lab = await start(labs, ETCD_FILE)
     old = find_running_leader(await lab.until(find_running_leader))
     await lab.order(f"{verb} {lab.view.name_of(old)} | rest")
+    await lab.order(f"expect {lab.view.name_of(old)} not leader for 10ms")  # it has not stepped down yet
     view = await lab.until(lambda view: find_running_leader(view) not in (None, old))
     servers = {server.node: server for server in view.servers}
     assert await etcdctl(servers[find_running_leader(view)], "put", "color", "blue") == (0, ["OK"])

@@ -11,11 +11,11 @@ the times at which client writes are acknowledged.
 from __future__ import annotations
 
 from cluster.commands.model import Expect
-from cluster.commands.roster import Roster
+from cluster.commands.roster import Roster, reachable_both_ways
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.roster import current_observers, find_running_leader
+from cluster.telemetry.roster import current_observers, find_running_leader, find_shard_leaders
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
 from cluster.text.durations import format_duration
@@ -130,22 +130,23 @@ class ExpectationCheck:
         )
 
 
-def effective_leader(view: ClusterView) -> NodeId | None:
-    """Return the leader if it is healthy and reaches a quorum of healthy voters in both directions, or else None.
+def _find_claimants(view: ClusterView) -> dict[str, NodeId | None]:
+    """Return the node that claims to lead each shard. Without shards, the key is ""."""
+    return find_shard_leaders(view) if view.servers else {"": find_running_leader(view)}
+
+
+def _can_lead(view: ClusterView, claimant: NodeId | None) -> bool:
+    """Return whether the claimant is healthy and, if it needs one, reaches a majority of healthy voters.
 
     A node is healthy if its process is up and no fault makes its disk hang or fail.
     """
-    leader = find_running_leader(view)
-    if leader is None or view.lab is None:
-        return None
+    if claimant is None or view.lab is None or not _is_healthy(view, claimant):
+        return False
+    if any(server.node == claimant and not server.needs_majority for server in view.servers):
+        return True
     blocked = {(link.source, link.target) for link in view.plan.links if link.cut}
-    voters = view.lab.voters
-    reached = [
-        v
-        for v in voters
-        if v == leader or (_is_healthy(view, v) and (leader, v) not in blocked and (v, leader) not in blocked)
-    ]
-    return leader if _is_healthy(view, leader) and len(reached) > len(voters) // 2 else None
+    healthy = [voter for voter in view.lab.voters if _is_healthy(view, voter)]
+    return len(reachable_both_ways(claimant, healthy, blocked)) > len(view.lab.voters) // 2
 
 
 def _is_healthy(view: ClusterView, node: NodeId) -> bool:
@@ -167,13 +168,13 @@ def _process_state(view: ClusterView, node: NodeId) -> str:
 def _state_holds(expect: Expect, view: ClusterView) -> bool:
     if expect.targets:
         return all(_has_state(view, node, expect.condition) != expect.is_negated for node in expect.targets)
-    return (effective_leader(view) is None) == expect.is_negated
+    return all(_can_lead(view, claimant) for claimant in _find_claimants(view).values()) != expect.is_negated
 
 
 def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
     match condition:
         case "leader":
-            return effective_leader(view) == node
+            return node in _find_claimants(view).values() and _can_lead(view, node)
         case "voter":
             return view.lab is not None and node in view.lab.voters
         case "suspected":
@@ -192,15 +193,18 @@ def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:
     return len(suspecting), len(states)
 
 
+def _describe_leader(view: ClusterView, shard: str, claimant: NodeId | None) -> str:
+    role = f"leader of shard {shard}" if shard else "leader"
+    if _can_lead(view, claimant):
+        return f"{claimant} is the {role}"
+    if claimant is None or _process_state(view, claimant) != "up":
+        return f"there is no {role}"
+    return f"there is no {role} ({claimant} claims leadership but cannot commit)"
+
+
 def _describe_nodes(expect: Expect, view: ClusterView) -> str:
     if expect.condition == "leader":
-        leader = effective_leader(view)
-        if leader is not None:
-            return f"{leader} is the leader"
-        claimant = find_running_leader(view)
-        if claimant is None or _process_state(view, claimant) != "up":
-            return "there is no leader"
-        return f"there is no leader ({claimant} claims leadership but cannot commit)"
+        return ", ".join(_describe_leader(view, shard, claimant) for shard, claimant in _find_claimants(view).items())
     if expect.condition == "voter":
         return f"the voters are {', '.join(view.lab.voters) if view.lab else 'unknown'}"
     by_state: dict[str, list[NodeId]] = {}  # grouped, because `all` may be fifty nodes

@@ -29,7 +29,13 @@ def build(tmp_path):
 
 @pytest.mark.parametrize(
     ("text", "workload", "expected"),
-    [(SERVER + CLIENT, None, "lin-kv"), (SERVER + CLIENT, "none", ""), (SERVER, None, "")],
+    [
+        (SERVER + CLIENT, None, "lin-kv"),
+        (SERVER + CLIENT, "none", ""),
+        (SERVER, None, ""),
+        ('workload = "none"\n' + SERVER + CLIENT, None, ""),
+        ('workload = "none"\n' + SERVER + CLIENT, "lin-kv", "lin-kv"),
+    ],
 )
 def test_workload_needs_a_client(build, text, workload, expected):
     spec = build(text, workload=workload)
@@ -48,6 +54,16 @@ def test_workload_needs_a_client(build, text, workload, expected):
 def test_impossible_lab_is_a_usage_error(build, text, workload):
     with pytest.raises(UsageError):
         build(text, workload=workload)
+
+
+@pytest.mark.parametrize(
+    ("client", "setting", "expected"),
+    [("redis", "", False), ("redis", "majority = true", True), ("etcd", "", True), ("etcd", "majority = false", False)],
+)
+def test_only_etcd_needs_a_majority_by_default(build, client, setting, expected):
+    role = '[server.db.role]\ntcp = "127.0.0.1:{client}"\nleader = "yes"\n'
+    spec = build(SERVER + CLIENT.replace("redis", client) + role + setting, workload="none")
+    assert spec.user_nodes.servers.servers[0].needs_majority is expected
 
 
 def test_names_of_servers_and_groups_are_targets(build):

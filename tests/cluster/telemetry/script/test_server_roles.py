@@ -1,0 +1,57 @@
+"""With servers, the role probes decide `expect leader` and the targets `leader` and `followers`."""
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.commands import parse
+from cluster.commands.roster import resolve
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.roster import build_roster
+from cluster.telemetry.script.expectation import ExpectationCheck
+from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
+from cluster.telemetry.view import EMPTY
+from tests.cluster.telemetry.sample_events import opened, process
+
+
+def build_view(states, needs_majority=False):
+    """Build a view from one `STATE[:SHARD]` per server. A server that is down or stale last reported that it leads."""
+    words = {f"n{number}": word.partition(":") for number, word in enumerate(states.split(), 1)}
+    servers = tuple(ServerInfo(node, node, "db", needs_majority=needs_majority) for node in words)
+    roles = {"down": "leader", "stale": "leader", "gone": "", "unprobed": ""}
+    events = [replace(opened(nodes=tuple(words)), servers=servers)]
+    probes = []
+    for node, (state, _, shard) in words.items():
+        events.append(process(node, "down" if state in ("down", "gone") else "up", 1))
+        probes.append(NodeTraffic(node, role=roles.get(state, state), shard=shard))
+    stale = {node: 0 for node, (state, _, _) in words.items() if state == "stale"}
+    return fold_all(EMPTY, [*events, TrafficCounted(2, tuple(probes), stale_leaders=stale)])
+
+
+def holds(statement, view):
+    return ExpectationCheck(parse(f"expect {statement} for 1s"), build_roster(view), 3).conclude(view).outcome == "met"
+
+
+@pytest.mark.parametrize(
+    ("states", "needs_majority", "has_leader"),
+    [
+        ("leader gone", False, True),
+        ("leader gone", True, False),
+        ("leader follower gone", True, True),
+        ("down follower", False, False),
+        ("stale gone", False, False),
+        ("unresponsive follower", False, False),
+        ("gone:a leader:b follower follower", False, False),
+        ("gone:a leader:b leader:a gone", False, True),
+    ],
+)
+def test_every_shard_needs_a_leader(states, needs_majority, has_leader):
+    view = build_view(states, needs_majority)
+    assert (holds("leader", view), holds("no leader", view)) == (has_leader, not has_leader)
+
+
+def test_roles_apply_to_each_shard():
+    view = build_view("down:a leader:b leader:c stale:c follower follower:b unresponsive:d unprobed")
+    assert resolve(("followers",), build_roster(view)) == ("n5", "n6")
+    assert resolve(("leader",), build_roster(view)) == ("n2",)
+    assert [node for node in view.nodes if holds(f"{node} leader", view)] == ["n2", "n3"]
