@@ -207,6 +207,7 @@ class ProcessLauncher:
             client_count=self._spec.clients,
             policy=self.policy.client,
             clock_path=self._resources.clock_path,
+            resends_commands=self._spec.resends_commands,
         )
         return Launch(
             self._spec.client_entry, msgspec.msgpack.encode(spec), Path(self._resources.log_dir, f"{client}.log")
