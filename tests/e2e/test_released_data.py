@@ -15,7 +15,7 @@ from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover
 from tests.programs import needs
-from tests.released.samples import FOURTH, SECOND, THIRD, copied, unpacked
+from tests.released.samples import FIFTH, FOURTH, SECOND, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -123,9 +123,11 @@ def test_released_pack_with_causes_is_valid(runtime):
 
 
 @pytest.mark.exhaustive
-def test_released_pack_is_valid_and_its_runs_are_verified(runtime):
-    pack = str(unpacked("incident-pack.tar.gz", runtime, THIRD) / "incident-pack")
-    unpacked("runs-1-pack.tar.gz", runtime, THIRD)
+@pytest.mark.parametrize(("release", "slug"), [(THIRD, "incident-pack"), (FIFTH, "timing-pack")])
+def test_released_pack_is_valid_and_its_runs_are_verified(release, slug, runtime):
+    for archive in release.glob("*-pack.tar.gz"):
+        unpacked(archive.name, runtime, release)
+    pack = str(runtime / slug)
     assert faultline(runtime, "validate", pack).returncode == 0
     for name, expected in (("run-broken", (1, "FAIL", 8)), ("run-fixed", (0, "PASS", 0))):
         done = faultline(runtime, "verify", str(runtime / name), "--incident", pack, "--json")
@@ -186,6 +188,52 @@ def test_released_drill_script_with_rollback_keeps_its_score(runtime):
     assert done.returncode == 1, done.stderr  # the diagnosis has no detail
     drill = json.loads(done.stdout)
     assert (len(drill["log"]["deeds"]), drill["score"]["total"]) == (9, 83)
+
+
+@pytest.fixture
+def store(runtime):
+    """Copy the released server drill, and return the path of its server file."""
+    copied(FIFTH / "store.causes.toml", runtime)
+    return copied(FIFTH / "store.toml", runtime)
+
+
+@pytest.mark.slow
+@needs("redis-server", "redis-cli")
+@pytest.mark.parametrize("options", [(), ("--wrong-repairs",)], ids=["repair", "wrong repair"])
+def test_released_causes_file_is_valid(options, store, runtime):
+    arguments = (str(Path(store).with_suffix(".causes.toml")), *options, "--json")
+    done = faultline(runtime, "validate", *arguments, within_s=200, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 0, done.stdout + done.stderr
+    (cause,) = json.loads(done.stdout)["causes"]
+    assert ("the audit missed" in cause["result"]) == bool(options), cause
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+def test_released_drill_script_with_shell_commands_keeps_its_score(store, runtime):
+    script = copied(FIFTH / "drill-script.txt", runtime)
+    arguments = ("--servers", store, "--seed", "7", "--level", "3", "--script", script)
+    done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 1, done.stderr
+    assert "store-drill: 40 of 100" in done.stdout
+    assert " 2 acknowledged writes lost" in done.stdout
+
+
+@pytest.mark.slow  # its faults last as little as 500 ms, so it needs an idle machine
+@needs("redis-server")
+def test_released_script_with_connection_faults_runs(store, runtime):
+    options = ("--headless", "--for", "6s", "--script", copied(FIFTH / "servers-script.txt", runtime), "--json")
+    report = json.loads(faultline(runtime, "own", store, *options, XDG_STATE_HOME=str(runtime)).stdout)
+    assert ([line["outcome"] for line in report["script"]], report["verdict"]) == (["done"] * 3, "pass")
+
+
+@pytest.mark.slow
+def test_released_talk_is_rehearsed(runtime):
+    talk = copied(FIFTH / "talk.toml", runtime)
+    done = faultline(runtime, "demo", "--talk", talk, "--rehearse", "--runs", str(runtime / "runs"))
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "3 steps ran and 3 expectations held" in done.stdout
 
 
 @pytest.mark.exhaustive

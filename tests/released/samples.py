@@ -8,7 +8,8 @@ FIRST = Path(__file__).with_name("dcd1897")
 SECOND = Path(__file__).with_name("39103c26")
 THIRD = Path(__file__).with_name("8989f0a1")
 FOURTH = Path(__file__).with_name("71c7d84b")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH)
+FIFTH = Path(__file__).with_name("80468238")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH)
 
 
 def copied(sample, folder):

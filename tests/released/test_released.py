@@ -2,15 +2,23 @@
 
 import csv
 import json
+import re
 import shutil
 from pathlib import Path
 
 import pytest
 
 from cluster.commands import model, parse_script
+from cluster.commands.script import parse_script_lines
+from cluster.external.server_spec import dialect_of
+from cluster.talks.loading import load_talk
+from cluster.talks.recorded import RecordedPerformance, recording_path
 from scenarios.drill import effects
+from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
+from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.verdict.verdicts import last_runs
-from tests.released.samples import FIRST, FOURTH, SECOND, THIRD, copied, unpacked
+from tests.programs import needs
+from tests.released.samples import FIFTH, FIRST, FOURTH, SECOND, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
@@ -45,6 +53,7 @@ def run_json(capsys):
         (THIRD / "recording-1-tune-messages.flt", 12, 6),
         (THIRD / "recording-1-servers.flt", 34, 6),
         (FOURTH / "recording-1-servers.flt", 219, 32),
+        (FIFTH / "recording-1-servers.flt", 131, 23),
     ],
     ids=sample_id,
 )
@@ -108,6 +117,7 @@ def test_recording_has_chapters(sample, starts_s, leaderless_ms, tmp_path, run_j
         (THIRD / "recording-1-own.flt", 415, 0),
         (THIRD / "recording-1-servers.flt", 133, 0),
         (FOURTH / "recording-1-servers.flt", 176, 0),
+        (FIFTH / "recording-1-servers.flt", 128, 0),
     ],
     ids=sample_id,
 )
@@ -129,6 +139,7 @@ def test_input_of_user_node_is_exported(tmp_path, capsys):
         (THIRD / "recording-1-tune.flt", 2, 0, "threshold 12 (was 8), fanout 2 (was 3)"),
         (THIRD / "recording-1-servers.flt", 4, 1, "etcd2 is isolated"),
         (FOURTH / "recording-1-servers.flt", 6, 3, "replica is stopped"),
+        (FIFTH / "recording-1-servers.flt", 7, 4, "refuse db"),
     ],
     ids=sample_id,
 )
@@ -202,6 +213,56 @@ def test_program_fails_on_the_same_seeds(tmp_path, monkeypatch, run_json):
     assert violation["seeds"] == [0, 1, 2], violation
 
 
+@pytest.mark.exhaustive
+def test_repro_with_a_power_loss_keeps_its_causes(tmp_path, monkeypatch, run_json):
+    monkeypatch.chdir(tmp_path)
+    file = copied(FIFTH / "repro-8.json", tmp_path)
+    report = run_json("sim", "--repro", file, copied(FIFTH / "unsynced.py", tmp_path), exit_code=1)
+    assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
+    assert report["violations"][0]["evidence"].endswith("[0]")
+    (answer,) = run_json("debug", file, "--do", "why violation", exit_code=1)["answers"]
+    claims = [reason["claim"] for reason in answer["reasons"]]
+    causes = [(claim["cause"]["kind"], claim["step"]) for claim in claims if claim["type"] == "cause_found"]
+    assert causes == [("unsynced-write", 12), ("fault", 14)]
+
+
+@pytest.mark.exhaustive
+def test_repro_with_an_unknown_verdict_replays_its_loop(tmp_path, monkeypatch, run_json):
+    monkeypatch.chdir(tmp_path)
+    file = copied(FIFTH / "repro-8-unknown.json", tmp_path)
+    report = run_json("sim", "--repro", file, copied(FIFTH / "loop.py", tmp_path), exit_code=3)
+    assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
+    assert "516 messages" in report["unknowns"][0]["evidence"]
+    assert run_json("debug", file, "--do", "to end")["answers"][0]["step"] == 1040
+
+
+@pytest.mark.slow
+def test_unsynced_program_loses_elements(tmp_path, monkeypatch, run_json):
+    monkeypatch.chdir(tmp_path)
+    options = ("-w", "broadcast", "-n", "1", "--for", "3s", "--seeds", "0..3", "--faults", "crash,power")
+    (violation,) = run_json("sim", copied(FIFTH / "unsynced.py", tmp_path), *options, exit_code=1)["violations"]
+    assert (violation["code"], violation["seeds"]) == ("lost", [0, 3])
+
+
+async def test_talk_finds_its_rehearsal_and_shows_the_same_numbers(tmp_path):
+    talk = load_talk(copied(FIFTH / "talk.toml", tmp_path))
+    runs = unpacked("rehearsal.tar.gz", tmp_path, FIFTH) / "runs"
+    performance = RecordedPerformance(talk, recording_path(talk, runs))
+    assert [(await performance.perform(index))[-1].caption for index in range(3)] == [
+        "n3 leads term 1.",
+        "After 1.4 s, n1 and n2 elect n1.",
+        "[bold]n3[/bold] is suspected after 410 ms.",
+    ]
+
+
+def test_rehearsal_is_listed_and_opens_in_the_debugger(tmp_path, run_json, capsys):
+    runs = unpacked("rehearsal.tar.gz", tmp_path, FIFTH) / "runs"
+    assert run(["demo", "--talk", copied(FIFTH / "talk.toml", tmp_path), "--runs", str(runs), "--list"]) == 0
+    assert "3 steps, rehearsed" in capsys.readouterr().out
+    (recording,) = runs.glob("talks/*.flt")
+    assert run_json("debug", str(recording), "--do", "to end")["answers"][0]["step"] == 647
+
+
 @pytest.mark.parametrize("archive", [FIRST / "runs.tar.gz", SECOND / "runs-1.tar.gz"], ids=sample_id)
 def test_run_directories_are_verified_and_listed(archive, tmp_path, run_json):
     runs = unpacked(archive.name, tmp_path, archive.parent)
@@ -244,6 +305,7 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
         (THIRD / "drill-2.json", "stale-lock-holder: 100 of 100", "✓ ✓ ? ? ✖ ✓ ✓", []),
         (THIRD / "drill-3.json", "incident-pack: 36 of 100", "✓ ✓ ? ✓ ✓ ✖ ✓ ✓", ["Blue", "Ann", "Bob", "Instructor"]),
         (FOURTH / "drill-4.json", "cause-pack: 83 of 100", "✓ ✓ ✓ ✓ ✖ ✓ ✓", []),
+        (FIFTH / "drill-5.json", "store-drill: 40 of 100", "✓ ✓ ✖ ✓ ✓", ["Ann"]),
     ],
     ids=sample_id,
 )
@@ -251,6 +313,27 @@ def test_saved_drill_is_scored_without_its_incident(sample, heading, batches, pe
     assert run(["drills", "--score", copied(sample, tmp_path)]) == 0
     debrief = capsys.readouterr().out
     assert [text for text in (heading, batches, *people) if text not in debrief] == []
+
+
+def test_saved_server_drill_keeps_its_commands_and_data_loss(tmp_path, capsys):
+    file = copied(FIFTH / "drill-5.json", tmp_path)
+    assert run(["drills", "--score", file]) == 0
+    debrief = capsys.readouterr().out
+    assert re.findall(r"\(exit (\d)\)", debrief) == ["1", "0", "0"]
+    assert re.search(r"cause +removed", debrief)
+    assert run(["drills", "--postmortem", file]) == 0
+    assert "2 acknowledged writes lost" in capsys.readouterr().out
+
+
+@needs("redis-server", "redis-cli")
+def test_server_drill_and_its_scripts_are_loaded():
+    drill = load_server_drill(str(FIFTH / "store.toml"), 7)
+    saved = json.loads((FIFTH / "drill-5.json").read_text())
+    assert drill.cause.trigger in json.dumps(saved), "the seed picks the same `vary` values"
+    spec = build_spec(drill)
+    choices = plan_server_drill(spec, 7, 3).choices
+    assert len(parse_drill_script((FIFTH / "drill-script.txt").read_text(), "script", spec, choices)) == 11
+    assert len(parse_script_lines((FIFTH / "servers-script.txt").read_text(), dialect=dialect_of(drill.lab))) == 3
 
 
 def test_saved_drill_is_exported_with_escaped_name(tmp_path, capsys):
