@@ -83,9 +83,9 @@ def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None
             "view.column[0].stage[2].source: invalid record source",
         ),
         pytest.param(
-            'source = "trace:store.up"',
-            f'source = "trace:store.up"\nvalue = "{"{node}" * 101}"',
-            "view.column[0].stage[2].value: expected at most 100 placeholders",
+            'text = "serving"',
+            f'text = "{"{node}" * 101}"',
+            "view.column[0].stage[2].text: expected at most 100 placeholders",
             id="too many placeholders",
         ),
         (
