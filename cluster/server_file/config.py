@@ -14,7 +14,6 @@ Invariants of a parsed file:
 from __future__ import annotations
 
 import re
-import warnings
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from graphlib import CycleError, TopologicalSorter
@@ -31,10 +30,11 @@ from cluster.core.types import SECOND, Micros
 from cluster.server_file.addresses import LOOPBACK, PORT_MAX, format_address, is_loopback, parse_address
 from cluster.server_file.errors import ServerFileError, quote
 from cluster.server_file.model import Allocation, Client, EachTemplate, Probe, Server, ServerFile
-from cluster.server_file.placeholders import build_constants, expand_constants, expand_servers
+from cluster.server_file.placeholders import ExpansionBudget, build_constants, expand_servers
 from cluster.server_file.tables import FileTable, ReadyTable, RoleTable, ServerTable, Word
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
+from cluster.text.patterns import compile_pattern
 from cluster.text.schema import SchemaCheck
 
 NO_WORKLOAD: Final = "none"
@@ -69,6 +69,9 @@ class _Group(NamedTuple):
     def error(self, key: str, reason: str) -> ServerFileError:
         """Build the error for a key of this table, or for the table itself if `key` is ""."""
         return ServerFileError(self.path, ".".join(filter(None, (self.kind, self.name, key))), reason)
+
+    def expand(self, key: str, template: str, constants: Mapping[str, str]) -> str:
+        return ExpansionBudget(self.path).expand(f"{self.kind}.{self.name}.{key}", template, constants)
 
     def to_strings(self, key: str, words: Iterable[Word]) -> tuple[str, ...]:
         strings = tuple(map(str, words))
@@ -309,7 +312,7 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         is_setup=group.kind == "setup",
         host=host,
         attached_port=attached_port,
-        is_on_localhost=expand_constants(table.address, constants).strip().lower().startswith("localhost:"),
+        is_on_localhost=group.expand("address", table.address, constants).strip().lower().startswith("localhost:"),
         proxy_port=_parse_proxy_port(group, constants),
         password=group.to_strings("password", [password])[0],
     )
@@ -320,7 +323,7 @@ def _parse_attached_address(group: _Group, constants: Mapping[str, str]) -> tupl
     for key in ServerTable.__struct_fields__:
         if key not in _ATTACHED_KEYS + _PROBE_COMMAND_KEYS and getattr(group.table, key) != getattr(defaults, key):
             raise group.error(key, "does not apply to a server that is already running; remove it, or remove `address`")
-    address = expand_constants(group.table.address, constants).strip()
+    address = group.expand("address", group.table.address, constants).strip()
     try:
         return parse_address(address)
     except ValueError:
@@ -329,7 +332,7 @@ def _parse_attached_address(group: _Group, constants: Mapping[str, str]) -> tupl
 
 
 def _parse_proxy_port(group: _Group, constants: Mapping[str, str]) -> int:
-    text = expand_constants(str(group.table.proxy_port), constants)
+    text = group.expand("proxy_port", str(group.table.proxy_port), constants)
     if not re.fullmatch(r"[0-9]{1,5}", text) or int(text) > PORT_MAX:
         raise group.error("proxy_port", f"expected a port number, or 0 for a free port, got {quote(text)}")
     return int(text)
@@ -542,7 +545,6 @@ def _check_host(group: _Group, key: str, server: Server, address: str) -> None:
 
 def _compile_pattern(group: _Group, key: str, pattern: str) -> re.Pattern[str]:
     try:
-        with warnings.catch_warnings(action="error"):  # such as for the POSIX class [[:digit:]], which Python lacks
-            return re.compile(pattern)
-    except (re.error, Warning, OverflowError, RecursionError) as error:
-        raise group.error(key, f"invalid regular expression: {error}") from None
+        return compile_pattern(pattern)
+    except UsageError as error:
+        raise group.error(key, str(error)) from None

@@ -316,3 +316,21 @@ def test_invalid_key_is_named_without_a_password(text, key):
         parse(text)
     assert caught.value.key == key
     assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ('server.db.address = "MANY"', "address: the expanded file exceeds"),
+        (DB + 'proxy_port = "MANY"', "proxy_port: the expanded file exceeds"),
+        (DB + 'path = ["MANY"]', "path: the expanded file exceeds"),
+        (DB + f'path = ["{"/*" * 65}"]', "path: expected at most 64 levels"),
+        (DB + 'path = ["{param.nul}"]', "path: .* no NUL"),
+        (DB + 'ready = { tcp = "127.0.0.1:{client}", expect = "(?a)(?u)" }', "ready.expect: invalid regular"),
+    ],
+    ids=["address", "proxy_port", "long path", "deep path", "NUL in path", "pattern flags"],
+)
+def test_unusable_expansion_names_the_key(text, message):
+    params = f'param.big = "{"x" * 100_000}"\nparam.nul = "\\u0000"\n'
+    with pytest.raises(ServerFileError, match=f"server.db.{message}"):
+        parse(params + text.replace("MANY", "{param.big}" * 20))
