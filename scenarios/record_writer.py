@@ -14,7 +14,6 @@ import hashlib
 import os
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +21,7 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime.platform.files import sync_data
+from cluster.text.output_files import replacing
 from cluster.workload.run_clock import has_lab_clock, now_us
 
 GENESIS_HASH = "0" * 64  # the "previous hash" of a ledger's first line
@@ -48,13 +48,10 @@ def digest(line: bytes) -> str:
 
 def write_atomically(path: Path, content: bytes) -> None:
     """Write a file atomically, through a rename. Raise `EnvironmentFailed` on error."""
-    temporary = path.with_name(f".{path.name}")
     try:
-        temporary.write_bytes(content)
-        temporary.rename(path)
+        with replacing(path, path.with_name(f".{path.name}")) as partial:
+            partial.write_bytes(content)
     except OSError as error:
-        with suppress(OSError):
-            temporary.unlink()
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 
 

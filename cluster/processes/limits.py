@@ -17,6 +17,7 @@ from cluster.core.errors import EnvironmentFailed
 RECOMMENDED_OPEN_FILES = 1_024
 # The kernel counts threads as processes. A node has its main thread, a disk thread and four uvloop threads.
 THREADS_PER_NODE = 6
+_FREE_BYTES_MIN = 64 * 1024  # a file system can reject writes before its last block is used
 
 
 def check_limits(subject: str, *, files: int, processes: int) -> None:
@@ -41,6 +42,17 @@ def check_limits(subject: str, *, files: int, processes: int) -> None:
 def raise_open_file_limit(files: int) -> None:
     """Raise this process's soft limit on open files towards `files`."""
     _raise_limit(resource.RLIMIT_NOFILE, files)
+
+
+def describe_full_disk(data_dir: str) -> str:
+    """Return an error message if the file system of the nodes' data is full, and "" otherwise."""
+    try:
+        disk = os.statvfs(data_dir)
+    except OSError:
+        return ""
+    free_blocks = disk.f_bfree if os.geteuid() == 0 else disk.f_bavail
+    is_full = disk.f_blocks > 0 and free_blocks * disk.f_frsize < _FREE_BYTES_MIN  # ramfs reports no blocks
+    return f"no space left for the nodes' data in {data_dir}; free some space and run again" if is_full else ""
 
 
 def describe_limit_error(error: BaseException) -> str:

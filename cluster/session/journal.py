@@ -102,9 +102,10 @@ class Journal:
         self._warn(reason)
 
     def close(self) -> None:
-        """Flush the buffered data and close the file. An error from the close itself is ignored."""
+        """Flush the buffered data and close the file. A network file system may report a full disk only now."""
         self.flush()
-        _close_without_raising(self._file)
+        if reason := _close_without_raising(self._file):
+            self._warn(f"recording {self._path} stopped: {reason}")
         self._file = None
 
 

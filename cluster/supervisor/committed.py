@@ -19,6 +19,7 @@ from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.events import Event, LeaderCommit
 from cluster.text.input_files import read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
+from cluster.text.output_files import replacing
 
 _FILE_NAME = "committed.json"
 
@@ -60,8 +61,7 @@ class CommittedProgress:
         """Replace the file atomically. Ignore write errors, because the nodes already report a full disk."""
         if self._newest == self._saved:
             return
-        temporary = self._directory / f"{_FILE_NAME}.new"
         with suppress(OSError):
-            temporary.write_bytes(msgspec.json.encode(self._newest) + b"\n")
-            temporary.replace(self._directory / _FILE_NAME)
+            with replacing(self._directory / _FILE_NAME, self._directory / f"{_FILE_NAME}.new") as partial:
+                partial.write_bytes(msgspec.json.encode(self._newest) + b"\n")
             self._saved = self._newest

@@ -28,6 +28,7 @@ from cluster.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
 from cluster.telemetry.specs import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
+from cluster.text.output_files import replacing
 from cluster.text.phrases import format_count
 
 VERSION = 1
@@ -122,11 +123,10 @@ def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) 
     path = directory / _MEMBERSHIP_FILE_NAME
     temporary = directory / f"{_MEMBERSHIP_FILE_NAME}.new"
     try:
-        with temporary.open("wb") as file:
+        with replacing(path, temporary), temporary.open("wb") as file:
             file.write(msgspec.json.encode(membership) + b"\n")
             file.flush()
             os.fsync(file.fileno())
-        temporary.replace(path)  # atomic
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 

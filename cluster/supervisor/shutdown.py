@@ -16,6 +16,7 @@ from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.supervisor.attach import LabAttachServer
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.lab import Lab
+from cluster.supervisor.output_files import OutputFiles
 from cluster.telemetry.events import ENDED_WITH_LAB, FreezeChanged, LabClosed
 
 _TERMINATE_TIMEOUT_S = 0.4
@@ -24,7 +25,12 @@ _DISCONNECT_TIMEOUT_S = 0.5
 
 
 async def end_lab(
-    lab: Lab, children: ProcessOwner, collector: Collector, attach_server: LabAttachServer, reason: str
+    lab: Lab,
+    children: ProcessOwner,
+    collector: Collector,
+    attach_server: LabAttachServer,
+    output_files: OutputFiles,
+    reason: str,
 ) -> bool:
     """Shut the lab down, send `LabClosed` to the attached clients, and return whether the shutdown was clean."""
     lab.begin_shutdown()
@@ -56,6 +62,11 @@ async def end_lab(
     if lab.event_hub.view.ops is not None:
         lab.event_hub.emit(lab.checkers.stats.build_event(now_us()))  # the operations since the last periodic count
     clean = not problems
-    lab.event_hub.emit(LabClosed(now_us(), clean, reason if clean else f"{reason}: {', '.join(problems)}"))
+    closed = LabClosed(now_us(), clean, reason if clean else f"{reason}: {', '.join(problems)}")
+    # Finish the files first: even the last write can fail, and clients receive nothing after `LabClosed`.
+    output_files.write_event(closed)
+    output_files.close()
+    output_files.report_write_failures(lab.event_hub)
+    lab.event_hub.emit(closed)
     await attach_server.close(_DISCONNECT_TIMEOUT_S)
     return clean

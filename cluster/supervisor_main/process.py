@@ -262,9 +262,7 @@ async def _serve(
         reason = f"the supervisor failed: {failures.exceptions[0]}"
         failed = True
     output_files.flush()
-    output_files.report_write_failures(event_hub)  # now, because clients receive nothing after `LabClosed`
-    clean = await end_lab(lab, children, collector, attach_server, reason)
-    output_files.flush()
+    clean = await end_lab(lab, children, collector, attach_server, output_files, reason)
     lab.save_commit_index()
     return clean and not failed
 

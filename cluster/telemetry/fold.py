@@ -493,6 +493,8 @@ def _on_command_done(view: ClusterView, event: events.CommandDone) -> ClusterVie
     view = replace(view, last_command=event.text, last_answer=event.answer, last_ok=event.ok)
     if event.ok:
         return view
+    if event.outcome in (CommandOutcome.RECORDING_STOPPED, CommandOutcome.HISTORY_STOPPED):
+        view = replace(view, write_failures={**view.write_failures, event.result.outcome: event})
     tag = "MISSED" if event.outcome is CommandOutcome.MISSED else KIND_ERROR
     return _add_log_line(view, event.at_us, "", tag, f"{display_command(event.text)}: {event.answer}")
 

@@ -23,7 +23,7 @@ from cluster.telemetry.exits import EXIT_DEFECT
 from cluster.telemetry.fold import fold
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
-from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, Skips
+from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, SuspicionCause
@@ -79,7 +79,6 @@ class Reporter:
         self.stalls = StallReport()
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
-        self.write_errors: list[str] = []  # why the recording or the history file ended before the lab
         self._load_initial_view(initial)
 
     def _load_initial_view(self, initial: ClusterView) -> None:
@@ -181,8 +180,6 @@ class Reporter:
                 "detail": event.answer,
             }
             self._other_commands.append(other)
-        if event.client_name == e.RECORDER:
-            self.write_errors.append(event.answer)
         if outcome in (CommandOutcome.MET, CommandOutcome.MISSED):
             self._expectations.append({"text": event.text, "at_ms": at_ms, "met": event.ok, "seen": event.answer})
             self._missed += outcome is CommandOutcome.MISSED
@@ -236,10 +233,14 @@ class Reporter:
             return f"{display_check(inconclusive[0].check_name)}: {inconclusive[0].evidence or 'could not be checked'}"
         return "" if self.view.acked is not None else "the acknowledged writes were not verified in time"
 
+    @property
+    def write_errors(self) -> list[str]:
+        """Why the recording or the history file ended before the lab."""
+        return [warning.text for warning in list_file_warnings(self.view)]
+
     def list_warnings(self) -> list[RunWarning]:
         """List what the run did not test or did not record. Warnings do not change the verdict."""
-        warnings = self._skips.list_warnings()
-        warnings += [RunWarning(INCOMPLETE_FILE, error) for error in self.write_errors]
+        warnings = self._skips.list_warnings() + list_file_warnings(self.view)
         if self.view.lost:
             warnings.append(RunWarning("telemetry_lost", f"events that the checkers missed: {self.view.lost}"))
         return warnings

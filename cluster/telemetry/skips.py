@@ -29,6 +29,11 @@ class RunWarning(msgspec.Struct, frozen=True):
     text: str
 
 
+def list_file_warnings(view: ClusterView) -> list[RunWarning]:
+    """List the lab's output files that stopped early."""
+    return [RunWarning(INCOMPLETE_FILE, failure.answer) for failure in view.write_failures.values()]
+
+
 class Skips(msgspec.Struct):
     """The skips of a lab, a recording, a simulated run or a sweep.
 

@@ -19,6 +19,7 @@ from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.traffic import PHASE_FAILED, WarningGroup
 from cluster.telemetry.view import ClusterView
 
@@ -97,6 +98,14 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
     def to_ms(at_us: int) -> float:
         return round((at_us - lab.at_us) / 1000, 1)
 
+    warnings = [
+        {"at_ms": to_ms(each.at_us), "node": each.node, "text": each.text, "count": each.count}
+        for each in list_warnings(view)
+    ]
+    warnings += [
+        {"at_ms": to_ms(failure.at_us), "node": "", "text": failure.answer, "count": 1, "code": INCOMPLETE_FILE}
+        for failure in view.write_failures.values()
+    ]
     return {
         **{name: shared[name] for name in _SHARED_FIELDS},
         "program": lab.program,
@@ -113,10 +122,7 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
             for name, check in view.checks.items()
         },
         "witness": list(result.witness) if result else [],
-        "warnings": [
-            {"at_ms": to_ms(each.at_us), "node": each.node, "text": each.text, "count": each.count}
-            for each in list_warnings(view)
-        ],
+        "warnings": warnings,
         "interventions": [
             {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
         ],

@@ -20,9 +20,11 @@ from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
+from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import (
     AckedWritesVerified,
     CheckStatusChanged,
+    CommandDone,
     FaultBegan,
     LabOpened,
     MembershipReported,
@@ -346,6 +348,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     evicted_rumours: dict[str, tuple[int, str]] = {}
     scheduling_delays: tuple[SchedulingDelay, ...] = ()  # only those that are long enough to disturb the nodes
     unexplained_elections: tuple[UnexplainedElection, ...] = ()
+    write_failures: dict[CommandOutcome, CommandDone] = {}  # why the recording or the history file stopped early
 
     @property
     def has_user_nodes(self) -> bool:

@@ -9,6 +9,7 @@ import os
 from pathlib import Path
 
 from cluster.core.errors import UsageError
+from cluster.text.output_files import write_new_file
 
 TEMPLATE = Path(__file__).parents[1] / "template"
 _TEMPLATE_SLUG = "my-incident"
@@ -33,9 +34,8 @@ def create_incident(directory: Path, slug: str) -> None:
         directory.mkdir(parents=True, exist_ok=True)
         for name in FILES:
             text = (TEMPLATE / name).read_text(encoding="utf-8")
-            with open(directory / name, "x", encoding="utf-8") as file:
-                created.append(directory / name)
-                file.write(text.replace(_TEMPLATE_SLUG, slug))
+            write_new_file(directory / name, text.replace(_TEMPLATE_SLUG, slug).encode())
+            created.append(directory / name)
     except OSError as error:
         for path in created:
             path.unlink()

@@ -11,10 +11,15 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
+from cluster.core.errors import EnvironmentFailed
 from cluster.session.journal import CURRENT_HEADER, Journal
+from cluster.talks.live import open_performance
+from cluster.talks.loading import load_talk
+from cluster.talks.recorded import recording_path
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.specs import LabSpec
 from scenarios.catalog import load_incident
@@ -26,9 +31,22 @@ from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui.sample_raft_gossip import ZERO, lab
 from tui.cli import run
+from tui.cli.incident.talk import rehearse_talk
+from tui.cli.own.examples import EXAMPLES_DIR
+from tui.cli.own.headless_report import format_own_report
 
 VIOLATION, USAGE, UNKNOWN, ENVIRONMENT = 1, 2, 3, 4
 LIVE = ("live", "--headless", "-n", "1", "--for", "0.1s")
+OWN_OPTIONS = ("--headless", "--json", "-w", "echo", "-n", "1", "--for", "1s", "--rate", "100")
+WRITING_NODE = """
+import json, os, sys
+init = json.loads(sys.stdin.readline())
+body = {"type": "init_ok", "in_reply_to": init["body"]["msg_id"]}
+print(json.dumps({"src": init["dest"], "dest": init["src"], "body": body}), flush=True)
+for line in sys.stdin:
+    with open(os.path.join(os.environ["FAULTLINE_DATA"], "log"), "ab") as log:
+        log.write(bytes(500_000))
+"""
 
 Cli = Callable[..., subprocess.CompletedProcess[str]]
 
@@ -267,6 +285,54 @@ def test_full_disk_stops_the_recording_but_not_the_lab(runtime: Path) -> None:
     assert (done.returncode, done.stderr) == (0, "faultline: recording /dev/full stopped: No space left on device\n")
     assert "recording /dev/full stopped: No space left on device" in done.stdout
     assert "shutdown   clean" in done.stdout
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+def test_own_warns_about_an_incomplete_recording_without_failing_strict(runtime: Path) -> None:
+    done = faultline(runtime, "own", str(EXAMPLES_DIR / "echo.py"), *OWN_OPTIONS, "--strict", "--record", "/dev/full")
+    assert done.returncode == 0, done.stderr
+    report = json.loads(done.stdout)
+    assert [(warning["code"], warning["text"]) for warning in report["warnings"]] == [
+        ("incomplete_file", "recording /dev/full stopped: No space left on device")
+    ]
+    assert format_own_report(report).endswith("PASS (with warnings)")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+@pytest.mark.parametrize("command", ["own", "sim"])
+def test_program_that_exits_on_a_full_disk_is_no_violation(runtime: Path, small_disk: SmallDisk, command: str) -> None:
+    program = runtime / "writer.py"
+    program.write_text(WRITING_NODE)
+    small_disk.path.chmod(0o700)
+    options = OWN_OPTIONS if command == "own" else ("-w", "echo", "-n", "1", "--seeds", "1", "--out", str(runtime))
+    disk = str(small_disk.path)
+    done = faultline(runtime, command, sys.executable, str(program), *options, TMPDIR=disk, XDG_RUNTIME_DIR=disk)
+    assert done.returncode == ENVIRONMENT
+    assert f"no space left for the nodes' data in {disk}" in done.stderr
+
+
+@pytest.mark.exhaustive
+@pytest.mark.processes
+def test_rehearsal_on_a_full_disk_keeps_the_previous_recording(runtime: Path) -> None:
+    talk = runtime / "talk.toml"
+    talk.write_text('title = "Short"\nnodes = 3\n[[step]]\ncaption = "{leader} leads."\n')
+    previous = recording_path(load_talk(str(talk)), runtime)
+    previous.parent.mkdir()
+    previous.write_text("previous")
+
+    def open_on_full_disk(talk, record):
+        Path(record).symlink_to("/dev/full")
+        return open_performance(talk, record)
+
+    with (
+        mock.patch("tui.cli.incident.talk.open_performance", open_on_full_disk),
+        pytest.raises(EnvironmentFailed, match=r"cannot save the rehearsal: .* No space left on device"),
+    ):
+        rehearse_talk(load_talk(str(talk)), runtime)
+    assert list(previous.parent.iterdir()) == [previous]
+    assert previous.read_text() == "previous"
 
 
 @pytest.mark.exhaustive

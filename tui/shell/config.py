@@ -24,6 +24,7 @@ from cluster.runtime.platform.clipboard import clipboard_command
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
+from cluster.text.output_files import replacing
 from cluster.text.plaintext import look_alike_hint
 from tui.state import COMMAND_HISTORY_MAX
 
@@ -288,7 +289,5 @@ def save_history(state_dir: Path | None, saved_history: Sequence[str], lines: Se
 
 
 def _write_choice(state_dir: Path, name: str, value: str | list[str]) -> None:
-    path = state_dir / CHOICES_FILE_NAME
-    unfinished = path.with_suffix(".part")
-    unfinished.write_text(json.dumps({**_read_saved_choices(state_dir), name: value}), encoding="utf-8")
-    unfinished.replace(path)
+    with replacing(state_dir / CHOICES_FILE_NAME) as partial:
+        partial.write_text(json.dumps({**_read_saved_choices(state_dir), name: value}), encoding="utf-8")

@@ -15,6 +15,7 @@ from typing import Any, Protocol
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime.platform.clipboard import clipboard_environment
 from cluster.text.escaping import escape_controls
+from cluster.text.output_files import replacing
 from tui.widgets.drawing.spans import count
 
 # xterm's size limit for one OSC 52 sequence, which other terminals have adopted.
@@ -89,7 +90,8 @@ class Clipboard:
             return ""
         path = self._state_dir / SAVED_COPY_NAME
         try:
-            path.write_text(f"{text}\n", encoding="utf-8", errors="replace")
+            with replacing(path) as partial:
+                partial.write_text(f"{text}\n", encoding="utf-8", errors="replace")
         except OSError:
             return ""
         home = str(Path.home())

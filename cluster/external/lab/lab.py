@@ -26,6 +26,7 @@ from cluster.external.lab.router_link import RouterLink
 from cluster.external.lab.target import Program
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.nemesis import Nemesis
+from cluster.processes.limits import describe_full_disk
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, Report, Started
 from cluster.supervisor.event_hub import EventHub
@@ -104,6 +105,7 @@ class UserNodeLab(Lab):
         self.options = spec.user_nodes
         super().__init__(spec, resources, event_hub, children, tasks, record_history)
         self.target = self.launcher.target
+        self._nodes_dir = resources.nodes_dir
         self._record_event = record_event
         self._end = request_shutdown
         self.router = RouterLink(self._handle_router_report)
@@ -370,7 +372,10 @@ class UserNodeLab(Lab):
             self.tasks.create_task(self._restart_adapter(program.node))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
             text = f"{program.name} {status}{cause}{advice} {log}"
-            self.checkers.report_problem(control.Problem(program.node, self.target.crash_kind, text))
+            if full_disk := describe_full_disk(self._nodes_dir):  # a correct program may exit then
+                self._fail(f"{text}: {full_disk}")
+            else:
+                self.checkers.report_problem(control.Problem(program.node, self.target.crash_kind, text))
 
     def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
         """Return an exited process's last stderr lines. `exit.log_tail` is too short for a long stack trace."""

@@ -21,6 +21,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
+from cluster.text.output_files import write_new_file
 
 # The file header of recording format 1. A repro file (format 4) embeds such a recording without the header.
 _RECORDING_HEADER = HEADER_PREFIX + b"1\n"
@@ -73,7 +74,7 @@ def open_stored_recording(repro: Repro | ProgramRepro, path: str) -> Recording:
     frames = decompress_recording(repro.recording, path)
     with TemporaryDirectory(prefix="faultline-") as folder:
         file = Path(folder) / Path(path).name
-        file.write_bytes(_RECORDING_HEADER + frames)
+        write_new_file(file, _RECORDING_HEADER + frames)
         return Recording(str(file))  # keeps the file open after it is deleted
 
 

@@ -22,7 +22,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.text.escaping import escape_controls
-from cluster.text.output_files import write_atomically
+from cluster.text.output_files import replacing, write_atomically
 
 if TYPE_CHECKING:
     from scenarios.drill.report.saved_drill import SavedDrill
@@ -97,7 +97,8 @@ def _back_up_file(path: Path) -> Path:
     """Copy a file to the first free name such as `ann.1.json`, and return that path."""
     names = (path.with_name(f"{path.stem}.{number}{path.suffix}") for number in count(1))
     backup = next(name for name in names if not os.path.lexists(name))
-    shutil.copy2(path, backup)
+    with replacing(backup) as partial:
+        shutil.copy2(path, partial)
     return backup
 
 

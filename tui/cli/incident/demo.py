@@ -229,7 +229,7 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
 
 def _rehearse(slugs: Iterable[str], runs_dir: Path) -> int:
     """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
-    from scenarios.catalog import command_argument, pack_directory
+    from scenarios.catalog import command_argument
     from tui.cli.incident.rehearsal import Rehearsal, RehearsalResult, format_rehearsal
 
     async def rehearse_all() -> dict[str, RehearsalResult]:
@@ -251,7 +251,7 @@ def _rehearse(slugs: Iterable[str], runs_dir: Path) -> int:
     if failing and len(failing) < len(slugs):
         ready = ",".join(command_argument(slug) for slug in slugs if slug not in failing)
         print(with_launcher_name(f"to skip the failed incidents: faultline demo --only {ready}"))
-    if any(result.crashed and pack_directory(slug) is not None for slug, result in failing.items()):
+    if any(result.crashed for result in failing.values()):
         return ENVIRONMENT
     return VIOLATION if failing else GOOD
 

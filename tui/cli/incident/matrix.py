@@ -16,6 +16,7 @@ import click
 import msgspec
 from msgspec.structs import replace
 
+from cluster.core.errors import EnvironmentFailed
 from tui.cli.incident.options import (
     SLUG_ARGUMENT,
     SLUG_HELP,
@@ -89,7 +90,7 @@ def command(
     skipped = {name_of_run(settings): reason for settings, reason in skip_reasons.items() if reason}
     table = build_table(spec, rows)
     document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
-    saved = ""
+    saved = write_error = ""
     if save and incident.pack is not None and any(row.outcome.verdict == "ERROR" for row in rows):
         print_progress(f"{slug}: not saving the results, because a run ended in ERROR")
     elif save:
@@ -97,12 +98,19 @@ def command(
         document["effects"] = effects
         if not effects.minimal_fix and (warning := served_warning(spec.drill, rows[-1].outcome, SERVED_MIN)):
             print_progress(f"{slug}: warning: {warning}")
-        saved = _format_minimal_fix(effects, _save_effects(effects, incident.pack))
+        file = None
+        try:
+            file = _save_effects(effects, incident.pack)
+        except (EnvironmentFailed, OSError) as error:  # the results took minutes to measure, so print them first
+            write_error = str(error)
+        saved = _format_minimal_fix(effects, file)
     print_result(
         document,
         lambda: format_matrix(rows, skipped, table) + saved,
         as_json=as_json,
     )
+    if write_error:
+        raise EnvironmentFailed(write_error)
     return comparison_exit_code(row.outcome for row in rows)
 
 

@@ -41,7 +41,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
         between_runs_s: The time from the broken run's verdict until the fixed run was ready.
         duration_s: The duration of the whole rehearsal.
         problem: What went wrong, or "".
-        crashed: Whether a run ended in ERROR or without a verdict.
+        crashed: Whether a run ended in ERROR or without a saved verdict.
     """
 
     slug: str
@@ -119,9 +119,10 @@ class Rehearsal:
             compare_pair(load_incident(slug).spec, broken, fixed) if broken is not None and fixed is not None else None
         )
         succeeded, problem = (pair.as_expected, pair.reason) if pair is not None else (False, "")
-        failure = failure or next((outcome.error for outcome in outcomes if outcome is not None and outcome.error), "")
+        errors = (outcome.error or outcome.write_error for outcome in outcomes if outcome is not None)
+        failure = failure or next(filter(None, errors), "")
         return RehearsalResult(
-            slug, succeeded, verdicts, startup_s, gap_s, elapsed_s, failure or problem, bool(failure)
+            slug, succeeded and not failure, verdicts, startup_s, gap_s, elapsed_s, failure or problem, bool(failure)
         )
 
 

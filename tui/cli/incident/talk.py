@@ -12,11 +12,12 @@ from msgspec.structs import replace
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.idle import IdleSession
 from cluster.session.live import LiveSession
-from cluster.talks.live import open_performance
+from cluster.talks.live import LivePerformance, open_performance
 from cluster.talks.recorded import RecordedPerformance, recording_path
 from cluster.talks.scenes import collect_values
 from cluster.talks.talk import Talk
 from cluster.talks.values import fill
+from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.view import EMPTY
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
@@ -53,7 +54,12 @@ def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
     for old in sorted(path.parent.glob("*.flt"), key=lambda file: file.stat().st_mtime)[:-RECORDINGS_KEPT]:
         if old != path:
             old.unlink()
-    if not asyncio.run(_run_steps(talk, attempt)):
+    try:
+        is_ready = asyncio.run(_record_steps(talk, attempt))
+    except BaseException:
+        attempt.unlink(missing_ok=True)
+        raise
+    if not is_ready:
         print(with_launcher_name(f"NOT READY. To examine the run: faultline replay {quote_path(str(attempt))}"))
         return VIOLATION
     attempt.replace(path)
@@ -62,16 +68,26 @@ def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
     return GOOD
 
 
-async def _run_steps(talk: Talk, record: Path) -> bool:
+async def _record_steps(talk: Talk, record: Path) -> bool:
+    """Return whether every step succeeded. Raise `EnvironmentFailed` if the recording is incomplete."""
     async with open_performance(talk, str(record)) as performance:
-        for index, step in enumerate(talk.steps):
-            try:
-                *earlier, scene = await performance.perform(index)
-                question = fill(" ".join(step.question.split()), collect_values(earlier))
-            except UsageError as error:
-                print(mask_controls(f"step {index + 1} failed: {error}"))
-                return False
-            print(mask_controls(f"step {index + 1}: {f'{question} {scene.caption}'.strip()}"), flush=True)
+        is_ready = await _run_steps(talk, performance)
+    if failure := performance.view.write_failures.get(CommandOutcome.RECORDING_STOPPED):
+        raise EnvironmentFailed(f"cannot save the rehearsal: {failure.answer}")
+    if performance.connection_error or not performance.is_closed:
+        raise performance.describe_end()
+    return is_ready
+
+
+async def _run_steps(talk: Talk, performance: LivePerformance) -> bool:
+    for index, step in enumerate(talk.steps):
+        try:
+            *earlier, scene = await performance.perform(index)
+            question = fill(" ".join(step.question.split()), collect_values(earlier))
+        except UsageError as error:
+            print(mask_controls(f"step {index + 1} failed: {error}"))
+            return False
+        print(mask_controls(f"step {index + 1}: {f'{question} {scene.caption}'.strip()}"), flush=True)
     return True
 
 

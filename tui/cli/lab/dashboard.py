@@ -21,7 +21,7 @@ from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
 from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.skips import Skips
+from cluster.telemetry.skips import Skips, list_file_warnings
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
@@ -156,7 +156,8 @@ async def _show_session(
         from tui.cli.script_report import format_rows, script_rows
 
         rows = script_rows(line.document() for line in script.results.snapshot())
-        rows += [("warning", warning.text) for warning in Skips.from_view(app.store.view).list_warnings()]
+        warnings = Skips.from_view(app.store.view).list_warnings() + list_file_warnings(app.store.view)
+        rows += [("warning", warning.text) for warning in warnings]
         for row in format_rows(rows):
             print_notice(row)
         print_notice(format_exit_summary(app.store.view))

@@ -24,7 +24,7 @@ from cluster.session.live import LiveSession
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.skips import RunWarning, Skips
+from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
@@ -147,7 +147,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     reason = derive_interactive_verdict(view, client.script).reason
     if code in (USAGE, UNKNOWN) and not reason:
         reason = "a command did not succeed"
-    print_verdict(code, reason, Skips.from_view(view).list_warnings())
+    print_verdict(code, reason, Skips.from_view(view).list_warnings() + list_file_warnings(view))
     return code
 
 

@@ -16,6 +16,7 @@ import cluster
 from cluster.core.errors import UsageError
 from cluster.processes.rundir import absolute_path, require_utf8
 from cluster.text.columns import align_columns
+from cluster.text.output_files import write_new_file
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD
 from tui.cli.incident.options import JSON_OPTION, print_result
@@ -125,13 +126,7 @@ def _copy_new_file(source: Path, target: Path) -> bool:
     content = source.read_bytes()
     mode = 0o777 if content.startswith(b"#!") else 0o666
     try:
-        descriptor = os.open(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+        write_new_file(target, content, mode)
     except FileExistsError:
         return False
-    try:
-        with open(descriptor, "wb") as file:
-            file.write(content)
-    except OSError:
-        target.unlink()  # the next run would keep a truncated copy
-        raise
     return True

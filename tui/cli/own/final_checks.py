@@ -13,6 +13,7 @@ from cluster.session.protocol import Session
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.skips import list_file_warnings
 from cluster.telemetry.traffic import PHASE_FINISHING, PHASE_RUNNING
 from cluster.telemetry.user_node_report import list_warnings, verdict_name
 from cluster.telemetry.view import ClusterView
@@ -64,6 +65,7 @@ def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: Run
     result = view.traffic.result
     rows = script_rows(line.document() for line in script)
     lines = format_rows([(label, name_servers(view, text)) for label, text in rows])
+    lines += [f"warning: {warning.text}" for warning in list_file_warnings(view)]
     if result is not None:
         lines += [name_servers(view, f"warning: {each.node or 'lab'}: {each.text}") for each in list_warnings(view)]
         lines += [f"witness: {name_servers(view, line)}" for line in result.witness]

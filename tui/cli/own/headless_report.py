@@ -12,6 +12,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
@@ -59,7 +60,8 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
     can_explain = is_violated and recording and not has_servers  # a recording of servers has no messages
     reason = f": {cause}" if cause and report["verdict"] in ("unknown", "vacuous") else ""
     if report["exit_code"] == ExitCode.PASS and report["warnings"]:
-        reason = " (with warnings; --strict makes them failures)"
+        fails_if_strict = any(warning.get("code") != INCOMPLETE_FILE for warning in report["warnings"])
+        reason = " (with warnings; --strict makes them failures)" if fails_if_strict else " (with warnings)"
     elif report["exit_code"] == ExitCode.PASS and not report["checks"]:
         reason = " (no checker ran)"
     return [

@@ -16,7 +16,7 @@ from pathlib import Path
 import click
 
 from cluster.commands.script import parse_script_lines
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import EMPTY, ClusterView
@@ -232,6 +232,7 @@ def _load_or_record_views(run: LabRun, shots: list[LabShot], recording: Path) ->
 
 
 def _record_lab_run(run: LabRun, recording: Path) -> None:
+    from cluster.session.recording import Recording
     from tui.cli.lab.headless import run_headless
 
     _print_progress(f"recording {run.name}: {run.node_count} nodes for {run.duration_s} s")
@@ -246,6 +247,13 @@ def _record_lab_run(run: LabRun, recording: Path) -> None:
         code = run_headless(spec, parse_script_lines(run.script, run.name), run.duration_s * SECOND, as_json=False)
         if code != GOOD:
             raise EnvironmentFailed(f"run {run.name} exited with code {code}:\n{report.getvalue()}")
+        try:
+            with contextlib.closing(Recording(str(unfinished))) as written:
+                is_complete = written.is_complete
+        except UsageError:  # not even the first event was written
+            is_complete = False
+        if not is_complete:
+            raise EnvironmentFailed(f"cannot save {recording}: the recording stopped early")
         unfinished.rename(recording)
 
 

@@ -23,6 +23,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
+from cluster.text.output_files import write_new_file
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import last_diagnosis
 from scenarios.drill.engine.alerting import list_alerts
@@ -311,8 +312,7 @@ class DrillRun:
         assert self.last_saved is not None, "the debrief is shown only after a completed drill"
         stamp = time.strftime("%Y%m%d-%H%M", time.localtime(self.last_saved.at_s))
         name = f"postmortem-{self._options.spec.slug}-{stamp}.md"
-        with Path(name).open("x", encoding="utf-8") as file:
-            file.write(render_postmortem(self.last_saved, self._options.spec))
+        write_new_file(Path(name), render_postmortem(self.last_saved, self._options.spec).encode())
         return name
 
     # ---- view -------------------------------------------------------------------------------------------------------

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster.core.errors import EnvironmentFailed
+from cluster.text.output_files import replacing
 from tui.tools.screenshots.svg import require_package
 from tui.tools.screenshots.terminal_recording import TerminalRecording
 
@@ -95,15 +96,17 @@ def write_gif(recording: TerminalRecording, path: Path) -> None:
         raise EnvironmentFailed("cannot write the GIF: the recording has no frames")
     palette = _build_palette([image for image, _ in rendered])
     drawn = [image.quantize(palette=palette, dither=0) for image, _ in rendered]
-    drawn[0].save(
-        path,
-        save_all=True,
-        append_images=drawn[1:],
-        duration=[held for _, held in rendered],
-        loop=0,
-        optimize=True,
-        disposal=1,
-    )
+    with replacing(path) as partial:
+        drawn[0].save(
+            partial,
+            format="GIF",
+            save_all=True,
+            append_images=drawn[1:],
+            duration=[held for _, held in rendered],
+            loop=0,
+            optimize=True,
+            disposal=1,
+        )
 
 
 def _build_palette(images: list[Any]) -> Any:

@@ -21,6 +21,7 @@ from rich.terminal_theme import TerminalTheme
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras
 from cluster.text.escaping import escape_line
+from cluster.text.output_files import write_atomically
 
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
@@ -94,7 +95,7 @@ def render_svg(screen: RenderableType, size: tuple[int, int], title: str, backgr
 def write_svg_and_png(svg: str, columns: int, path: Path) -> None:
     """Write `path`.svg and `path`.png for a screen that is `columns` cells wide."""
     cairosvg = require_package("cairosvg")
-    path.with_suffix(".svg").write_text(svg, encoding="utf-8")
+    write_atomically(path.with_suffix(".svg"), svg.encode())
     # Cairo rounds each glyph advance to whole pixels. With a fractional cell width, long text runs would end early.
     scale = max(CELL_WIDTH_MIN, PNG_WIDTH // (columns + 2)) / (20 * _CELL_ASPECT)
-    cairosvg.svg2png(bytestring=svg.encode(), write_to=str(path.with_suffix(".png")), scale=scale)
+    write_atomically(path.with_suffix(".png"), cairosvg.svg2png(bytestring=svg.encode(), scale=scale))

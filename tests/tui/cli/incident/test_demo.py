@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from functools import partial
 from pathlib import Path
 from typing import ClassVar
 
@@ -104,6 +105,14 @@ class Acted:
 
 def _phase(phase: str) -> RecordLines:
     return RecordLines("phases.jsonl", 1, ({"mono_ns": 1, "phase": phase},))
+
+
+@pytest.mark.parametrize("field", ["error", "write_error"])
+def test_rehearsal_that_cannot_be_saved_is_an_environment_failure(field, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
+    monkeypatch.setitem(globals(), "Outcome", partial(Outcome, **{field: "No space left on device"}))
+    assert run(["demo", "--rehearse", "--only", "2", "--runs", str(tmp_path)]) == ENVIRONMENT
+    assert "NOT READY No space left on device" in " ".join(capsys.readouterr().out.split())
 
 
 def test_rehearsal_reports_readiness_and_fallbacks(

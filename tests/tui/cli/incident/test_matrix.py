@@ -145,6 +145,17 @@ def test_machine_load_is_not_attributed_to_a_setting(
     assert asked_for[: len(scales)] == scales
 
 
+def test_results_are_printed_when_they_cannot_be_saved(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    (effects_home() / "stale-lock-holder.json").mkdir(parents=True)
+    assert (
+        run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path / "runs"), "--save"]) == ENVIRONMENT
+    )
+    printed = capsys.readouterr()
+    assert printed.out.endswith("Minimal fix: none found.\n")
+    assert printed.err.endswith("stale-lock-holder.json: Is a directory\n")
+
+
 def test_save_stores_the_effects_for_debriefs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
