@@ -34,8 +34,9 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 6: `Setup.keep_going`. A run without it is still saved as version 5, which earlier releases can replay.
 # 7: a run of a user's program (see `cluster.external.sim.repro`). The built-in cluster never uses this version.
 # 8: more kinds of input in a program's setup, runs with an unknown verdict, and the causes of a failure.
-VERSION: Final = 8
-PROGRAM_VERSIONS: Final = (7, 8)
+# 9: `ProgramSetup.simulates_directories`, and the hashes of a program's arguments and imported files.
+VERSION: Final = 9
+PROGRAM_VERSIONS: Final = (7, 8, 9)
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run

@@ -24,9 +24,8 @@ from cluster.core.errors import UsageError
 from cluster.external.sim.changes import RunChanges
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.nodes import Launcher
-from cluster.external.sim.repro import ProgramRepro, encode_program_repro, encode_recording
+from cluster.external.sim.repro import Program, ProgramRepro, encode_program_repro, encode_recording, hash_imports
 from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
-from cluster.external.sim.sweep import Program
 from cluster.session.recorded_trace import END_OF_TIME_US
 from cluster.sim.branching import BRANCHES_MAX, BranchingDebugger
 from cluster.sim.comparison import Comparison, compare_branches
@@ -176,6 +175,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
             raise UsageError(f"branch {self.run.name} has no violation, so there is no repro to save")
         repro = replace(
             self._repro,
+            imports=hash_imports(self._launcher.runtime, outcome),
             finding=outcome.find(self._repro.finding.kind) or outcome.findings[0],
             diagnosis=self._diagnosis if self.run is self._original else None,
             trace_hash=outcome.trace_hash,

@@ -11,6 +11,7 @@ found to hold on most file systems:
 - A file's size changes in order. An append can be cut at a block boundary, but leaves no garbage.
 - Each overwritten sector is atomic.
 - A rename is atomic, and the changes to one name persist in order.
+- A move between directories leaves a durable file with one of its two names.
 """
 
 from __future__ import annotations
@@ -43,6 +44,14 @@ class FileOperation(NamedTuple):
         return f"{self.call} {' to '.join(self.paths)}".encode(errors="replace").decode()
 
 
+class OutsideFile(NamedTuple):
+    """A file outside the data directory, after a write or a sync. `old_size` is None after a sync."""
+
+    file_id: str  # DEVICE:INODE
+    old_size: int | None
+    size: int
+
+
 class _Write(NamedTuple):
     change: FileChange
     old_size: int
@@ -66,10 +75,21 @@ class _Inode:
     writes: list[_Write] = field(default_factory=list)
     entries: dict[str, _Inode] = field(default_factory=dict)
     durable_entries: dict[str, _Inode] = field(default_factory=dict)
+    former_names: set[str] = field(default_factory=set)
 
     @property
     def file_type(self) -> int:
         return stat.S_IFMT(self.status.st_mode)
+
+    @property
+    def file_id(self) -> str:
+        return f"{self.status.st_dev}:{self.status.st_ino}"
+
+    def list_tree(self) -> list[_Inode]:
+        inodes = [self]
+        for inode in inodes:
+            inodes.extend(inode.entries.values())
+        return list(dict.fromkeys(inodes))
 
     def sync_data(self) -> None:
         self.durable_data = self.data
@@ -81,10 +101,11 @@ _Names = tuple[str, ...]  # the components of a path
 
 
 class _Relink(NamedTuple):
-    """An atomic change to directory entries. None removes an entry."""
+    """An atomic change to directory entries. None removes an entry. Earlier changes to `needs` persist first."""
 
     change: FileChange
     targets: dict[_Entry, _Inode | None]
+    needs: list[_Entry]
 
     def persist(self) -> None:
         for (directory, name), inode in self.targets.items():
@@ -99,8 +120,10 @@ class Disk:
         can_tear: Whether a power loss could keep a part of the latest operation.
     """
 
-    def __init__(self, data_dir: Path) -> None:
+    def __init__(self, data_dir: Path, *, follows_moves: bool = True) -> None:
         self._data_dir = data_dir
+        self._follows_moves = follows_moves
+        self._outside_sizes: dict[str, tuple[int, int]] = {}  # file ID -> the durable and the current size
         self._root = _Inode(data_dir.stat(), is_pinned=True)
         self._relinks: list[_Relink] = []  # not yet durable, oldest first
         self._has_native_syncs = False
@@ -123,18 +146,40 @@ class Disk:
                     self._persist(entry for each in self._relinks for entry in each.targets if entry[0] is inode)
             case "sync", _:
                 self._persist(entry for each in self._relinks for entry in each.targets)
-                for inode in self._list_inodes():
+                for inode in self._root.list_tree():
                     inode.sync_data()
+                self._outside_sizes = {file_id: (size, size) for file_id, (_, size) in self._outside_sizes.items()}
             case "mmap" | "sql", [names]:
                 self._pin(names)
             case "ctypes", _:
                 self._has_native_syncs = True
             case "rename" | "link", [source, target]:
                 self._record_new_name(source, target, change)
-            case "rename" | "link", [names]:  # the other path is outside the data directory
+            case _, [names] if self.is_outside_move(operation):
+                self._record_outside_move(names, change)
+            case "rename" | "link", [names]:
                 self._scan_path(names, None)
             case _, [names]:
                 self._scan_path(names, change)
+
+    def is_outside_move(self, operation: FileOperation) -> bool:
+        """Return whether an operation moves or links a file into or out of the data directory.
+
+        `finish` then records only the file's durable data. Call it again with a write, which accounts for the rest.
+        """
+        return self._follows_moves and operation.call in ("rename", "link") and len(operation.paths) == 1
+
+    def record_outside(self, file: OutsideFile) -> None:
+        """Track how much of a file is durable, in case the node moves it into the data directory."""
+        file_id, old_size, size = file
+        if old_size is not None:
+            durable_size, _ = self._outside_sizes.get(file_id, (old_size, 0))
+            self._outside_sizes[file_id] = min(durable_size, old_size), size
+            return
+        self._outside_sizes[file_id] = size, size
+        for inode in self._root.list_tree():
+            if inode.file_id == file_id:  # it has a name here too
+                inode.sync_data()
 
     def keep(self, operation: FileOperation) -> None:
         """Make the latest operation durable, along with the path and the earlier writes that it needs."""
@@ -157,12 +202,6 @@ class Disk:
     def _list_entries(self, names: _Names) -> list[_Entry]:
         """Return the entries along a path, as far as its directories exist."""
         return [(parent, name) for depth, name in enumerate(names) if (parent := self._find(names[:depth]))]
-
-    def _list_inodes(self) -> list[_Inode]:
-        inodes = [self._root]
-        for inode in inodes:
-            inodes.extend(inode.entries.values())
-        return list(dict.fromkeys(inodes))
 
     def _scan_path(self, names: _Names, change: FileChange | None) -> None:
         """Attribute all differences at and below a path to `change`, or to native code if that is None."""
@@ -225,22 +264,54 @@ class Disk:
         except OSError:
             return
         targets: dict[_Entry, _Inode | None] = {self._list_entries(target)[-1]: inode}
+        parents: list[_Entry] = []
         if not os.path.lexists(self._data_dir.joinpath(*source)):
             targets[self._list_entries(source)[-1]] = None
-        self._relink(targets, change)
+            if source[:-1] != target[:-1] and _holds_durably(self._root, set(inode.list_tree())):
+                parents = self._list_entries(target[:-1])  # the file must not vanish with a new directory
+        self._relink(targets, change, parents)
         if inode.is_pinned:
             self._pin(target)
 
-    def _relink(self, targets: dict[_Entry, _Inode | None], change: FileChange | None) -> None:
+    def _record_outside_move(self, names: _Names, change: FileChange) -> None:
+        path = self._data_dir.joinpath(*names)
+        known = self._find(names)
+        if not os.path.lexists(path) or (known and os.path.samestat(known.status, path.lstat())):
+            self._scan_path(names, change)  # nothing has moved in
+        else:
+            self._relink({self._list_entries(names)[-1]: self._read_durable_part(path)}, change)
+
+    def _read_durable_part(self, path: Path) -> _Inode:
+        inode = _Inode(path.lstat())
+        durable_size, size = self._outside_sizes.pop(inode.file_id, (0, 0))
+        with suppress(PermissionError):  # the next scan pins it
+            if inode.file_type == stat.S_IFDIR:
+                inode.entries = {each.name: self._read_durable_part(each) for each in sorted(path.iterdir())}
+                inode.durable_entries = dict(inode.entries)
+            elif inode.file_type == stat.S_IFREG and inode.status.st_size in (0, size) and size <= FILE_BYTES_MAX:
+                inode.data = inode.durable_data = path.read_bytes()[:durable_size]
+            else:
+                inode.is_pinned = inode.file_type != stat.S_IFLNK
+        return inode
+
+    def _relink(
+        self, targets: dict[_Entry, _Inode | None], change: FileChange | None, parents: Iterable[_Entry] = ()
+    ) -> None:
         replaced = [directory.entries[name] for directory, name in targets if name in directory.entries]
+        # A directory's removal must not persist before the moves that emptied it.
+        removed = [each for inode in replaced if inode not in targets.values() for each in inode.list_tree()]
+        emptied = [(directory, name) for directory in removed for name in directory.former_names]
+        needs = [*parents, *emptied] if self._follows_moves else []
         for (directory, name), inode in targets.items():
             _set_entry(directory.entries, name, inode)
+            if inode is None:
+                directory.former_names.add(name)
         if change is None or self._has_native_syncs or any(inode.is_pinned for inode in replaced):
-            self._persist(targets)
+            self._persist((*targets, *needs))
             for (directory, name), inode in targets.items():
                 _set_entry(directory.durable_entries, name, inode)
         else:
-            self._relinks.append(_Relink(change, targets))
+            self._relinks.append(_Relink(change, targets, needs))
 
     def _pin(self, names: _Names) -> None:
         entries = self._list_entries(names)
@@ -263,7 +334,7 @@ class Disk:
                 pending.append(relink)
             else:
                 durable.append(relink)
-                needed.update(relink.targets)
+                needed.update(relink.targets, relink.needs)
         for relink in reversed(durable):
             relink.persist()
         self._relinks = pending[::-1]
@@ -277,15 +348,16 @@ class Disk:
         lost = []
         stale: set[_Entry] = set()
         for relink in self._relinks:
-            if stale.isdisjoint(relink.targets) and create_rng(relink.change).chance(keep_chance):
+            if stale.isdisjoint((*relink.targets, *relink.needs)) and create_rng(relink.change).chance(keep_chance):
                 relink.persist()
             else:
                 stale.update(relink.targets)
                 lost.append(relink.change)
         self._relinks.clear()
+        self._outside_sizes.clear()
         self.can_tear = False
         _revert_entries(self._root)
-        for inode in self._list_inodes():
+        for inode in self._root.list_tree():
             lost += _revert_data(inode, keep_chance, create_rng)
         _create_contents(self._root, self._data_dir, {})
         return sorted(dict.fromkeys(lost), key=lambda change: change.number)
@@ -296,6 +368,10 @@ def _set_entry(entries: dict[str, _Inode], name: str, inode: _Inode | None) -> N
         entries.pop(name, None)
     else:
         entries[name] = inode
+
+
+def _holds_durably(directory: _Inode, inodes: set[_Inode]) -> bool:
+    return any(each in inodes or _holds_durably(each, inodes) for each in directory.durable_entries.values())
 
 
 def _revert_entries(directory: _Inode) -> None:
@@ -360,4 +436,5 @@ def _create_contents(directory: _Inode, parent: Path, created: dict[_Inode, Path
             path.chmod(stat.S_IMODE(inode.status.st_mode))
             created[inode] = path
         os.utime(path, ns=(inode.status.st_mtime_ns,) * 2, follow_symlinks=False)
+        inode.status = path.lstat()
     parent.chmod(stat.S_IMODE(directory.status.st_mode))

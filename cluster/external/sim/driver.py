@@ -43,6 +43,7 @@ from cluster.external.sim.operations import Invocations, KeyedRng, PlannedGenera
 from cluster.external.sim.pins import Pins
 from cluster.external.sim.process import NodeHung, NodeRefused, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
+from cluster.processes.limits import describe_full_disk
 from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
@@ -115,6 +116,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         warnings, notes: The first text of each kind, by a code for that kind.
         lost_changes: The file operations that a power loss discarded or tore.
         crash_details: Where each crash inside a step struck, and what each power loss discarded.
+        imports: The paths of the files that the nodes imported, apart from the standard library.
     """
 
     setup: ProgramSetup
@@ -142,6 +144,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     stalls: tuple[Stall, ...] = ()
     lost_changes: tuple[FileChange, ...] = ()
     crash_details: tuple[str, ...] = ()
+    imports: tuple[str, ...] = ()
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
@@ -180,7 +183,10 @@ def run_program(
     with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
         run = _Run(launcher, setup, Path(data_dir), listener, outputs, watch)
         try:
-            return run.run()
+            outcome = run.run()
+            if outcome.findings and (full_disk := describe_full_disk(data_dir)):  # the host failed, not the program
+                raise EnvironmentFailed(full_disk)
+            return outcome
         except NodeRefused as error:
             raise UsageError(str(error)) from None
         finally:
@@ -240,6 +246,7 @@ class _Run:
         self._invocations = Invocations(self._started)
         self._violated_us: dict[str, Micros] = {}
         self._stalls: list[Stall] = []
+        self._imports: set[str] = set()
         self._ticks = 0
         self._turns = 0
         self._lines = 0
@@ -379,6 +386,7 @@ class _Run:
             text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
         self._stalls += turn.stalls
+        self._imports.update(turn.imports)
         self._log(node, turn.stderr)
         if self._watch is not None:
             self._watch(now_us, node, turn)
@@ -476,6 +484,7 @@ class _Run:
             stalls=tuple(self._stalls),
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
+            imports=tuple(sorted(self._imports)),
         )
 
     def _estimate_cost(self, *, has_hung: bool) -> int:

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.outbox import Clock
-from cluster.external.sim.disk import Disk, FileOperation
+from cluster.external.sim.disk import Disk, FileOperation, OutsideFile
 from cluster.external.sim.setup import FileChange, ProgramSetup
 from cluster.sim.rng import SeededRng
 from cluster.text.phrases import format_count
@@ -56,7 +56,7 @@ class Machine:
         self._sent_count = 0
         self._point_count = 0
         self._is_rare_step = False
-        self.disk = Disk(data_dir) if can_lose_power else None
+        self.disk = Disk(data_dir, follows_moves=setup.simulates_directories) if can_lose_power else None
         self.aim: CrashAim | None = None
         self.is_struck = False
         self.lost_changes: list[FileChange] = []
@@ -110,6 +110,12 @@ class Machine:
         self.disk.finish(operation, FileChange(self._node, self._operation_count, now_us, str(operation)))
         if self._operation_count in self._kept:
             self.disk.keep(operation)
+        if self.disk.is_outside_move(operation):
+            self.finish_operation(FileOperation("write", operation.paths))
+
+    def record_outside(self, file: OutsideFile | None) -> None:
+        if self.disk is not None and file is not None:
+            self.disk.record_outside(file)
 
     def lose_power(self, fault_key: int) -> list[FileChange]:
         """Discard unsynced data, and return the lost changes. `fault_key` varies their share between faults."""

@@ -23,6 +23,7 @@ from cluster.faults.fault_table import FaultTable
 from cluster.processes.state_dir import state_home
 from cluster.telemetry.events import Event, ProcessChanged
 from cluster.telemetry.script.schedule import executed_command
+from cluster.text.output_files import write_atomically
 
 FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
 _STDERR_TAIL_LINES = 200
@@ -112,6 +113,7 @@ class SimulatedNodes:
                 fresh=self._launcher.is_fresh,
                 data_dir=str(self._data_dir / node),
                 simulates_disk=self._setup.simulates_disk,
+                simulates_directories=self._setup.simulates_directories,
                 machine=self.machines[node] if self._can_crash else None,
                 skipped_stalls=[stall for stall in self._setup.skipped_stalls if stall.node == node],
                 now_us=self._clock.lab_us,
@@ -143,7 +145,7 @@ class SimulatedNodes:
         path = home / "sim" / f"{node}.log"
         try:
             path.parent.mkdir(mode=0o700, exist_ok=True)
-            path.write_text("\n".join([*lines, ""]), encoding="utf-8")
+            write_atomically(path, "\n".join([*lines, ""]).encode())
         except OSError as error:
             return f" (cannot write {path}: {error.strerror})"
         return f" (see {path})"
@@ -227,7 +229,7 @@ class SimulatedNodes:
         if "crash" not in verbs and "power" not in verbs:
             return {}
         if self._launcher.runtime.name == "go":
-            return {"no disk": "a simulated Go node has no disk, so it restarts without any data"}
+            return {"go": "a Go node keeps all written data, even after a power loss, so fsync was not tested"}
         if "power" not in verbs:
             return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
         paths = sorted({path for each in self.machines.values() if each.disk for path in each.disk.pinned_paths})

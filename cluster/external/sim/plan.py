@@ -173,6 +173,7 @@ def choose_timed_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         options=options,
         stalls_threads=SeededRng(seed, "threads").chance(0.5),
         simulates_disk=True,
+        simulates_directories=True,
         faults=tuple(_generate_faults(plan, SeededRng(seed, "faults"))),
         operations=tuple(_generate_operations(plan, SeededRng(seed, "operations"))),
     )

@@ -35,7 +35,7 @@ from cluster.external.lab.options import advise_on_typescript
 from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
-from cluster.external.sim.disk import FileOperation
+from cluster.external.sim.disk import FileOperation, OutsideFile
 from cluster.external.sim.file_times import stamp, stamp_changes
 from cluster.external.sim.machine import Machine
 from cluster.external.sim.runtimes import SHIMS_DIR, USE_OWN, Runtime, build_environment, describe_unsupported
@@ -68,6 +68,7 @@ class Turn(NamedTuple):
     unsimulated: tuple[str, ...] = ()
     operations: Sequence[FileOperation] = ()
     stalls: Sequence[Stall] = ()
+    imports: Sequence[str] = ()  # absolute paths
 
 
 class NodeError(FaultlineError):
@@ -99,13 +100,14 @@ class NodeHung(NodeError):
 
 
 class _Body(msgspec.Struct):
-    type: Literal["idle", "refused", "unsimulated", "stall", "file", "done"]
+    type: Literal["idle", "refused", "unsimulated", "stall", "file", "done", "outside", "import"]
     wake: int = -1
     feature: str = ""
     number: int = 0
     location: str = ""
     call: str = ""
     paths: tuple[bytes, ...] = ()
+    file: OutsideFile | None = None
 
 
 class _Envelope(msgspec.Struct):
@@ -122,6 +124,7 @@ class NodeProcess:
         fresh: Do not use a fork server. Its children share their memory addresses, which can hide nondeterminism.
         simulates_disk: Have the shim report the file operations in `data_dir`.
         machine: Follows those operations while the node waits, and can end a turn early. The caller must then `close`.
+        simulates_directories: Have the shim order directory listings, and report writes outside `data_dir`.
         now_us: The virtual time at which the process starts.
         busy_limit_s: How long one turn may compute or block. Time spent waiting for a CPU does not count.
     """
@@ -137,6 +140,7 @@ class NodeProcess:
         skipped_stalls: Sequence[Stall] = (),
         data_dir: str = "",
         simulates_disk: bool = True,
+        simulates_directories: bool = True,
         machine: Machine | None = None,
         now_us: Micros = 0,
         busy_limit_s: float = BUSY_LIMIT_S,
@@ -152,6 +156,7 @@ class NodeProcess:
         self._unsimulated: tuple[str, ...] = ()
         self._operations: list[FileOperation] = []
         self._stalls: list[Stall] = []
+        self._imports: list[str] = []
         self._machine = machine
         self._data_dir = data_dir
         self._epoch_ns = _choose_epoch_ns(seed, node)
@@ -164,6 +169,7 @@ class NodeProcess:
             "FAULTLINE_STALL_THREADS": str(int(stall_threads)),
             "FAULTLINE_DATA": data_dir,
             "FAULTLINE_DISK": disk_mode if simulates_disk and data_dir else "",
+            "FAULTLINE_DIRECTORIES": "1" if simulates_directories else "",
             "FAULTLINE_SKIPPED_STALLS": " ".join(f"{stall.at_us}:{stall.number}" for stall in skipped_stalls),
         }
         raise_open_file_limit(RECOMMENDED_OPEN_FILES)
@@ -307,6 +313,10 @@ class NodeProcess:
                 self._unsimulated += (report.feature,)
             elif report.type == "stall":
                 self._stalls.append(Stall(self._node, self._now_us, report.number, report.location))
+            elif report.type == "import":
+                self._imports += map(os.fsdecode, report.paths)
+            elif report.type == "outside" and self._machine is not None:
+                self._machine.record_outside(report.file)
             elif report.type == "file" and self._machine is None:
                 self._operations.append(_decode_operation(report))
             else:
@@ -344,7 +354,8 @@ class NodeProcess:
         unsimulated, self._unsimulated = self._unsimulated, ()
         operations, self._operations = self._operations, []
         stalls, self._stalls = self._stalls, []
-        return Turn(lines, stderr, wake, unsimulated, tuple(operations), tuple(stalls))
+        imports, self._imports = self._imports, []
+        return Turn(lines, stderr, wake, unsimulated, tuple(operations), tuple(stalls), tuple(imports))
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()

@@ -8,10 +8,13 @@ Invariants:
 from __future__ import annotations
 
 import hashlib
+import os
 import shlex
 import zlib
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -20,6 +23,7 @@ from cluster.causes.own.diagnosis import Diagnosis
 from cluster.core.errors import UsageError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.driver import Finding, ProgramOutcome
+from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, check_plan
 from cluster.external.sim.runtimes import Runtime
 from cluster.external.sim.setup import ProgramSetup, check_setup
@@ -44,18 +48,26 @@ class ProgramIdentity(msgspec.Struct, frozen=True):
     runtime: str
     runtime_version: str
     shim_version: int
+    arguments_hash: str = ""
+
+
+class Program(NamedTuple):
+    launcher: Launcher
+    identity: ProgramIdentity
 
 
 class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of a repro file.
 
     Attributes:
+        imports: The result of `hash_imports`, or None in an older format.
         plan, seeds: The options, and the first and last seed, of the sweep that found the failure.
         recording: The frames of the run's recording, compressed.
     """
 
     format: str = _FORMAT
     program: ProgramIdentity
+    imports: dict[str, str] | None = None
     finding: Finding
     diagnosis: Diagnosis | None = None
     trace_hash: str
@@ -67,33 +79,62 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
 
 def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
     content = Path(runtime.program).read_bytes() if runtime.program else b""
-    digest = hashlib.blake2b(content, digest_size=16).hexdigest()
     command = shlex.join(argv).encode(errors="replace").decode()
-    return ProgramIdentity(command, digest, runtime.name, runtime.version, runtime.shim_version)
-
-
-def explain_difference(repro: ProgramRepro, program: ProgramIdentity, outcome: ProgramOutcome) -> str:
-    """Return why `outcome`, a replay with `program`, differs from the stored run. Return "" if it does not."""
-    stored = repro.program
-    if outcome.trace_hash == repro.trace_hash:
-        return ""
-    changes = []
-    if program.hash != stored.hash:
-        changes.append("the program has changed")
-    if (program.runtime, program.runtime_version) != (stored.runtime, stored.runtime_version):
-        changes.append(
-            f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {program.runtime_version}"
-        )
-    if program.shim_version != stored.shim_version:
-        changes.append("the simulator has changed")
-    return (
-        ", and ".join(changes) or "the program's arguments, a file that it imports, or the repro's setup have changed"
+    # Neither another path to the same file nor an interpreter's option makes it another program.
+    words = [os.path.basename(word) for word in runtime.command]
+    main = os.path.basename(runtime.program)
+    arguments = os.fsencode(shlex.join(words[words.index(main) + 1 if main and main in words else 1 :]))
+    return ProgramIdentity(
+        command, _hash(content), runtime.name, runtime.version, runtime.shim_version, _hash(arguments)
     )
 
 
-def may_hide_failure(repro: ProgramRepro, program: ProgramIdentity) -> bool:
-    """Return whether the simulator has changed and the program has not, so that a pass is no sign of a fix."""
-    return program.shim_version != repro.program.shim_version and program.hash == repro.program.hash
+def _hash(content: bytes) -> str:
+    return hashlib.blake2b(content, digest_size=16).hexdigest()
+
+
+def hash_imports(runtime: Runtime, outcome: ProgramOutcome) -> dict[str, str]:
+    """Return the hash of each file that a run imported, by its path from the main file's directory."""
+    folder = os.path.dirname(os.path.realpath(runtime.program)) if runtime.program else runtime.cwd
+    hashes = {}
+    for path in outcome.imports:
+        name = os.path.relpath(os.path.realpath(path), folder).encode(errors="replace").decode()
+        with suppress(OSError):  # generated code can have any file name
+            hashes[name] = _hash(Path(path).read_bytes())
+    return hashes
+
+
+def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:
+    """Return how the program of a replay differs from the stored one, or "" if no change is known."""
+    stored, current = repro.program, program.identity
+    # A Go program's hash is that of its build, which another compiler changes too.
+    is_rebuilt = current.runtime == stored.runtime == "go" and current.runtime_version != stored.runtime_version
+    if current.hash != stored.hash and not is_rebuilt:
+        return "the program has changed"
+    if stored.arguments_hash not in ("", current.arguments_hash):
+        return "the program's arguments have changed"
+    for name, digest in hash_imports(program.launcher.runtime, outcome).items():
+        if repro.imports and repro.imports.get(name, digest) != digest:
+            return f"the imported file {name} has changed"
+    return ""
+
+
+def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:
+    """Return why `outcome`, a replay with `program`, differs from the stored run. Return "" if it does not."""
+    stored, current = repro.program, program.identity
+    if outcome.trace_hash == repro.trace_hash:
+        return ""
+    changes = []
+    if change := find_program_change(repro, program, outcome):
+        changes.append(change)
+    if (current.runtime, current.runtime_version) != (stored.runtime, stored.runtime_version):
+        changes.append(
+            f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {current.runtime_version}"
+        )
+    if current.shim_version != stored.shim_version:
+        changes.append("the simulator has changed")
+    unrecorded = "the program's arguments, a file that it imports, " if repro.imports is None else ""
+    return ", and ".join(changes) or f"{unrecorded}the environment or the repro's setup has changed"
 
 
 def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:

@@ -15,7 +15,6 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
-from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -40,10 +39,11 @@ from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, choose_setup
 from cluster.external.sim.process import Turn, stop_fork_servers
 from cluster.external.sim.repro import (
-    ProgramIdentity,
+    Program,
     ProgramRepro,
     encode_program_repro,
     encode_recording,
+    hash_imports,
     identify_program,
 )
 from cluster.external.sim.runtimes import resolve_runtime
@@ -61,11 +61,6 @@ from cluster.text.phrases import format_count
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
 _SURGE_MESSAGES_PER_NODE_S = 500
-
-
-class Program(NamedTuple):
-    launcher: Launcher
-    identity: ProgramIdentity
 
 
 @contextmanager
@@ -319,6 +314,7 @@ def _build_repro(
             group.diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
     return ProgramRepro(
         program=program.identity,
+        imports=hash_imports(launcher.runtime, group.smallest),
         finding=group.finding,
         diagnosis=group.diagnosis,
         trace_hash=group.smallest.trace_hash,

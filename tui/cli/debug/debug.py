@@ -403,7 +403,7 @@ def _open_program_repro(
     if argv:
         program = ctx.with_resource(open_program(argv))
         debugger = ProgramDebugger(program, repro, _write_output_file)
-        if difference := explain_difference(repro, program.identity, debugger.run.outcome):
+        if difference := explain_difference(repro, program, debugger.run.outcome):
             warning = f"{path}: this run differs from the stored one, because {difference}"
     elif rerun:
         raise UsageError(f"--rerun needs the program: faultline debug {quote_path(path)} PROGRAM")

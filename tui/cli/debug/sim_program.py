@@ -24,9 +24,15 @@ from cluster.external.sim.determinism import find_divergence
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import SweepPlan, build_plan
 from cluster.external.sim.report import build_program_report, derive_sweep_verdict
-from cluster.external.sim.repro import ProgramRepro, decode_program_repro, explain_difference, may_hide_failure
+from cluster.external.sim.repro import (
+    Program,
+    ProgramRepro,
+    decode_program_repro,
+    explain_difference,
+    find_program_change,
+)
 from cluster.external.sim.setup import parse_commands
-from cluster.external.sim.sweep import Program, ProgramTotals, open_program, sweep_program
+from cluster.external.sim.sweep import ProgramTotals, open_program, sweep_program
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.text.input_files import read_input, read_script
@@ -172,7 +178,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         )  # shrinking left few operations
     totals = ProgramTotals(trace_hash=outcome.trace_hash, divergence=find_divergence(program.launcher, outcome))
     totals.add(outcome)
-    difference = explain_difference(repro, program.identity, outcome)
+    difference = explain_difference(repro, program, outcome)
     if not difference and (group := totals.groups.get(repro.finding.kind)):
         group.diagnosis = repro.diagnosis
     is_reproduced = outcome.find(repro.finding.kind) is not None
@@ -187,7 +193,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     report = build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
     if totals.hang:
         return report | {"exit_code": int(ENVIRONMENT), "reason": totals.hang}
-    if not is_reproduced and totals.divergence is None and may_hide_failure(repro, program.identity):
+    if not is_reproduced and totals.divergence is None and not find_program_change(repro, program, outcome):
         return _search(ctx, program, repro, engine, report)
     if not replay["swept"]:
         return report
@@ -199,15 +205,15 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
 def _search(
     ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine, replayed: dict[str, Any]
 ) -> dict[str, Any]:
-    """Sweep for a failure that the replay missed after the simulator changed. The result is never a pass."""
+    """Sweep for a failure that the replay missed although the program is the same. The result is never a pass."""
     first, last = repro.seeds
     seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else (first, max(last, first + _SEARCH_SEEDS_MIN - 1))
-    print_error(f"the simulator has changed; searching seeds {seeds[0]}..{seeds[1]} for the stored failure", GOOD)
+    print_error(f"found no change to the program; searching seeds {seeds[0]}..{seeds[1]} for the stored failure", GOOD)
     report = _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replayed["replay"] | {"swept": True}}
     if report["exit_code"] in (GOOD, UNKNOWN) and replayed["violations"]:
         return replayed
     if report["exit_code"] != GOOD:
         return report
     searched = format_count(report["seeds"], "seed")
-    reason = f"the simulator has changed, and {searched} missed the stored failure; search more with --seeds"
+    reason = f"found no change to the program, but {searched} missed the stored failure; search more with --seeds"
     return report | {"verdict": "unknown", "exit_code": int(UNKNOWN), "reason": reason}

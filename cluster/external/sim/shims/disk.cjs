@@ -4,16 +4,19 @@
 // An asynchronous call passes it a request object, or a symbol that asks for a promise.
 'use strict';
 
+const { createHook } = require('async_hooks');
 const { createHash } = require('crypto');
 const fs = require('fs');
 const path = require('path');
 const simulator = require('./simulator.cjs');
 
-const { FAULTLINE_DATA, FAULTLINE_DISK, FAULTLINE_SEED } = process.env;
-const { O_CREAT, O_DSYNC, O_SYNC, O_TRUNC } = fs.constants;
+const { FAULTLINE_DATA, FAULTLINE_DIRECTORIES, FAULTLINE_DISK, FAULTLINE_SEED } = process.env;
+const { O_CREAT, O_DSYNC, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = fs.constants;
 const { closeSync, existsSync, fstatSync, lstatSync, openSync, readdirSync, realpathSync, writeSync } = fs;
 const DELAY_MAX_US = 200;
 const SYNC_DELAY_MAX_US = 2000;
+const LISTING_BATCH = 65_536; // entries
+const SOURCE_FILE = /\.[cm]?[jt]sx?$/;
 // Function of the binding -> the reported call, and the positions of the arguments that identify a changed file
 const CHANGES = {
   open: ['open', 0],
@@ -94,14 +97,42 @@ function classifyOpen(file, flags) {
   return flags & O_CREAT ? 'create' : null;
 }
 
+// Returns whether a call outside the data directory writes or syncs a file, which the node may move in later.
+function isFollowedOutside(call, [file, flags]) {
+  if (!FAULTLINE_DIRECTORIES) return false;
+  if (call === 'open') return Boolean(flags & (O_WRONLY | O_RDWR));
+  return (call === 'write' || call === 'fsync') && file > 2 && statRegularFile(file) !== undefined;
+}
+
+function statRegularFile(fd) {
+  try {
+    const stats = fstatSync(fd, { bigint: true });
+    return stats.isFile() ? stats : undefined;
+  } catch {
+    return undefined; // the operation itself reports it
+  }
+}
+
+function announceOutside(call, fd) {
+  const before = FAULTLINE_DISK === 'wait' && (call === 'write' || call === 'fsync') && statRegularFile(fd);
+  if (!before) return () => {};
+  const oldSize = call === 'fsync' || opened.get(fd)?.isSynced ? null : Number(before.size);
+  return () => {
+    const size = Number((statRegularFile(fd) ?? before).size);
+    simulator.report({ type: 'outside', file: [`${before.dev}:${before.ino}`, oldSize, size] });
+  };
+}
+
 // Like `announce`, but the returned function takes the operation's result, and keeps track of descriptors.
 function begin(call, places, [file, flags]) {
-  const end = announce(call === 'open' ? classifyOpen(file, flags) : call, places);
+  const reported = call === 'open' ? classifyOpen(file, flags) : call;
+  const end = FAULTLINE_DIRECTORIES && places.length === 0 ? announceOutside(call, file) : announce(reported, places);
   return (result) => {
     end();
     if (call === 'write' && opened.get(file)?.isSynced) announce('fsync', places)();
     if (call === 'open' && result !== undefined) {
-      const entry = { file: places[0] && path.join(root, places[0]), isSynced: flags & (O_SYNC | O_DSYNC) };
+      const absolute = places[0] ? path.join(root, places[0]) : path.resolve(String(file));
+      const entry = { file: absolute, isSynced: flags & (O_SYNC | O_DSYNC) };
       opened.set(result.fd ?? result, entry);
     }
   };
@@ -123,7 +154,7 @@ function observe(name, [call, ...positions], schedule) {
     const request = args.find(isRequest);
     const listPlaces = () => positions.map((position) => locate(args[position])).filter(Boolean);
     const places = call || request ? listPlaces() : [];
-    if (places.length === 0) return original.apply(binding, args);
+    if (places.length === 0 && !isFollowedOutside(call, args)) return original.apply(binding, args);
     const perform = (actual) => (call === 'fsync' ? undefined : original.apply(binding, actual)); // it only wastes time
     let result;
     if (!request) {
@@ -158,7 +189,9 @@ function observe(name, [call, ...positions], schedule) {
 function splitWriteFile() {
   const { writeFileUtf8 } = binding;
   binding.writeFileUtf8 = (file, text, flags, mode) => {
-    if (!locate(file)) return writeFileUtf8.call(binding, file, text, flags, mode);
+    if (!locate(file) && !isFollowedOutside(typeof file === 'number' ? 'write' : 'open', [file, flags])) {
+      return writeFileUtf8.call(binding, file, text, flags, mode);
+    }
     const fd = typeof file === 'number' ? file : openSync(file, flags, mode);
     try {
       return void writeSync(fd, text);
@@ -168,17 +201,50 @@ function splitWriteFile() {
   };
 }
 
+// `readdir` sorts its result, but `opendir` would show the order of the real file system.
+function orderListings() {
+  let prototype; // of the native directory handle, which only a hook can reach
+  const hook = createHook({ init: (_id, _type, _trigger, handle) => (prototype ??= Object.getPrototypeOf(handle)) });
+  hook.enable();
+  fs.opendirSync(root).closeSync();
+  hook.disable();
+  const order = (namesAndTypes) => {
+    const entries = namesAndTypes?.flatMap((name, index) => (index % 2 ? [] : [[name, namesAndTypes[index + 1]]]));
+    return namesAndTypes && simulator.orderListing(entries, ([name]) => name).flat();
+  };
+  const { read } = prototype;
+  prototype.read = function (encoding, _batch, ...rest) {
+    const [request] = rest;
+    const complete = request?.oncomplete;
+    if (request) request.oncomplete = (error, result) => complete(error, order(result));
+    return order(read.call(this, encoding, LISTING_BATCH, ...rest));
+  };
+}
+
+// Node.js has no list of the loaded ES modules, but both of its loaders read files through these functions.
+function reportImports() {
+  for (const name of ['open', 'openFileHandle', 'readFileUtf8'].filter((each) => each in binding)) {
+    const original = binding[name];
+    binding[name] = (file, ...args) => {
+      if (SOURCE_FILE.test(file)) simulator.reportImport(path.resolve(String(file)));
+      return original.call(binding, file, ...args);
+    };
+  }
+}
+
 // `schedule(callback, delayUs)` starts a virtual timer.
 function installDisk(schedule) {
-  if (!FAULTLINE_DISK) return;
   const { emitWarning } = process;
   process.emitWarning = () => {}; // `process.binding` is deprecated
   binding = process.binding('fs');
   process.emitWarning = emitWarning;
+  reportImports();
+  if (!FAULTLINE_DISK) return;
   root = realpathSync.native(FAULTLINE_DATA);
   for (const [name, change] of Object.entries(CHANGES)) observe(name, change, schedule);
   for (const name of READS) observe(name, [null, 0], schedule);
   splitWriteFile();
+  if (FAULTLINE_DIRECTORIES) orderListings();
 }
 
 module.exports = { findFile, installDisk };

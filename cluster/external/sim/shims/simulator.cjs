@@ -17,6 +17,7 @@ const keystream = createKeystream('');
 let timed = { window: -1, keystream };
 const chunk = Buffer.alloc(64 * 1024);
 let received = Buffer.alloc(0);
+let startupImports = [];
 let busyCalls = 0;
 let busySleepUs = BUSY_SLEEP_MIN_US;
 
@@ -55,7 +56,18 @@ function report(body) {
   write(1, `${JSON.stringify({ dest: 'clock', body })}\n`);
 }
 
+// Reports a file of the program, but not before the first wait: a wrapper's helper script must keep its output clean.
+function reportImport(file) {
+  if (startupImports) startupImports.push(file);
+  else if (!file.startsWith(__dirname)) report({ type: 'import', paths: [Buffer.from(file).toString('base64')] });
+}
+
 function awaitTick(wakeUs) {
+  if (startupImports) {
+    const files = new Set([...startupImports, ...Object.keys(require.cache)]); // the cache adds JSON and native modules
+    startupImports = null;
+    files.forEach(reportImport);
+  }
   report({ type: 'idle', wake: wakeUs === Infinity ? -1 : wakeUs });
   const tick = JSON.parse(readLine()).body;
   state.tickUs = tick.now;
@@ -107,6 +119,13 @@ function randomBytes(count) {
   return keystream.update(Buffer.alloc(count));
 }
 
+// Sorts directory entries by a salted hash of their names, as ext4 does. The salt does not change at a restart.
+function orderListing(entries, getName) {
+  const hash = (entry) => createHash('sha256').update(`${EPOCH_NS} `).update(getName(entry)).digest();
+  const hashes = new Map(entries.map((entry) => [entry, hash(entry)]));
+  return entries.sort((one, other) => hashes.get(one).compare(hashes.get(other)));
+}
+
 // Reports that the program uses a feature that cannot be simulated, and exits.
 function refuse(feature) {
   report({ type: 'refused', feature });
@@ -119,11 +138,13 @@ module.exports = {
   write,
   readLine,
   report,
+  reportImport,
   wait,
   countBusyCalls,
   readClockUs,
   takeInput,
   randomBytes,
   timedRandomBytes,
+  orderListing,
   refuse,
 };

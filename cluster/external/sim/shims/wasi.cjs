@@ -15,6 +15,7 @@ const FLAG_NONBLOCK = 4;
 const ROOT_FD = 3; // Go opens every file relative to this directory
 const SUBSCRIPTION_BYTES = 48;
 const EVENT_BYTES = 32;
+const DIRENT_BYTES = 24; // followed by the name
 const MONOTONIC_START_NS = 1_000_000_000n; // Go treats a monotonic time of zero as a failure
 const YIELD_COST = 20; // in busy calls
 
@@ -70,6 +71,33 @@ function callFileHost(name, args) {
     fileHost.initialize({ exports: { memory } });
   }
   return fileHost.wasiImport[name](...args);
+}
+
+const listings = new Map(); // descriptor -> its directory entries, each of which starts with the cookie of the next
+
+// Implements `fd_readdir` in the order that the seed decides. A cookie is an index into the listing.
+function readDirectory(fd, address, length, cookie, usedAddress) {
+  if (cookie === 0n) {
+    const entries = [];
+    do {
+      const next = entries.at(-1)?.readBigUInt64LE() ?? 0n;
+      const error = callFileHost('fd_readdir', [fd, address, length, next, usedAddress]);
+      if (error) return error;
+      entries.push(...splitEntries(Buffer.from(bytesAt(address, readU32(usedAddress)))));
+    } while (readU32(usedAddress) === length);
+    listings.set(fd, simulator.orderListing(entries, (entry) => entry.subarray(DIRENT_BYTES)));
+    listings.get(fd).forEach((entry, index) => entry.writeBigUInt64LE(BigInt(index + 1)));
+  }
+  writeU32(usedAddress, Buffer.concat(listings.get(fd).slice(Number(cookie))).copy(bytesAt(address, length)));
+  return ERRNO.success;
+}
+
+function* splitEntries(bytes) {
+  while (bytes.length >= DIRENT_BYTES) {
+    const size = DIRENT_BYTES + bytes.readUInt32LE(16);
+    if (size <= bytes.length) yield bytes.subarray(0, size);
+    bytes = bytes.subarray(size);
+  }
 }
 
 // Go takes its working directory from PWD.
@@ -144,6 +172,7 @@ for (const { name } of WebAssembly.Module.imports(program)) {
     calls[name] = call;
   }
 }
+if (process.env.FAULTLINE_DIRECTORIES) calls.fd_readdir = readDirectory;
 const instance = new WebAssembly.Instance(program, { wasi_snapshot_preview1: calls });
 memory = instance.exports.memory;
 instance.exports._start();

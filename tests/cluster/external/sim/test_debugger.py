@@ -13,9 +13,8 @@ from cluster.external.sim.driver import Finding
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.process import stop_fork_servers
-from cluster.external.sim.repro import ProgramRepro, identify_program
+from cluster.external.sim.repro import Program, ProgramRepro, identify_program
 from cluster.external.sim.runtimes import resolve_runtime
-from cluster.external.sim.sweep import Program
 from cluster.telemetry.specs import UserNodeOptions
 from tests.e2e.cli_process import faultline
 

@@ -26,10 +26,12 @@ ACTIONS = {
     "link": os.link,
     "remove": os.remove,
     "mkdir": os.mkdir,
+    "rmdir": os.rmdir,
     "fsync": lambda path: None,
 }
 OLD = "create a; write a 0 old; fsync a; fsync .; "
 NEW = OLD + "create t; fsync .; write t 0 new; "
+NESTED = "mkdir d; mkdir d/e; create d/e/a; fsync d/e; fsync d; fsync .; "
 X, Y = "x" * 512, "y" * 512
 # A step that starts with ! is not reported, and one that starts with + is kept.
 CASES = {
@@ -47,6 +49,12 @@ CASES = {
     "unsynced rename": (NEW + "fsync t; rename t a", {"a=old t=new", "a=new"}),
     "safe rename": (NEW + "fsync t; rename t a; fsync .", {"a=new"}),
     "rename between directories": ("mkdir d; fsync .; create a; rename a d/b; fsync d", {"d/b="}),
+    "move out of removed directories": (NESTED + "rename d/e/a a; rmdir d/e; rmdir d", {"d/e/a=", "a="}),
+    "move before a synced removal": (NESTED + "rename d/e/a a; rmdir d/e; fsync d", {"a="}),
+    "move out of a replaced directory": (NESTED + "rename d/e/a a; mkdir f; rename f d/e", {"d/e/a=", "a="}),
+    "move into a new directory": (OLD + "mkdir d; rename a d/a", {"a=old", "d/a=old"}),
+    "synced move into a new directory": (OLD + "mkdir d; rename a d/a; fsync d", {"d/a=old"}),
+    "new file moved into a new directory": ("create a; mkdir d; rename a d/a; fsync d", {"", "d/a="}),
     "chain of renames": (OLD + "rename a b; rename b c", {"a=old", "b=old", "c=old"}),
     "removal before its replacement": (OLD + "create b; remove a", {"", "a=old", "b=", "a=old b="}),
     "hard link": (OLD + "link a b; fsync .; write a 0 new; fsync b", {"a=new b=new"}),

@@ -30,7 +30,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
 
 # Each program leaves "x" in files that it syncs (s…), does not sync (u…), or writes in a way that pins them (p…).
 PYTHON_WRITERS = """
-import asyncio, fcntl, io, logging, mmap, os, pathlib, shutil, tempfile
+import asyncio, fcntl, io, logging, mmap, os, pathlib, posix, shutil, tempfile
 os.chdir(os.environ["FAULTLINE_DATA"])
 folder = os.open(".", os.O_RDONLY)
 def create(name, flags=0): return os.open(name, os.O_RDWR | os.O_CREAT | flags, dir_fd=folder)
@@ -48,6 +48,16 @@ def after_link(name):
         os.link("new", name)
         os.remove("new")
         file.write("x")
+def move_in(name, finish=lambda file: None, flags=0, move=os.rename):
+    with open(create(f"../{name}", flags), "wb", 0) as file:
+        file.write(b"x")
+        finish(file)
+    move(f"../{name}", name)
+def in_moved_folder(name):
+    os.mkdir("../d")
+    pathlib.Path("../d/a").write_text("x")
+    shutil.move("../d", "d")
+    os.renames("d/a", name)
 writers = [
     lambda name: open(name, "a").write("x"),
     lambda name: open(name.encode(), "wb", 0).write(b"x"),
@@ -58,7 +68,7 @@ writers = [
     lambda name: asyncio.run(asyncio.to_thread(pathlib.Path(name).absolute().write_text, "x")),
     lambda name: logging.FileHandler(name).emit(logging.makeLogRecord({"msg": "x"})),
     lambda name: shutil.copy2("s0", name),
-    by_temporary, after_rename, after_link,
+    by_temporary, after_rename, after_link, move_in, in_moved_folder,
 ]
 shutil._HAS_FCOPYFILE = False  # native code on macOS
 open("s-all", "w").write("x")
@@ -68,6 +78,12 @@ for number, write in enumerate(writers):
     write(f"u{number}")
     (os.fsync if number % 2 else getattr(os, "fdatasync", os.fsync))(open(f"s{number}"))
 os.write(create("s-flag", os.O_DSYNC), b"x")
+move_in("s-moved", os.fsync)
+move_in("s-moved-flag", flags=os.O_DSYNC)
+move_in("s-moved-prefix", lambda file: (os.fsync(file), file.write(b"y")))
+move_in("s-linked", move=os.link)
+os.fsync(open("../s-linked"))
+move_in("p-moved", lambda file: posix.write(file.fileno(), b" "))
 os.ftruncate(mapped := create("p-mapped"), 1)
 mmap.mmap(mapped, 1).write(b"x")
 os.symlink("s0", "s-link")
@@ -93,6 +109,12 @@ const writers = [
   (name) => fsp.appendFile(name, 'xy').then(() => fsp.truncate(name, 1)),
   (name) => new Promise((resolve) => fs.createWriteStream(name).end('x', resolve)),
   (name) => withHandle('new', (handle) => fsp.rename('new', name).then(() => handle.write('x'))),
+  (name) => fsp.writeFile('../new', 'x').then(() => fsp.rename('../new', name)),
+  (name) => withHandle('../new', (handle) => fsp.rename('../new', name).then(() => handle.write('x'))),
+  (name) => {
+    fs.writeFileSync('../new', 'x');
+    fs.renameSync('../new', name);
+  },
   (name) => fsp.copyFile('s0', name),
   async (name) => {
     await promisify(fs.mkdir)('d/e', { recursive: true });
@@ -114,10 +136,47 @@ for (const [number, write] of writers.entries()) {
 }
 fs.writeFileSync('s-flag', 'x', { flag: 'as' });
 await fsp.writeFile('s-flush', 'x', { flush: true });
+for (const [number, options] of [{ flag: 'as' }, { flush: true }].entries()) {
+  await fsp.writeFile('../new', 'x', options);
+  fs.appendFileSync('../new', 'y');
+  fs.renameSync('../new', `s-moved${number}`);
+}
 syncs[0]('.');
 console.log(...(await promisify(fs.readdir)('.', { withFileTypes: true })).map((entry) => entry.name));
 process.stdin.resume();
 """
+# Each program prints the names in its data directory, once for each way to list them.
+LISTERS = {
+    "py": """
+        import glob, os, pathlib
+        os.chdir(os.environ["FAULTLINE_DATA"])
+        for names in (
+            os.listdir(), map(bytes.decode, os.listdir(b".")), os.listdir(os.open(".", 0)), glob.glob("*"),
+            next(os.walk("."))[2], next(os.fwalk())[2], pathlib.Path().iterdir(), pathlib.Path().glob("*"),
+        ): print(*names, flush=True)
+        input()
+    """,
+    "mjs": """
+        import fs from 'node:fs';
+        const folder = process.env.FAULTLINE_DATA;
+        const names = [];
+        for await (const entry of await fs.promises.opendir(folder)) names.push(entry.isFile() && entry.name);
+        console.log(...names);
+        const directory = fs.opendirSync(folder, { recursive: true });
+        console.log(...names.map(() => directory.readSync().name));
+        process.stdin.resume();
+    """,
+    "go": """
+        package main
+        import ("fmt"; "os"; "strings")
+        func main() {
+            folder, _ := os.Open(os.Getenv("FAULTLINE_DATA"))
+            names, _ := folder.Readdirnames(0)
+            fmt.Println(strings.Join(names, " "))
+            fmt.Scanln()
+        }
+    """,
+}
 
 
 def make_setup(seed=0, **options):
@@ -145,6 +204,26 @@ def test_exactly_the_synced_data_survives_with_every_api(interpreter, tmp_path):
     assert at_ms > 0
     assert pinned == {name for name in files if name.startswith("p")}
     assert files == {name: "" if name.startswith("u") else "x" for name in names.split()}
+
+
+@pytest.mark.parametrize(
+    ("program", "suffix"),
+    [("python3.11", "py"), ("python3.14", "py"), ("node20", "mjs"), ("node24", "mjs"), ("go", "go")],
+)
+def test_seed_decides_the_order_of_every_listing(program, suffix, tmp_path):
+    interpreter = require(program)
+    (path := tmp_path / f"node.{suffix}").write_text(textwrap.dedent(LISTERS[suffix]))
+    runtime = resolve_runtime([str(path)] if program == "go" else [interpreter, str(path)])
+    names = [f"{number:040}" for number in range(300)]  # more than any runtime reads at once
+    (data_dir := tmp_path / "data").mkdir()
+    for name in names:
+        (data_dir / name).touch()
+    (first,), (restarted,), (other,) = (
+        {line for _, line in run(runtime, data_dir=str(data_dir), seed=seed, now_us=now_us)}
+        for seed, now_us in ((0, 0), (0, SECOND), (1, 0))
+    )
+    assert first == restarted != other
+    assert sorted(first.split()) == names
 
 
 def test_sync_through_ctypes_pins_all_files(tmp_path):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.external.sim.process import NodeExited, NodeHung
+from cluster.external.sim.process import NodeExited, NodeHung, NodeProcess
 from cluster.external.sim.runtimes import resolve_runtime
 from tests.cluster.external.sim.programs import run, write_program
-from tests.programs import needs
+from tests.programs import needs, require
 
 pytestmark = needs("node")
 
@@ -34,6 +34,23 @@ def test_timers_take_virtual_time(tmp_path):
         (6_000, "AbortError"),
         (6_000, "2023-11-14T22:13:26.000Z 6000"),
     ]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("interpreter", ["node20", "node24"])
+def test_imported_files_are_reported(interpreter, tmp_path):
+    files = {
+        "node.mjs": "import './a.mjs'; process.stdin.on('data', () => import('./late.mjs'));",
+        "a.mjs": "import './b.cjs';",
+        "b.cjs": "require('./c.json');",
+        "c.json": "1",
+        "late.mjs": "",
+    }
+    for name, source in files.items():
+        (tmp_path / name).write_text(source)
+    with NodeProcess(resolve_runtime([require(interpreter), str(tmp_path / "node.mjs")]), "n0", 0) as process:
+        imports = {*process.start().imports, *process.tick(1, [b""]).imports}
+    assert imports == {str(tmp_path / name) for name in files}
 
 
 def test_uncaught_error_is_the_reason_for_the_exit(tmp_path):

@@ -96,7 +96,7 @@ def test_repro_that_a_changed_simulator_misses_is_searched_for_and_never_passes(
     (failure,) = json.loads(sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--json")[1])["violations"]
     path = Path(failure["repro"])
     document = json.loads(path.read_text(encoding="utf-8"))
-    document["program"] |= {"shim_version": 1, "runtime_version": "3.9.0"}
+    document["program"] |= {"shim_version": 1, "runtime_version": "3.9.0", "arguments_hash": ""}
     document["setup"]["faults"] = []
     path.write_text(json.dumps(document), encoding="utf-8")
 
@@ -107,6 +107,25 @@ def test_repro_that_a_changed_simulator_misses_is_searched_for_and_never_passes(
     assert (code, "gone" in out) == (3, False)
     assert "and the simulator has changed" in out
     assert failure["evidence"] in out
+
+
+@pytest.mark.exhaustive
+def test_missed_repro_passes_only_after_a_change_to_the_program_or_its_imports(sim, monkeypatch):
+    Path("node.py").write_text(f"import defect, runpy; runpy.run_path({NODE[1]!r}, run_name='__main__')")
+    Path("defect.py").write_text("import os, sys; sys.argv += ['no retry'] * os.path.exists('broken')")
+    Path("broken").touch()
+    monkeypatch.setattr(shrink, "RUNS_MAX", 1)
+    monkeypatch.setattr(experiments, "COST_MAX", 1)
+    (failure,) = json.loads(sim(PYTHON, "node.py", *SMALL, "--seeds", "0..0", "--json")[1])["violations"]
+    replay = ("--repro", failure["repro"], "--seeds", "0..0", "--", PYTHON, "-u", os.path.abspath("node.py"))
+
+    Path("broken").unlink()
+    code, out, _ = sim(*replay)
+    assert (code, "gone" in out) == (3, False)
+
+    Path("defect.py").write_text("")
+    code, out, _ = sim(*replay)
+    assert (code, "the imported file defect.py has changed" in out) == (0, True)
 
 
 @pytest.mark.exhaustive

@@ -5,9 +5,11 @@ from __future__ import annotations
 import fcntl
 import importlib
 import io
+import json
 import mmap
 import os
 import random
+import stat
 import sys
 from base64 import b64encode
 from collections.abc import Callable
@@ -51,6 +53,7 @@ _import_locks = importlib.import_module("importlib._bootstrap")._module_locks
 class _State:
     root = ""  # the data directory with a final slash, once the operations are reported
     waits = False  # whether the simulator responds to each report
+    follows_outside = False  # whether files elsewhere are observed too, because the node may move them in
     is_reporting = False
 
 
@@ -120,10 +123,30 @@ def _delay_background_thread(file: Any, dir_fd: int | None = None) -> None:
         SCHEDULER.wait(random.Random(f"{SCHEDULER.epoch_ns} {SCHEDULER.now_us} {ident}").uniform(*_THREAD_DELAY_S))
 
 
+def _measure_outside(fd: int) -> int | None:
+    """Return the size of a file outside the data directory, or None if its changes are not reported."""
+    if not (_State.follows_outside and _State.waits):
+        return None
+    status = real_fstat(fd)
+    return status.st_size if stat.S_ISREG(status.st_mode) else None
+
+
+def _report_outside(fd: int, old_size: int | None) -> None:
+    status = real_fstat(fd)
+    file = (f"{status.st_dev}:{status.st_ino}", old_size, status.st_size)
+    SCHEDULER.report(json.dumps({"type": "outside", "file": file}).encode())
+
+
 def _observe_write(fd: int, write: Callable[[], Any], is_synced: bool = False) -> Any:
     path = locate(fd)
+    outside_size = None if path else _measure_outside(fd)
+    if not path and outside_size is None:
+        return write()
     result = observe("write", [path], write)
-    if path and (is_synced or fcntl.fcntl(fd, fcntl.F_GETFL) & (os.O_SYNC | os.O_DSYNC)):
+    is_synced |= bool(fcntl.fcntl(fd, fcntl.F_GETFL) & (os.O_SYNC | os.O_DSYNC))
+    if not path:
+        _report_outside(fd, None if is_synced else outside_size)
+    elif is_synced:
         observe("fsync", [path])
     return result
 
@@ -157,7 +180,11 @@ class ObservedFile(FileIO):
 
 def may_change_data(file: Any, mode: str, opener: Any) -> bool:
     """Return whether `open` needs an `ObservedFile` for these arguments."""
-    return bool(_State.root and set(mode) & set("wax+") and (opener or locate(file)))
+    if not (_State.root and set(mode) & set("wax+")):
+        return False
+    if opener or locate(file):
+        return True
+    return _State.follows_outside and (os.path.isfile(file) or not os.path.exists(file))
 
 
 def add_buffer(raw: FileIO, buffering: int) -> Any:
@@ -188,6 +215,8 @@ def _sync(file: Any) -> bool:
     _delay_background_thread(fd)
     path = locate(fd)
     observe("fsync", [path])
+    if not path and _measure_outside(fd) is not None:
+        _report_outside(fd, None)
     return bool(path)
 
 
@@ -207,6 +236,7 @@ def install() -> None:
     """Start reporting. Call this after the fork, because the settings differ between runs."""
     _State.root = _resolve(os.environ["FAULTLINE_DATA"] + "/.", None) + "/"
     _State.waits = os.environ["FAULTLINE_DISK"] == "wait"
+    _State.follows_outside = bool(os.environ["FAULTLINE_DIRECTORIES"])
     wrap(os, tuple(_FUNCTIONS), _with_report)
     wrap(os, ("fsync", "fdatasync"), lambda sync: lambda fd: None if _sync(fd) else sync(fd))
     wrap(fcntl, ("fcntl",), _with_full_sync)

@@ -81,6 +81,7 @@ class Scheduler:
         self._seed = 0
         self._rng = random.Random(0)
         self._has_ticked = False
+        self._startup_reports: list[bytes] = []
         self.is_switching = False
         self._ready: deque[Task] = deque()
         self._timers: list[tuple[int, int, Task, int]] = []  # a heap of (deadline, number, task, task.wakeups)
@@ -185,6 +186,13 @@ class Scheduler:
     def report_feature(self, kind: str, feature: str) -> None:
         self.report(json.dumps({"type": kind, "feature": feature}).encode())
 
+    def report_once_started(self, body: bytes) -> None:
+        """Hold a report until the first wait. A wrapper can run helper scripts, whose output must stay their own."""
+        if self._has_ticked:
+            self.report(body)
+        else:
+            self._startup_reports.append(body)
+
     def _suspend(self, timeout_s: float | None) -> bool:
         task = self.current
         if timeout_s is not None and timeout_s != math.inf:
@@ -242,6 +250,8 @@ class Scheduler:
     def _await_tick(self) -> None:
         if not self._has_ticked:
             self._has_ticked = True
+            for body in self._startup_reports:
+                self.report(body)
             gc.freeze()  # resets the collector's counters, which depend on whether the imports were cached
         wake_us = self._timers[0][0] if self._timers else -1
         if self.alarm_us is not None and not 0 <= wake_us <= self.alarm_us:

@@ -13,7 +13,7 @@ import os
 import signal
 import socket
 
-from . import clocks, disk, files, process_locks, refusals, signals, streams, threads
+from . import clocks, disk, files, imports, listings, process_locks, refusals, signals, streams, threads
 from .scheduler import SCHEDULER
 
 _PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
@@ -47,6 +47,9 @@ def start() -> None:
     if os.environ["FAULTLINE_DISK"]:  # neither applies to the repros of older releases
         disk.install()
         entropy.reseed_periodically(seed)
+    if os.environ["FAULTLINE_DIRECTORIES"]:
+        listings.install()
+    imports.install()
     gc.freeze()
 
 
