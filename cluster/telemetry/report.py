@@ -21,6 +21,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.exits import EXIT_DEFECT
 from cluster.telemetry.fold import fold
+from cluster.telemetry.rumours import measure_spread_us
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
 from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
@@ -389,4 +390,4 @@ class Reporter:
     def _convergence_ms(self) -> float | None:
         """Return the spread time of the newest rumour that has reached all nodes, or None."""
         finished = [rumour for rumour in self.view.rumours if not rumour.waiting]
-        return round(finished[-1].spread_us / 1000, 1) if finished else None
+        return round(measure_spread_us(self.view, finished[-1]) / 1000, 1) if finished else None

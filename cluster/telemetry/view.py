@@ -51,7 +51,7 @@ EXITS_MAX = 100
 FAULTS_MAX = 300
 CHECKS_MAX = 100
 CLIENTS_MAX = 100
-SPEEDS_MAX = 64
+SPEEDS_MAX = 2_000  # two per freeze; a duration includes any freeze that is no longer listed
 TUNINGS_MAX = 64
 UNDOABLE_TUNINGS_MAX = 200
 PROCESS_CHANGES_MAX = 600
@@ -169,11 +169,6 @@ class Rumour(msgspec.Struct, frozen=True):
     @property
     def node_count(self) -> int:
         return len(self.learned) + len(self.waiting)
-
-    @property
-    def spread_us(self) -> Micros:
-        """The time from the start to the newest arrival."""
-        return max([receipt.at_us for receipt in self.learned], default=self.began_us) - self.began_us
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):
