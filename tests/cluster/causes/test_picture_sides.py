@@ -21,6 +21,6 @@ NODES = ("n1", "n2", "n3")
 )
 def test_only_a_complete_partition_has_sides_and_only_while_it_lasts(fault, sides):
     schedule = (f"at 0.1 {fault} for 50ms",)
-    trace, _ = traced_run(Setup(seed=1, nodes=3, clients=0, steps=200, fault_kinds=(), schedule=schedule))
+    trace, _ = traced_run(Setup(seed=1, nodes=3, clients=1, steps=200, fault_kinds=(), schedule=schedule))
     began, ended = (record.step for record in trace.events if isinstance(record.event, FaultBegan | FaultEnded))
     assert [find_sides(trace, NODES, step) for step in (began - 1, began, ended)] == [(NODES,), sides, (NODES,)]

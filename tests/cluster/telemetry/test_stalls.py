@@ -22,9 +22,9 @@ def done(text, outcome=CommandOutcome.MISSED, at_us=END):
     return e.CommandDone(at_us, "ada", 1, text, False, "", outcome)
 
 
-def report(*events, code=ExitCode.VIOLATION):
+def report(*events, code=ExitCode.VIOLATION, opened_us=0):
     reporter = Reporter()
-    reporter.feed([opened(), *events])
+    reporter.feed([opened(opened_us), *events])
     return reporter.stalls.document(reporter.view, code)
 
 
@@ -55,6 +55,10 @@ def test_report_names_the_longest_relevant_stall():
         pytest.param(TIMED_OUT, ExitCode.UNKNOWN, 17, 1.5, 5, id="command"),
         pytest.param(VACUOUS, ExitCode.UNKNOWN, 5, 6, 21, id="vacuous"),
         pytest.param([*PARTITION, *VACUOUS], ExitCode.UNKNOWN, 4, 0.8, 7, id="idle partition"),
+        pytest.param([FINISHING, ops(2 * END, 0)], ExitCode.UNKNOWN, 5, 6, 35, id="no success"),
+        pytest.param([*TIMED_OUT, light("x", "unknown", 2 * END)], ExitCode.UNKNOWN, 35, 3, 17, id="unknown check"),
+        pytest.param([MISSED], ExitCode.VIOLATION, 17.45, 0.5, 20, id="just before the window"),
+        pytest.param([done("expect leader within 200ms")], ExitCode.VIOLATION, 19.9, 0.1, 19.6, id="shortest stall"),
     ],
 )
 def test_stall_must_overlap_the_window_and_be_long_enough(events, code, at_s, duration_s, outside_s):
@@ -69,6 +73,7 @@ def test_stall_must_overlap_the_window_and_be_long_enough(events, code, at_s, du
     [
         light("acked", "violated", END),
         light("linearizable", "violated", END),
+        e.UnexpectedExit(END, "n2", 100, "exit code 1", "", 1, (), crashed=True),
         done("expect no writes for 2s"),
         done("expect leader within 1s", at_us=2 * SECOND),
     ],
@@ -88,3 +93,21 @@ def test_injected_pause_is_not_a_stall():
     resumed = replace(pause, targets=("n2",), changed_us=15 * SECOND)
     later = report(pause, resumed, stall(10.1, 5), stall(18, 1), stall(18, 2, "n3"))
     assert later["scheduling_delays_ms"] == {"n1": 1000, "n3": 2000}
+
+
+@pytest.mark.parametrize(
+    ("opened_s", "events"), [(12, []), (2, [traffic.PhaseChanged(12 * SECOND, traffic.PHASE_RUNNING)])]
+)
+def test_window_of_a_vacuous_run_begins_with_the_workload(opened_s, events):
+    found = report(*events, *VACUOUS, stall(15, 2), code=ExitCode.UNKNOWN, opened_us=opened_s * SECOND)["stall"]
+    assert found["at_s"] == 15 - opened_s
+
+
+def test_window_of_an_unfinished_workload_lasts_until_now():
+    assert report(ops(END, 0), stall(5, 6), code=ExitCode.UNKNOWN)["stall"]
+
+
+def test_stall_is_not_blamed_for_a_part_of_the_run_that_went_well():
+    assert report(ops(END), light("availability", "ok", END), stall(5, 1), MISSED)["stall"] is None
+    dropped = traffic.TrafficCounted(END, drops_by_fault={1: 7})
+    assert report(*PARTITION, dropped, *VACUOUS, stall(4, 0.8), code=ExitCode.UNKNOWN)["stall"] is None

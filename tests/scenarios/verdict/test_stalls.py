@@ -7,6 +7,7 @@ from scenarios.catalog import load_incident
 from scenarios.records import Pause, Records
 from scenarios.records.outcome import Stall
 from scenarios.records.reader import RUNNER
+from scenarios.verdict.stalls import stall_threshold_ns
 from scenarios.verdict.verdicts import compute_verdict
 from tests.scenarios.run_dirs import (
     CHARGED_ONCE,
@@ -40,7 +41,7 @@ def test_longest_stall_explains_a_vacuous_run(vacuous_run):
 
 
 @pytest.mark.parametrize(
-    ("at_s", "duration_s", "counts"), [(12, 0.099, False), (12, 0.1, True), (2, 1, False), (7, 2, True), (21, 3, False)]
+    ("at_s", "duration_s", "counts"), [(12, 0.099, False), (12, 0.1, True), (8, 1, False), (7, 2, True), (20, 3, False)]
 )
 def test_stall_must_be_long_enough_and_reach_the_workload(vacuous_run, at_s, duration_s, counts):
     assert judge(with_delays(vacuous_run, ("w2", at_s, duration_s))).is_explained_by_stall == counts
@@ -81,3 +82,13 @@ def test_resuming_the_whole_run_does_not_extend_an_earlier_pause(tmp_path):
     events = [("stopped", 1), ("continued", 2), ("continued", 9)]
     write_lines(tmp_path / "supervisor.jsonl", [{"mono_ns": at, "event": e, "process": "w1"} for e, at in events])
     assert Records(tmp_path).pauses("w1") == [Pause(1, 2)]
+
+
+def test_slowed_run_needs_a_longer_stall():
+    assert stall_threshold_ns(4) == 4 * stall_threshold_ns(1)
+
+
+def test_stall_is_reported_if_the_workload_never_started(vacuous_run):
+    run_dir = with_delays(vacuous_run, STALL)
+    write_lines(run_dir / "phases.jsonl", [])
+    assert judge(run_dir).stall.duration_s == 2.5

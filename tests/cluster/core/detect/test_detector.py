@@ -235,3 +235,27 @@ def test_subject_added_later_gets_the_full_grace_period() -> None:
         convicted |= {event.subject: now for event in detector.check(now) if isinstance(event, VerdictChanged)}
     assert convicted.keys() == {"n3"}
     assert convicted["n3"] >= patience
+
+
+def test_convicted_node_does_not_hide_the_others() -> None:
+    detector, now = beating(subjects=("n2", "n3"))
+    now += SECOND
+    detector.record_heartbeat("n3", now)
+    detector.check(now)
+    assert [(each.subject, each.alive) for each in detector.assessments(now)] == [("n2", False), ("n3", True)]
+
+
+def test_deadline_causes_no_busy_loop() -> None:
+    detector, now = beating()
+    detector.record_heartbeat("n2", now)
+    assert detector.deadline() > now
+    now += 3 * SECOND
+    detector.record_local_pause(3 * SECOND, now)
+    assert detector.deadline() == now + POLICY.local_pause_us
+
+
+def test_unwatched_node_is_not_convicted() -> None:
+    detector = FailureDetector(POLICY, ["n2", "n3"])
+    detector.unwatch("n2")
+    detector.check(0)
+    assert {event.subject for event in detector.check(60 * SECOND)} == {"n3"}

@@ -30,6 +30,7 @@ S = 1_000_000
 def test_silence_until_phi_8_with_heartbeats_of_a_second(form: str, pause_us: int, expected_s: float) -> None:
     silence = silence_limit_us(form, 8.0, mean_us=S, std_us=S // 10, pause_us=pause_us, timeout_us=8 * S)
     assert silence / S == pytest.approx(expected_s, rel=0.005)
+    assert isinstance(silence, int)
 
 
 def test_values_from_the_definitions() -> None:
@@ -39,6 +40,12 @@ def test_values_from_the_definitions() -> None:
     e = math.exp(-2 * (1.5976 + 0.070566 * 4))
     assert akka(2) == pytest.approx(-math.log10(e / (1 + e)))
     assert cassandra(math.log(10) * 8) == pytest.approx(8)
+    assert cassandra(0) == 0
+
+
+@pytest.mark.parametrize(("form", "tenths"), [("normal", 28), ("akka", 29), ("cassandra", 17), ("timeout", 45)])
+def test_displayed_phi_after_four_missed_heartbeats(form: str, tenths: int) -> None:
+    assert phi_tenths(form, 8.0, 4 * S, mean_us=S, std_us=S // 2, pause_us=3 * S // 2, timeout_us=7 * S) == tenths
 
 
 def test_the_fit_follows_the_exact_tail() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from cluster.core.detect.detector import STARTUP_GRACE_FACTOR, FailureDetector
@@ -73,3 +74,30 @@ def test_snapshot_shows_the_startup_grace_period():
     (snapshot,) = detector.inspect_all(SECOND)
     assert (snapshot.heartbeat_age_us, snapshot.phi_tenths, snapshot.silence_us) == (-1, -1, 0)
     assert snapshot.grace_us == STARTUP_GRACE_FACTOR * POLICY.timeout_us - SECOND
+
+
+def test_smaller_window_drops_samples():
+    detector, now = beating()
+    detector.retune(replace(POLICY, window=5), now)
+    assert detector.inspect("n2", now).samples == 5
+
+
+@pytest.mark.parametrize(
+    ("interval_us", "silence_us", "counted_us"),
+    [(25 * MS, 90_001, 22_500), (400 * MS, 90_001, 90_001), pytest.param(25 * MS, SECOND, SECOND, id="convicted")],
+)
+def test_only_a_shorter_interval_scales_the_silence_of_a_live_node(interval_us, silence_us, counted_us):
+    detector, now = beating()
+    now += silence_us
+    detector.check(now)
+    detector.retune(replace(POLICY, first_estimate_us=interval_us), now)
+    assert detector.inspect("n2", now).silence_us == counted_us
+
+
+def test_snapshots_and_verdicts_report_the_current_phi():
+    detector, now = beating(replace(POLICY, decider="timeout"))  # φ rises by 8 per second
+    snapshot = detector.inspect("n2", now + 500 * MS)
+    assert (snapshot.phi_tenths, snapshot.suspended_us, snapshot.grace_us) == (40, 0, 0)
+    assert detector.check(now + SECOND)[-1] == VerdictChanged("n2", True, 8, "timeout", SECOND)
+    detector.record_heartbeat("n2", now + 2 * SECOND)
+    assert detector.check(now + 2 * SECOND) == [VerdictChanged("n2", False, 16, "timeout", 2 * SECOND)]

@@ -40,3 +40,12 @@ def test_equal_intervals_leave_no_deviation_however_many() -> None:
     for _ in range(10_000):
         window.add(999)
     assert (window.mean_us, window.std_us) == (999, 0)
+
+
+def test_rescaled_window_has_the_statistics_of_its_scaled_intervals() -> None:
+    window = ArrivalWindow(10, 1_000)
+    for interval in (900, 1_101):
+        window.add(interval)
+    rescaled = window.rescaled(3, 2_000)
+    kept = [2_500, 1_800, 2_202]
+    assert (len(rescaled), rescaled.mean_us, rescaled.std_us) == (3, int(fmean(kept)), int(pstdev(kept)))

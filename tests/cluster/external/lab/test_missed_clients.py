@@ -82,3 +82,11 @@ def test_idle_refuse_is_vacuous():
     idle = IdleFaults(has_servers=True)
     idle.record_active(inject("refuse db1"))
     assert CLIENT_ADVICE in idle.explain_vacuity()
+
+
+def test_blocked_response_counts_as_use_of_the_proxy():
+    missed = open_lab()
+    run_fault(missed, "latency db1.client 5s")
+    assert missed.needs_counters()
+    missed.record(TrafficCounted(0, links=(LinkTraffic("n1", ALL_CLIENTS, 0, 0, 1, 0, 0, 0, 0, 0),)))
+    assert (missed.describe(), missed.needs_counters()) == ([], False)

@@ -12,22 +12,23 @@ from cluster.external.sim.loops import LoopDetector
 PEER = {"n0": "n1", "n1": "n0"}
 
 
-def exchange(react, *, stop="early", has_timer=False, fault_until_us=0, messages_left=0, until_us=SECOND):
+def exchange(react, *, stop="early", timer_us=None, fault_until_us=0, messages_left=0, until_us=SECOND, hop_us=HOP_US):
     """Call `react(body, now_us)` for each input, and return the cycle if the detector stops the run."""
     detector = LoopDetector(tuple(PEER), stop)
     inputs = {"n0": [{"type": "relay", "value": 0}]}
     count = 0
-    for now_us in range(HOP_US, until_us, HOP_US):
+    for now_us in range(hop_us, until_us, hop_us):
         delivered, inputs = inputs, {}
         for node, bodies in delivered.items():
-            detector.record_turn(node, now_us, now_us + 2 * HOP_US if has_timer else None)
+            detector.record_turn(node, now_us, timer_us and now_us + timer_us)
             if detector.should_stop(messages_left, 20 * SECOND, has_faults=now_us < fault_until_us):
                 return [line.split(" ", 1)[1] for line in detector.find_cycle()]
             for body in (output for each in bodies for output in react(each, now_us)):
                 count += 1
+                assert count < 25_000, "the flood was not stopped"
                 message = parse_line(count, node, build_line(node, PEER[node], body))
                 detector.record_send(message, now_us)
-                message.due_us = now_us + HOP_US
+                message.due_us = now_us + hop_us
                 inputs.setdefault(PEER[node], []).append(body)
     return None
 
@@ -61,16 +62,22 @@ def test_long_transfer_with_identical_acknowledgements_is_no_loop():
 
 def test_identical_messages_from_fast_timers_are_no_loop():
     assert exchange(relay, stop="at-once", until_us=100 * MS)
-    assert exchange(relay, stop="at-once", until_us=100 * MS, has_timer=True) is None
+    assert exchange(relay, stop="at-once", until_us=100 * MS, timer_us=2 * HOP_US) is None
 
 
-def test_polling_until_just_after_a_fault_is_not_stopped():
+@pytest.mark.parametrize("options", [{"fault_until_us": 800 * MS}, {"timer_us": SECOND}])
+def test_polling_is_not_stopped_while_a_fault_or_timer_can_end_it(options):
     def poll(body, now_us):
         return [body] if now_us < 810 * MS else []
 
-    assert exchange(poll, fault_until_us=800 * MS) is None
+    assert exchange(poll, **options) is None
 
 
 @pytest.mark.parametrize("options", [{"messages_left": 1_000_000}, {"stop": "at-limit"}])
 def test_loop_continues_if_the_run_can_afford_it_or_is_from_an_older_repro(options):
     assert exchange(relay, **options) is None
+
+
+@pytest.mark.parametrize(("messages_per_s", "is_loop"), [(160, False), (400, True)])
+def test_repeated_messages_at_an_ordinary_rate_are_no_loop(messages_per_s, is_loop):
+    assert bool(exchange(relay, stop="at-once", hop_us=SECOND // messages_per_s, until_us=6 * SECOND)) == is_loop

@@ -7,7 +7,8 @@ from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.application import Request
 from scenarios.drill.servers.causes_file import ServerCause
 from scenarios.drill.servers.ledger import Ledger, LostOrders
-from scenarios.drill.servers.measurements import attribute_loss, find_outages
+from scenarios.drill.servers.measurements import attribute_loss, build_ground_truth, find_outages
+from scenarios.drill.trainee.observations import BatchObservation, ObservedLine
 
 
 def test_separate_deletions_are_dated_separately():
@@ -17,7 +18,7 @@ def test_separate_deletions_are_dated_separately():
     for order, at_s, is_present in ((1, 9, True), (1, 11, False), (3, 30, False), (2, 40, False), (4, 40, True)):
         ledger.record_read(order, at_s, at_s + 0.5, is_present=is_present)
     assert ledger.group_losses() == [LostOrders([1.5, 2.5], 9, 11.5), LostOrders([20.5], 20, 30.5)]
-    assert (ledger.count_unread_since(39), ledger.count_unread_since(41)) == (0, 1)
+    assert (ledger.count_unread_since(40), ledger.count_unread_since(41)) == (0, 1)
 
 
 def test_restored_order_is_not_lost():
@@ -36,7 +37,10 @@ def test_restored_order_is_not_lost():
         (LostOrders([39.5, 41], 41, 90), 0, False),
         (LostOrders([5, 41], 41, 90), 1, False),
         (LostOrders([80], 80, 90), 1, False),
-        (LostOrders([5], 39, 41), 0, True),
+        (LostOrders([5], 39, 40), 0, True),
+        (LostOrders([5], 39, 42), 0, True),
+        (LostOrders([39, 42], 42, 90), 1, True),
+        (LostOrders([41], 41, 90), 0, False),
     ],
 )
 def test_cause_explains_only_its_own_losses(lost, loses_writes_s, is_from_cause):
@@ -54,12 +58,16 @@ def build_requests(pattern):
 
 def test_outage_spans_its_failures_and_ends_at_a_long_pause():
     assert find_outages(build_requests("..x.s.x" + "." * 40 + "x.")) == (Outage(0.2, 0.6, 3), Outage(4.7, 4.7, 1))
+    assert find_outages(build_requests("." * 50 + "x" + "." * 29 + "x")) == (Outage(5, 8, 2),)
 
 
 @pytest.mark.parametrize(
     ("pattern", "pages"),
     [
         ("xxss", []),
+        ("x" * 5, []),
+        pytest.param("x" * 10 + "......x" * 8 + "x" * 10, ["HighErrorRate"], id="a smaller share keeps it firing"),
+        pytest.param("x" * 10 + ("." * 9 + "x") * 6 + "x" * 10, ["HighErrorRate"] * 2, id="half the share clears it"),
         ("x." * 50, ["HighErrorRate"]),
         ("s." * 50, ["HighLatency"]),
         ("x" * 10 + "." * 40 + "x" * 10, ["HighErrorRate"] * 2),
@@ -90,3 +98,35 @@ def test_alert_shows_its_current_value_and_after_clearing_its_worst(pattern, exp
         monitor.evaluate(0)
     (state,) = monitor.states
     assert state.describe(is_batch_running=True).startswith(expected)
+
+
+def test_five_failures_page_if_there_are_few_requests():
+    monitor = ServerAlertMonitor()
+    for request in build_requests("xxxxx"):
+        assert monitor.evaluate(0) == []
+        monitor.add(request)
+    assert [alert.name for alert in monitor.evaluate(1)] == ["HighErrorRate", "MissingOrders"]
+
+
+def test_order_seen_at_the_moment_of_a_loss_is_counted_once():
+    ledger = Ledger()
+    ledger.record_write(1, 1, 2)
+    ledger.record_read(1, 3, 4, is_present=False)
+    ledger.record_write(2, 4, 5)
+    ledger.record_read(2, 6, 7, is_present=False)
+    assert ledger.group_losses() == [LostOrders([2, 5], 4, 4)]
+
+
+@pytest.mark.parametrize(("pattern", "span_s"), [("xxx", (0.5, 0.7)), ("", None)])
+def test_evidence_is_the_failed_requests_and_the_matching_server_lines(pattern, span_s):
+    lines = (
+        ObservedLine(0, "trace/app", "ok", number=1),
+        ObservedLine(0, "trace/app", "refused", number=2, level="ERROR"),
+        ObservedLine(0, "trace/db", "OOM", number=1),
+        ObservedLine(0, "trace/db", "unrelated", number=2, level="ERROR"),
+    )
+    cause = ServerCause(diagnosis="", inject="", check="", repair=(), evidence="OOM")
+    failed = build_requests("." * 15 + pattern)[15:]
+    truth = build_ground_truth(cause, BatchObservation(lines=lines, setup_s=1), failed)
+    assert truth.evidence == {"trace/app": (2,), "trace/db": (1,)}
+    assert (truth.impact, truth.impact_span_s) == (len(pattern), span_s)

@@ -1,11 +1,13 @@
 """The score and the report of a server drill, from planted outcomes."""
 
 import pytest
+from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.server_outcome import DataLoss, Outage, ServerOutcome
 from scenarios.drill.report.debrief.repairs import describe_data
-from scenarios.drill.scoring.score import Reason
+from scenarios.drill.scoring.rules.servers import apply_outcome
+from scenarios.drill.scoring.score import Deduction, Reason
 from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, PAGE_S, build_drill, with_log
 
@@ -53,3 +55,25 @@ def test_loss_names_the_commands_that_can_have_caused_it(after_s, before_s, text
     ]
     drill = with_log(build(losses=(DataLoss(7, after_s, before_s),)), actions=tuple(actions))
     assert describe_data(drill.log) == f"7 acknowledged writes lost {text}"
+
+
+@pytest.mark.parametrize(
+    ("penalty", "outcome", "deducted", "total"),
+    [
+        pytest.param(59, {"losses": (DataLoss(1, 50, 51),)}, [1], 40, id="just above the cap"),
+        pytest.param(60, {"losses": (DataLoss(1, 50, 51),)}, [], 40, id="at the cap"),
+        pytest.param(30.5, {"is_cause_gone": False}, [12.5], 57, id="halved twice"),
+        pytest.param(95, {"is_cause_gone": False}, [12.5], 0, id="never negative"),
+    ],
+)
+def test_outcome_deducts_only_what_an_earlier_penalty_left(penalty, outcome, deducted, total):
+    earlier = Deduction(Reason.UNEXPLAINED_FIX, penalty, "")
+    score = replace(build().score, total=round(100 - penalty), deductions=(earlier,), correct_details=("db1", "db 1"))
+    score = apply_outcome(score, ServerOutcome(source="redis", **outcome))
+    assert ([each.points for each in score.deductions[1:]], score.total) == (deducted, total)
+    assert score.correct_details == ("db1",)
+
+
+def test_outage_includes_its_first_and_last_failure():
+    outcome = ServerOutcome(source="redis", outages=(Outage(2, 3, 9),))
+    assert [at_s for at_s in range(5) if outcome.is_in_outage(at_s)] == [2, 3]

@@ -1,0 +1,131 @@
+"""Which takes a rehearsal accepts, and what their scenes show, on the recording of a simulated run."""
+
+from functools import cache
+
+import pytest
+
+from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
+from cluster.core.errors import UsageError
+from cluster.core.types import MS
+from cluster.sim.setup import Setup
+from cluster.talks.scenes import Take
+from cluster.talks.talk import Step
+from cluster.telemetry.view import EMPTY
+from tests.cluster.causes.live_reports import START_US, events, reports
+from tests.cluster.causes.runs import election_wins, traced_run
+from tests.cluster.telemetry.sample_events import light, opened
+
+SCHEDULE = ("at 0 workload off", "at 0.6 rumor x", "at 1 crash leader for 1s", "at 2.5 isolate n2")
+SETUP = Setup(seed=4, nodes=3, clients=1, steps=2_000, uniform_environment=True, fault_kinds=(), schedule=SCHEDULE)
+
+
+def host_time(at_ms):
+    return START_US + at_ms * MS
+
+
+@cache
+def record():
+    trace, _ = traced_run(SETUP)
+    run = RecordedRun(opened(START_US), over=True)
+    for event in (*events(trace), light("linearizable", "violated", host_time(2_400))):
+        run.add_event(event)
+    for node, body in reports(trace, SETUP.members):
+        run.add_reports(node, body)
+    run.merge_until(1 << 60)
+    return run
+
+
+def begin(began_ms, *earlier, caption="", **step):
+    return Take(Step(caption=caption, **step), earlier, record(), host_time(began_ms))
+
+
+def build(began_ms, ended_ms, *earlier, **step):
+    return begin(began_ms, *earlier, **step).build_scene(host_time(ended_ms), EMPTY)
+
+
+@pytest.mark.parametrize("position", range(3))
+def test_every_expectation_is_checked(position):
+    expect = ["role leader", "{votes} = 2"]
+    build(900, 1_900, expect=tuple(expect))
+    expect.insert(position, "{term} = 9")
+    with pytest.raises(UsageError, match=r"expect: '\{term\} = 9' does not hold"):
+        build(900, 1_900, expect=tuple(expect))
+
+
+def test_step_that_misses_its_stop_fails():
+    with pytest.raises(UsageError, match="until: 'role leader' did not occur"):
+        build(900, 1_010, until="role leader")
+
+
+@pytest.mark.parametrize(("until", "stops"), [("role leader", [False, True]), ("", [True, True])])
+def test_take_runs_until_its_stop(until, stops):
+    take = begin(900, until=until)
+    assert [take.has_stopped(host_time(at_ms)) for at_ms in (1_010, 1_900)] == stops
+
+
+def test_scene_lasts_from_its_fault_to_its_stop_and_uses_earlier_values():
+    old, new, *_ = election_wins(record().trace)
+    before = build(0, 500, id="Old")
+    caption = "{node} replaces\n {old.leader} after {elapsed}"
+    scene = build(900, 1_900, before, do=("crash {old.leader}",), until="role leader", caption=caption)
+    assert scene.commands == (f"crash {old.node}",)
+    assert scene.caption == f"{new.node} replaces {old.node} after {round(new.at_us / MS) - 1_000} ms"
+    assert record().trace.events_at(scene.footage.first_step + 1)
+    assert scene.footage.last_step == new.step
+
+
+@pytest.mark.parametrize(
+    ("marked_ms", "step", "began_ms"),
+    [
+        (550, {"do": ("rumor x",)}, 600),
+        (550, {"do": ("put a 1",)}, 550),
+        (550, {"prepare": ("heal",)}, 550),
+        pytest.param(2_400, {"do": ("isolate n2",)}, 2_500, id="marked at an earlier event"),
+    ],
+)
+def test_step_with_commands_begins_at_their_effect_or_else_at_its_marker(marked_ms, step, began_ms):
+    footage = build(marked_ms, marked_ms + 200, build(0, 400), **step).footage
+    assert footage.time_of_step(footage.first_step) == began_ms * MS
+
+
+def test_step_without_commands_begins_at_the_previous_stop():
+    earlier = [build(0, ended_ms) for ended_ms in (200, 300, 400)]
+    assert build(550, 700, *earlier).footage.first_step == earlier[-1].footage.last_step
+
+
+@pytest.mark.parametrize(
+    ("period_ms", "step", "protocol", "topic"),
+    [
+        ((900, 1_900), {"expect": ("{votes} = 2", "no truncate"), "until": "role leader"}, RAFT, "role leader"),
+        ((500, 900), {}, RAFT, "leader"),
+        ((500, 900), {"view": "spread"}, RUMOUR, "rumor"),
+        ((500, 900), {"view": "phi", "peer": "N2"}, SUSPICION, "n2 not suspected"),
+        ((2_500, 3_300), {"view": "phi", "peer": "n2"}, SUSPICION, "n2 suspected"),
+        ((2_300, 2_400), {}, RAFT, "violation"),
+        ((2_400, 2_450), {}, RAFT, "leader"),
+    ],
+)
+def test_why_topic_is_the_subject_of_the_step(period_ms, step, protocol, topic):
+    scene = build(*period_ms, **step)
+    assert (scene.focus.protocol, scene.why_topic) == (protocol, topic)
+
+
+@pytest.mark.parametrize(
+    ("ended_ms", "caption", "text"),
+    [
+        (50, "{votes} {copies} {reached}", "0 0 0"),
+        (990, "{term} {copies} {reached} {violations} {suspecting}", "1 3 3 0 0"),
+        (1_900, "{term} {copies} {reached}", "2 2 2"),
+        pytest.param(2_000, "{reached}", "2", id="a restart loses the rumor"),
+        (3_300, "{violations} {check} {suspecting}", "1 linearizability 2"),
+    ],
+)
+def test_caption_has_the_values_at_the_end_of_the_step(ended_ms, caption, text):
+    assert build(0, ended_ms, caption=caption, peer="n2").caption == text
+
+
+@pytest.mark.parametrize("name", ["leader", "voters", "silence", "check"])
+def test_caption_with_a_missing_value_fails(name):
+    with pytest.raises(UsageError, match="the run has no value"):
+        build(0, 50, caption=f"{{{name}}}")
