@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
-from cluster.core.types import NodeId, Role
+from cluster.core.types import Micros, NodeId, Role
 from cluster.faults.fault_table import FaultTable
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
@@ -60,12 +60,13 @@ class TimeControl:
         With `freezes_on_new_leader`, the lab freezes again as soon as a node becomes the leader.
         """
         self.freezes_on_new_leader = freezes_on_new_leader
+        at_us = now_us()
         if self._fault_table.frozen:
-            self.resume_clock()
+            at_us = self.resume_clock()  # the first nodes already run while the others are being resumed
             self._injector.reconcile(reason="thaw")
             self._nodes.continue_from_breakpoints(self._nodes_dropping_message)
             self._nodes_dropping_message = ()
-        self._event_hub.emit(FreezeChanged(now_us(), False, ON_NEW_LEADER if freezes_on_new_leader else ""))
+        self._event_hub.emit(FreezeChanged(at_us, False, ON_NEW_LEADER if freezes_on_new_leader else ""))
 
     def resume_from_breakpoints(self, nodes_dropping_message: tuple[NodeId, ...]) -> None:
         """Resume a lab that froze because a message triggered a debugger breakpoint.
@@ -75,12 +76,13 @@ class TimeControl:
         self._nodes_dropping_message = nodes_dropping_message
         self.resume()
 
-    def resume_clock(self) -> None:
-        """Resume only the clock, not the processes. The faults' end times move by the length of the freeze."""
+    def resume_clock(self) -> Micros:
+        """Resume only the clock, and return the machine time. The faults' end times move by the freeze's length."""
         at_us = now_us()
         self._clock.set_speed(round(self._fault_table.pace * REAL_TIME_SPEED), at_us)
         for fault in self._fault_table.thaw(at_us):
             self._injector.announce(fault)
+        return at_us
 
     def set_pace(self, pace: float) -> None:
         """Set the speed of lab time for all processes. A `pace` of 1.0 is real time."""

@@ -3,10 +3,13 @@
 Invariants:
 - A freeze does not change the displayed state of a node. Only a `pause` fault shows it as paused.
 - During a freeze, the view's `now_us` stops, so every displayed age does too. Only `freeze_duration_us` grows.
-- After a freeze, node states and the last metrics sample have the same age as before the freeze.
+- After a freeze, node states and the last metrics sample have the same age as before the freeze, because their
+  timestamps are shifted. Measure from any other timestamp with `lab_duration_us` or `lab_age_us`.
 """
 
 from __future__ import annotations
+
+from bisect import bisect_right
 
 from msgspec.structs import replace
 
@@ -71,9 +74,6 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
     series = view.series
     if series:
         series = (*series[:-1], replace(series[-1], at_us=series[-1].at_us + frozen_us))
-    waiting = view.commit_progress
-    if waiting.since_us:
-        waiting = replace(waiting, since_us=waiting.since_us + frozen_us)
     return replace(
         view,
         frozen=False,
@@ -81,7 +81,6 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
         freeze_duration_us=0,
         nodes=nodes,
         series=series,
-        commit_progress=waiting,
     )
 
 
@@ -97,7 +96,18 @@ def lab_us(view: ClusterView, at_us: Micros) -> Micros:
     """Convert a machine time to lab time, which accounts for freezes and slow motion."""
     if not view.speeds:
         return at_us
-    speed = next((speed for speed in reversed(view.speeds) if speed.since_us <= at_us), None)
-    if speed is None:  # before the first recorded change of pace
+    position = bisect_right(view.speeds, at_us, key=lambda speed: speed.since_us)
+    if not position:  # before the first recorded change of pace
         return view.speeds[0].lab_us + at_us - view.speeds[0].since_us
+    speed = view.speeds[position - 1]
     return speed.lab_us + int((at_us - speed.since_us) * speed.pace)
+
+
+def lab_duration_us(view: ClusterView, since_us: Micros, until_us: Micros) -> Micros:
+    """Return the lab time between two machine times."""
+    return max(0, lab_us(view, until_us) - lab_us(view, since_us))
+
+
+def lab_age_us(view: ClusterView, since_us: Micros) -> Micros:
+    """Return the lab time that has passed since a machine time."""
+    return lab_duration_us(view, since_us, view.now_us)

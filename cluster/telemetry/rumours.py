@@ -11,10 +11,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.core.types import NODES_MAX, NodeId
+from cluster.core.types import NODES_MAX, Micros, NodeId
 from cluster.core.types import RUMOURS_MAX as RUMOURS_PER_NODE_MAX
 from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.events import RumourLearned
+from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.view import RUMOURS_MAX, ClusterView, Rumour
 
 STARTUP_RUMOUR: Final = "lab started"
@@ -57,6 +58,12 @@ def with_receipt(view: ClusterView, event: RumourLearned) -> ClusterView:
 def without_crashed_node(view: ClusterView, node: NodeId) -> ClusterView:
     """Stop waiting for any rumour to reach `node`."""
     return replace(view, rumours=tuple([_without_node(rumour, node) for rumour in view.rumours]))
+
+
+def measure_spread_us(view: ClusterView, rumour: Rumour) -> Micros:
+    """Return the lab time from a rumour's start to its newest arrival."""
+    newest_us = max([receipt.at_us for receipt in rumour.learned], default=rumour.began_us)
+    return lab_duration_us(view, rumour.began_us, newest_us)
 
 
 def _without_node(rumour: Rumour, node: NodeId) -> Rumour:

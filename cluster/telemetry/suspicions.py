@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import SuspicionChanged
-from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.outages import process_outages
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause, SuspicionOutcome
 
@@ -40,7 +40,7 @@ def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> Classified
     if event.is_suspected:
         cause, failed_us = _find_cause(view, event)
         outcome = SuspicionOutcome.FALSE_POSITIVE if cause is SuspicionCause.FALSE else SuspicionOutcome.CORRECT
-        detection_us = _lab_duration_us(view, failed_us, event.at_us)
+        detection_us = lab_duration_us(view, failed_us, event.at_us)
     return ClassifiedSuspicion(
         at_us=event.at_us,
         observer=event.node,
@@ -64,16 +64,11 @@ def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCa
         return SuspicionCause.PARTITIONED, unreachable_us
     # A node that has just resumed can be suspected before its next heartbeat arrives.
     for outage in process_outages(view, event.subject)[-1:]:
-        since_end_us = _lab_duration_us(view, outage.ended_us, event.at_us)
-        stopped_us = min(_lab_duration_us(view, outage.began_us, event.at_us), event.silence_us) - since_end_us
+        since_end_us = lab_duration_us(view, outage.ended_us, event.at_us)
+        stopped_us = min(lab_duration_us(view, outage.began_us, event.at_us), event.silence_us) - since_end_us
         if 2 * stopped_us > event.silence_us:
             return CAUSE_BY_OUTAGE[outage.kind], outage.began_us
     return SuspicionCause.FALSE, event.at_us
-
-
-def _lab_duration_us(view: ClusterView, since_us: Micros, at_us: Micros) -> Micros:
-    """Return the elapsed time on the cluster's clock, so that freezing or slowing the cluster adds no latency."""
-    return max(0, lab_us(view, at_us) - lab_us(view, since_us))
 
 
 def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> int | None:

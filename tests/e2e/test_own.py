@@ -19,6 +19,7 @@ import pytest
 
 from cluster.session.live import LiveSession
 from cluster.telemetry.events import NodeWarning
+from cluster.telemetry.traffic import TrafficCounted
 from tests.cluster.external.router import tiny_node
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
@@ -175,6 +176,12 @@ def test_link_fault_without_traffic_fails_a_strict_run(runtime):
 def test_hung_node_is_named_and_an_unread_set_does_not_pass(runtime):
     async def operate(lab):
         await lab.until(lambda _: lab.all_of(NodeWarning))
+        await lab.order("freeze")
+        count = len(lab.all_of(TrafficCounted))
+        await lab.until(lambda _: len(lab.all_of(TrafficCounted)) >= count + 3)
+        earlier, later = (counts.nodes[0].unread_age_us for counts in lab.all_of(TrafficCounted)[-2:])
+        assert earlier == later > 0, "unread input does not age during a freeze"
+        await lab.order("resume")
 
     report = own(runtime, "-n", "1", "-w", "broadcast", defect="hang", operate=operate)
     assert report["exit_code"] == 3

@@ -160,7 +160,7 @@ class MessageRouter:
         """Write one node's pending input. If the pipe fills up, continue when it is writable again."""
         node = pipes.node
         inbox = self._network.inboxes[node]
-        if data := pipes.write(inbox.buffer, self._clock.machine_us):
+        if data := pipes.write(inbox.buffer, self._clock.lab_us):
             inbox.consume(len(data), self._clock.lab_us)
             if self._router.spec.records_stdin:
                 self._outbox.emit_later(StdinWritten(self._clock.machine_us, node, pipes.epoch, data))
@@ -189,7 +189,7 @@ class MessageRouter:
         if pipes is None:
             return PipeState(is_closed=True)
         return PipeState(
-            *pipes.unread_input(self._clock.machine_us),
+            *pipes.unread_input(self._clock.lab_us),
             bytes(pipes.splitter.partial[:_PARTIAL_BYTES_MAX]),
             last_stderr=self._router.stderr_log.last_lines.get(node, ""),
         )
@@ -202,7 +202,7 @@ class MessageRouter:
         pipes = self._pipes.get(traffic.node)
         if pipes is None:
             return traffic
-        unread, age_us = pipes.unread_input(self._clock.machine_us)
+        unread, age_us = pipes.unread_input(self._clock.lab_us)
         queued = self._network.inboxes[traffic.node].buffer.count(b"\n")
         return replace(traffic, unread=unread + queued, unread_age_us=age_us)
 

@@ -16,6 +16,7 @@ from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import Hello, OperationResult, RunOperation
 from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, FaultPlanChanged, FreezeChanged
+from cluster.telemetry.freeze import lab_us
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 from tests.cluster.supervisor.test_attach import FakeConnection
 
@@ -194,6 +195,8 @@ async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: FakeLab) -> No
     assert [node for node in lab.lab.launcher.nodes if lab.process(node) == "paused"] == ["n4"]
     assert lab.refused("thaw").startswith("the lab is not frozen")
     assert [event.frozen for event in lab.all_of(FreezeChanged)] == [True, False]
+    at_us = now_us()
+    assert lab_us(lab.event_hub.view, at_us) == lab.lab.clients.clock.now(at_us)
 
 
 async def test_undo_ends_only_the_operators_own_faults(lab: FakeLab) -> None:

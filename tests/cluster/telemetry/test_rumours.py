@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.telemetry.events import NodeAdded, RumourLearned
+from cluster.telemetry.events import FreezeChanged, NodeAdded, RumourLearned
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.report import Reporter
+from cluster.telemetry.rumours import measure_spread_us
 from cluster.telemetry.view import EMPTY, RUMOURS_MAX
 from tests.cluster.telemetry.sample_events import opened, process, up
 
@@ -32,7 +34,7 @@ def finished(at_us=100, number=0):
 def test_finished_rumour_never_changes(later):
     view = fold_all(LAB, finished())
     (rumour,) = view.rumours
-    assert (rumour.waiting, rumour.node_count, rumour.spread_us) == ((), 3, 20)
+    assert (rumour.waiting, rumour.node_count, measure_spread_us(LAB, rumour)) == ((), 3, 20)
     assert fold_all(view, later).rumours == view.rumours
 
 
@@ -41,13 +43,20 @@ def test_node_that_crashes_before_the_rumour_arrives_does_not_count(position):
     events = finished()[:2]
     events.insert(position, process("n3", "down", 100))
     (rumour,) = fold_all(LAB, [*events, process("n3", "up", LATE_US, 2), learned("n3", LATE_US)]).rumours
-    assert (rumour.waiting, rumour.node_count, rumour.spread_us) == ((), 2, 10)
+    assert (rumour.waiting, rumour.node_count, measure_spread_us(LAB, rumour)) == ((), 2, 10)
 
 
 def test_paused_node_delays_the_rumour():
     view = fold_all(LAB, [process("n3", "paused", 50), *finished()[:2]])
     assert view.rumours[0].waiting == ("n3",)
-    assert fold_all(view, [learned("n3", LATE_US)]).rumours[0].spread_us == LATE_US - 100
+    assert measure_spread_us(view, fold_all(view, [learned("n3", LATE_US)]).rumours[0]) == LATE_US - 100
+
+
+def test_reported_convergence_excludes_a_freeze():
+    reporter = Reporter(LAB)
+    reporter.feed([*finished()[:2], FreezeChanged(1_100, True), FreezeChanged(LATE_US, False)])
+    reporter.feed([learned("n3", LATE_US + 2_000)])
+    assert reporter.build_report()["gossip"]["convergence_ms"] == 3
 
 
 def test_late_joiner_does_not_revive_an_evicted_rumour():

@@ -12,6 +12,7 @@ from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import FaultBegan, NodeState
+from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.view import ClusterView, NodeView
 
@@ -67,4 +68,4 @@ def fault_remaining_us(view: ClusterView, fault: FaultBegan) -> Micros:
 
 def time_in_process_state_us(view: ClusterView, node: NodeView) -> Micros:
     """Return how long the process has been in its current state."""
-    return max(0, view.now_us - node.since_us)
+    return lab_age_us(view, node.since_us)

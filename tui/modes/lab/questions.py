@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.log_lines import KIND_CHECK, KIND_RUMOUR, LogLine
 from cluster.telemetry.outages import peer_outages
 from cluster.telemetry.rumours import STARTUP_RUMOUR
@@ -83,7 +84,7 @@ def ask_about_selection(view: ClusterView, ui: UiState, pane: str, node_selected
 
 def timeline_lead_s(view: ClusterView) -> int:
     """Return how far back a newly opened timeline goes: to before the latest episode, unless that is long past."""
-    age_s = max(((view.now_us - line.at_us) // SECOND for line in _split_into_episodes(view.log)[-1]), default=0)
+    age_s = max((lab_age_us(view, line.at_us) // SECOND for line in _split_into_episodes(view.log)[-1]), default=0)
     return _LEAD_S + (age_s if age_s <= _EPISODE_AGE_MAX_S else 0)
 
 
@@ -134,8 +135,9 @@ def _ask_about_episode(view: ClusterView, episode: Sequence[LogLine], screen: st
 def _ask_about_event(view: ClusterView, line: LogLine) -> Question:
     topic, text = (template.format(node=line.node, subject=line.subject) for template in _EVENT_QUESTIONS[line.kind])
     # Start before the faults that may have caused the event.
-    ages_s = ((line.at_us - fault.at_us) // SECOND for fault in view.log if fault.kind == "FAULT")
-    lead_s = max((age_s for age_s in ages_s if 0 <= age_s <= _CAUSE_AGE_MAX_S), default=0) + _LEAD_S
+    faults = (fault for fault in view.log if fault.kind == "FAULT")
+    ages_s = (lab_duration_us(view, fault.at_us, line.at_us) // SECOND for fault in faults)
+    lead_s = max((age_s for age_s in ages_s if age_s <= _CAUSE_AGE_MAX_S), default=0) + _LEAD_S
     return Question(topic, text, line.at_us, is_event=True, lead_s=lead_s)
 
 

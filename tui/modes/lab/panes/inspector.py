@@ -12,6 +12,7 @@ import re
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerStatus
+from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.log_lines import LogLine, display_tag
 from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
 from cluster.telemetry.view import ClusterView, NodeView
@@ -127,7 +128,7 @@ def _render_detail_rows(view: ClusterView, node: NodeView, width: int) -> list[R
 
 def _render_process_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     status = {"up": "running", "paused": "paused", "down": "down", "starting": "starting"}[node.process]
-    since = f" for {duration(max(0, view.now_us - node.since_us))}" if node.since_us else ""
+    since = f" for {duration(lab_age_us(view, node.since_us))}" if node.since_us else ""
     pid = f", pid {node.pid}" if node.pid and node.process in ("up", "paused") else ""
     incarnation = f", incarnation {node.epoch}" if node.epoch > 1 else ""
     reason = f": {node.reason}" if node.reason and node.process != "up" else ""

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
+from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.quorum import (
     blocked_links,
     current_leader,
@@ -125,12 +126,12 @@ def explain_missing_leader(view: ClusterView) -> list[StyledText]:
 
 def _leadership_question(view: ClusterView, leader: NodeState | None) -> str:
     if leader is None and not view.leader_terms:
-        since = view.now_us - (view.lab.at_us if view.lab else view.now_us)
+        since = lab_age_us(view, view.lab.at_us) if view.lab else 0
         return f"Why is there no leader yet? The lab started {duration(since)} ago."
     if leader is None:
         ended = view.leader_terms[-1].ended_us
         detail = (
-            f"The last leader was lost {duration(view.now_us - ended)} ago."
+            f"The last leader was lost {duration(lab_age_us(view, ended))} ago."
             if ended
             else "No node reports the leader role."
         )
@@ -329,7 +330,7 @@ def explain_vote_rejections(view: ClusterView) -> list[StyledText]:
     """List the newest vote rejections, one line per candidate, term and reason."""
     grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteReported]] = {}
     for vote in view.votes:
-        if not vote.granted and view.now_us - vote.at_us <= REJECTION_AGE_MAX_US:
+        if not vote.granted and lab_age_us(view, vote.at_us) <= REJECTION_AGE_MAX_US:
             reason = vote.reason if vote.cause is None else replace(vote.cause, age_ms=0)
             grouped.setdefault((vote.candidate, vote.term, vote.pre, reason), []).append(vote)
     if not grouped:
@@ -344,7 +345,7 @@ def _describe_rejection(view: ClusterView, votes: list[VoteReported]) -> str:
     vote_kind = "pre-vote" if vote.pre else "vote"
     voters = list(dict.fromkeys(other.node for other in votes))
     repeat_note = f", {len(votes)} times" if len(votes) > len(voters) else ""
-    age = duration(view.now_us - vote.at_us)
+    age = duration(lab_age_us(view, vote.at_us))
     reason = vote.reason or "no reason given"
     request = f"{vote.candidate}'s {vote_kind} request for term {vote.term}"
     return f"{age} ago{repeat_note}: {join_names(voters)} rejected {request}: “{reason}”"

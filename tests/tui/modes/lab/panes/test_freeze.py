@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
@@ -10,6 +12,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.quorum import quorum_statuses
 from cluster.telemetry.view import ClusterView
+from tests.tui import sample_raft_gossip as sample
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
 from tests.tui.row_text import lines
@@ -44,6 +47,39 @@ def test_no_node_looks_silent_or_paused_after_resume(view: ClusterView) -> None:
     assert "14.0 s" in added.text
 
 
+def list_measurements(view):
+    """Return the durations and round counts of each pane. The logs and the timeline's axis are in wall-clock time."""
+    panes = shown(view)
+    del panes["events"], panes["journal"]
+    panes["leaders"] = panes["leaders"][2:]
+    return {
+        pane: re.findall(r"[\d.]+ (?:ms|s|min|rounds?)\b|round \d+|\d+m ?\d+s|█+", "\n".join(lines(rows)))
+        for pane, rows in panes.items()
+    }
+
+
+def end_every_period(view):
+    at_us = view.now_us + SECOND
+    receipts = [replace(each.learned[0], node=node, at_us=at_us) for each in view.rumours for node in each.waiting]
+    healed = [e.FaultEnded(at_us, number, "healed", "") for number in view.faults]
+    return fold_all(view, [*receipts, *healed, e.RoleReported("n1", at_us, "leader", 99, "n1", "")])
+
+
+@pytest.mark.parametrize("freezes", [1, 100])
+@pytest.mark.parametrize("build", [sample.split_brain, sample.no_leader, sample.stopped_wave, sample.fresh])
+def test_no_duration_counts_a_freeze(build, freezes):
+    view = resumed = build()
+    for _ in range(freezes):
+        at_us = resumed.now_us
+        timed = [active.fault for active in resumed.faults.values() if active.fault.until_us]
+        postponed = [replace(fault, until_us=fault.until_us + 20 * SECOND) for fault in timed]
+        resumed = fold_all(
+            resumed, [e.FreezeChanged(at_us, True), *postponed, e.FreezeChanged(at_us + 20 * SECOND, False)]
+        )
+    assert list_measurements(resumed) == list_measurements(view)
+    assert list_measurements(end_every_period(resumed)) == list_measurements(end_every_period(view))
+
+
 def test_title_shows_freeze_duration_and_time() -> None:
     assert "14 s at t+02:41.3" in lines(title.rows(views.frozen_world(), ui_state(), 120, 1))[0]
 
@@ -63,11 +99,13 @@ def test_pause_faults_apply_while_frozen() -> None:
     assert display_states(views.released(view))["n1"] == "paused"
 
 
-def test_pending_writes_do_not_age_while_frozen() -> None:
+@pytest.mark.parametrize("waited_s", [0, 3])
+def test_pending_writes_do_not_age_while_frozen(waited_s: int) -> None:
     view = views.healthy()
     leader = view.nodes["n3"].state
     assert leader is not None
-    view = fold_all(view, [replace(leader, at_us=view.now_us, last_index=leader.commit + 2)])
+    pending = replace(leader, at_us=view.now_us, last_index=leader.commit + 2)
+    view = fold_all(view, [pending, replace(pending, at_us=view.now_us + waited_s * SECOND)])
     assert view.commit_progress.since_us
     assert quorum_statuses(views.released(views.stopped(view))) == quorum_statuses(view)
 

@@ -6,7 +6,7 @@ from cluster.commands import display_command
 from cluster.commands.verb import FaultDisplay
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.log_lines import display_end_reason
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.connectivity import fault_remaining_us
@@ -65,15 +65,16 @@ def _render_active_fault(view: ClusterView, ui: UiState, fault: FaultBegan, is_s
     display = FAULT_DISPLAYS.get(fault.kind, _OTHER_FAULT)
     right: list[Span] = []
     left = fault_remaining_us(view, fault)
+    age_us = lab_age_us(view, fault.at_us)
     if fault.until_us and width >= 100:
-        total_us = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
+        total_us = max(1, age_us + left)
         right.append((draw_bar(left / total_us, PROGRESS_BAR_WIDTH, ascii=ui.ascii) + " ", display.style))
     elif width >= 100:
         right.append((" " * (PROGRESS_BAR_WIDTH + 1), ""))
     right.append(
         ((f"{duration(left)} left" if fault.until_us else "until healed").ljust(13), "" if fault.until_us else "warn")
     )
-    right.append((f"{duration(lab_us(view, view.now_us) - lab_us(view, fault.at_us))} old".ljust(12), "dim"))
+    right.append((f"{duration(age_us)} old".ljust(12), "dim"))
     right.append((f"by {fault.by[:10]}" if fault.by else "", "dim"))
     spans: list[Span] = [
         ("▸" if is_selected else " ", "cursor"),
@@ -126,7 +127,7 @@ def _render_past_fault(view: ClusterView, ui: UiState, past: PastFault, width: i
     display = FAULT_DISPLAYS.get(fault.kind, _OTHER_FAULT)
     zero_us = view.lab.at_us if view.lab is not None else 0
     ended = f"{display_end_reason(past.reason)} at {format_clock(past.ended_us, zero_us)}"
-    tail = f"{ended} after {duration(past.ended_us - fault.at_us)}"
+    tail = f"{ended} after {duration(lab_duration_us(view, fault.at_us, past.ended_us))}"
     residue = f", {past.residue}" if past.residue else ""
     # Truncate the command rather than the outcome: the fault id leads to the full command.
     available = max(8, width - 8 - max(PAST_OUTCOME_WIDTH_MIN, len(tail + residue)))

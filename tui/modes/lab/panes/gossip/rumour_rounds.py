@@ -13,7 +13,10 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.freeze import lab_age_us, lab_duration_us, lab_us
+from cluster.telemetry.rumours import measure_spread_us
 from cluster.telemetry.view import ClusterView, Rumour
+from cluster.text.durations import format_duration
 from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
     SIDE_SEPARATOR,
@@ -54,7 +57,7 @@ class RumourSpread(NamedTuple):
         interval_us: The gossip interval when the rumor started. It is the length of a round.
         fanout: The number of peers that a node contacts per round, as set when the rumor started.
         receipts: Maps each informed node to the round in which it received the rumor, and the sender.
-        partitioned_since_us: When the oldest active partition began, or a future time if there is none.
+        partitioned_since_us: The lab time at which the oldest active partition began, or now if there is none.
         last_round: The round in which the last node was reached, or the current round while the rumor is spreading.
     """
 
@@ -108,15 +111,16 @@ def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
     fanout = view.lab.fanout if tuning is None else tuning.fanout
     learned: dict[NodeId, tuple[int, NodeId]] = {}
     for report in rumour.learned:
-        late = report.at_us - rumour.began_us
+        late = lab_duration_us(view, rumour.began_us, report.at_us)
         number = 0 if report.node == rumour.origin else max(1, -(-late // interval))
         learned.setdefault(report.node, (number, report.sender))
     blocked = {link.fault_id for link in view.plan.links if link.cut}
     began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)
-    current_round = max(0, (view.now_us - rumour.began_us) // interval)
+    current_round = lab_age_us(view, rumour.began_us) // interval
     last = max(newest, current_round) if rumour.waiting else newest
-    return RumourSpread(rumour, interval, fanout, learned, min(began, default=view.now_us + 1), last)
+    partitioned_since_us = lab_us(view, min(began, default=view.now_us))
+    return RumourSpread(rumour, interval, fanout, learned, partitioned_since_us, last)
 
 
 def _rounds_to_draw(spread: RumourSpread, max_rows: int) -> list[int]:
@@ -135,7 +139,7 @@ def _render_title(view: ClusterView, ui: UiState, spread: RumourSpread, width: i
     rumour = spread.rumour
     text = f"“{rumour.text}”" if rumour.text else rumour.key
     spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
-    spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
+    spans.append((f" from {rumour.origin}, {duration(lab_age_us(view, rumour.began_us))} old", "dim"))
     if len(view.rumours) > 1:
         index = min(max(0, ui.mode_state(LabState).rumour_index), len(view.rumours) - 1) + 1
         spans += [
@@ -158,7 +162,7 @@ def _render_header(layout: ColumnLayout, spread: RumourSpread, width: int) -> li
 def _render_round(
     view: ClusterView, ui: UiState, spread: RumourSpread, layout: ColumnLayout, round_number: int, width: int
 ) -> list[Span]:
-    end_us = spread.rumour.began_us + round_number * spread.interval_us
+    end_us = lab_us(view, spread.rumour.began_us) + round_number * spread.interval_us
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
@@ -176,7 +180,7 @@ def _render_round(
 
 
 def _state_in_round(view: ClusterView, spread: RumourSpread, node_id: NodeId, round_number: int, end_us: Micros) -> str:
-    """Return a node's state (a key of `CELL_GLYPHS`) in round `round_number`, which ends at `end_us`."""
+    """Return a node's state (a key of `CELL_GLYPHS`) in round `round_number`, which ends at the lab time `end_us`."""
     if node_id == spread.rumour.origin:
         return "origin"
     learned = spread.receipts.get(node_id)
@@ -184,7 +188,7 @@ def _state_in_round(view: ClusterView, spread: RumourSpread, node_id: NodeId, ro
         return "new" if learned[0] == round_number else "knows"
     node = view.nodes[node_id]
     origin = view.nodes.get(spread.rumour.origin)
-    if node.process in ("paused", "down") and node.since_us <= end_us:
+    if node.process in ("paused", "down") and lab_us(view, node.since_us) <= end_us:
         return "dead" if node.process == "down" else "paused"
     if learned is None and node_id not in spread.rumour.waiting:
         return "uncounted"
@@ -236,7 +240,8 @@ def _render_summary(view: ClusterView, spread: RumourSpread, width: int) -> list
         model += f". Push-only gossip would need at least {count(min_push_rounds(nodes, fanout), 'round')}"
     newest = max((number for number, _ in spread.receipts.values()), default=0)
     if not spread.rumour.waiting:
-        text = f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(spread.rumour.spread_us)}); {model}."
+        spread_us = measure_spread_us(view, spread.rumour)
+        text = f"Reached all {nodes} nodes in {count(newest, 'round')} ({format_duration(spread_us)}); {model}."
         lines: list[list[Span]] = [[(text, "warn" if newest > rounds * 1.5 else "good")]]
         if uncounted := [node for node in view.nodes if node not in spread.receipts]:
             lines.append([(f"Not counted: {join_names(uncounted, 5)} (down, or started later).", "dim")])

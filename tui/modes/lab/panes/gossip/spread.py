@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from cluster.telemetry.roster import current_observers
+from cluster.telemetry.rumours import measure_spread_us
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_duration
 from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS
 from tui.modes.lab.panes.gossip.lag_table import compute_lag_table, find_largest_lag
 from tui.modes.lab.panes.gossip.liveness import count_live_sets
@@ -58,7 +60,7 @@ def _render_rumour_rows(view: ClusterView, ui: UiState, spread: RumourSpread, wi
     missing = list(rumor.waiting)
     reached = f"{total - len(missing)}/{total} nodes"
     if not missing:
-        reached += f" in {duration(rumor.spread_us)}"
+        reached += f" in {format_duration(measure_spread_us(view, rumor))}"
     lines = [_render_labelled_row("rumor", (f"from {rumor.origin}: ", ""), (reached, "warn" if missing else "good"))]
     footer = (
         wrap_to_rows(join_names(missing), width, "warn", prefix=" waiting".ljust(LABEL_WIDTH), lines_max=1)

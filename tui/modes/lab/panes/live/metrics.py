@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Sequence
 from cluster.commands import display_command
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us
@@ -129,7 +130,7 @@ def _render_fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     left_us = fault_remaining_us(view, began)
     number = f" #{began.id:<2} "
     text = display_command(began.text)
-    time_text = f"{duration(left_us)} left" if began.until_us else f"for {duration(view.now_us - began.at_us)}"
+    time_text = f"{duration(left_us)} left" if began.until_us else f"for {duration(lab_age_us(view, began.at_us))}"
     if began.until_us and len(number + text + time_text) + 1 > width:
         time_text = duration(left_us)
     text_width = max(8, width - len(number) - len(time_text) - 1)

@@ -1,6 +1,7 @@
 """The LEADERS pane: a timeline of leader terms, and of the periods without a leader (*gaps*) between them.
 
-A gap is never rounded away: it takes at least one cell.
+A gap is never rounded away: it takes at least one cell. The axis is in wall-clock time, like the event log, and
+the lengths of terms and gaps are in lab time.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.types import Micros
+from cluster.telemetry.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.quorum import is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
@@ -70,6 +72,10 @@ def find_leaderless_periods(view: ClusterView) -> list[LeaderlessPeriod]:
     return gaps
 
 
+def _measure_us(view: ClusterView, period: LeaderTerm | LeaderlessPeriod) -> Micros:
+    return lab_duration_us(view, period.began_us, period.ended_us or view.now_us)
+
+
 def _visible_duration_us(view: ClusterView) -> Micros:
     """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
     zero_us = view.lab.at_us if view.lab is not None else 0
@@ -112,7 +118,7 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
     for gap in gaps:
         end = gap.ended_us or view.now_us
         if end > first:
-            _paint_gap(gap, end, cell_spans, column(gap.began_us), column(end), ascii=ascii)
+            _paint_gap(_measure_us(view, gap), cell_spans, column(gap.began_us), column(end), ascii=ascii)
     for leader_term in view.leader_terms:  # draw labels last, so that a gap cannot overwrite their first character
         end = leader_term.ended_us or view.now_us
         if end > first:
@@ -162,14 +168,12 @@ def _paint_label(leader_term: LeaderTerm, cell_spans: list[Span], start_column: 
             cell_spans[cell] = (letter, style)
 
 
-def _paint_gap(
-    gap: LeaderlessPeriod, end_us: Micros, cell_spans: list[Span], start_column: int, end_column: int, *, ascii: bool
-) -> None:
+def _paint_gap(length_us: Micros, cell_spans: list[Span], start_column: int, end_column: int, *, ascii: bool) -> None:
     start_column = min(start_column, len(cell_spans) - 1)
     end_column = max(end_column, start_column + 1)
     for cell in range(start_column, end_column):
         cell_spans[cell] = ("%" if ascii else "▒", "bad")
-    label = duration(end_us - gap.began_us)
+    label = duration(length_us)
     if end_column - start_column >= len(label) + 2:
         left = start_column + (end_column - start_column - len(label)) // 2
         for offset, letter in enumerate(label):
@@ -188,7 +192,7 @@ def _render_axis(view: ClusterView, width: int) -> list[Span]:
 
 def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Span]:
     """Summarize the number of leader terms and the time without a leader."""
-    gap_lengths = [(gap.ended_us or view.now_us) - gap.began_us for gap in gaps]
+    gap_lengths = [_measure_us(view, gap) for gap in gaps]
     leaders = count(len(view.leader_terms), "leader term")
     if not view.leader_terms:
         return [(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
@@ -205,7 +209,7 @@ def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Spa
 
 def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[LeaderlessPeriod]) -> list[Span]:
     preceding_gap = next((gap for gap in gaps if gap.next_term == leader_term.term), None)
-    lasted = duration((leader_term.ended_us or view.now_us) - leader_term.began_us)
+    lasted = duration(_measure_us(view, leader_term))
     spans: list[Span] = [
         (f"term {leader_term.term:<4}", term_style(leader_term.term)),
         (f" {leader_term.node:<4}", "title"),
@@ -213,9 +217,9 @@ def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Lead
     ]
     node = view.nodes.get(leader_term.node)
     if not leader_term.ended_us and node is not None and not is_running(node):
-        spans.append((f", {node.process} for {duration(view.now_us - node.since_us)}", "paused"))
+        spans.append((f", {node.process} for {duration(lab_age_us(view, node.since_us))}", "paused"))
     if preceding_gap is not None:
-        gap_length = duration(preceding_gap.ended_us - preceding_gap.began_us)
+        gap_length = duration(_measure_us(view, preceding_gap))
         first = preceding_gap.began_us == (view.lab.at_us if view.lab else 0)
         text, style = (
             (f"first election took {gap_length}", "dim") if first else (f"after {gap_length} without a leader", "warn")
