@@ -7,20 +7,27 @@ absence of a pattern (`no role leader`).
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from cluster.causes.lab.breakpoints import parse_breakpoints
 from cluster.causes.patterns import OPERATORS, Pattern, find_matches
 from cluster.causes.picture.clip import Footage
+from cluster.check.invariants import GOSSIP_MONITORS, MONITORS
 from cluster.commands.quantities import parse_duration
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.talks.values import PLACEHOLDER, Duration, Lookup, Observation, Value, fill, look_up
+from cluster.talks.values import PLACEHOLDER, VALUES, Duration, Lookup, Observation, Value, fill, look_up
+from cluster.telemetry.check_names import DISPLAY_NAMES, display_check
+from cluster.telemetry.script.expectation import CHECK_NAME
 
 _COMPARISON: Final = re.compile(r"(\{[^{}]*\}) ?([!<>=]=|[=<>]) ?(.+)")
 _TYPE_NAMES: Final[dict[type, str]] = {Duration: "a duration", int: "a whole number", str: "a name"}
+_CHECK_NAMES: Final = (
+    CHECK_NAME,
+    *DISPLAY_NAMES.values(),
+    *(display_check(monitor.name) for monitor in (*MONITORS, *GOSSIP_MONITORS)),
+)
 
 
 class Condition:
@@ -31,6 +38,7 @@ class Condition:
         self._earlier = earlier
         is_duration = parse_duration(self.text.replace(" ", "")) is not None
         self._comparison = _COMPARISON.fullmatch(f"{{elapsed}} >= {self.text}" if is_duration else self.text)
+        self._names = [name.strip().lower() for name in PLACEHOLDER.findall(self.text)] or ["elapsed"]
         self.is_negated = self.text.lower().split()[:1] == ["no"]
         self.pattern: Pattern | None = None
         if self._comparison is None:
@@ -54,41 +62,64 @@ class Condition:
             raise UsageError(f"names have no order: use = or != instead of {operator}")
         return OPERATORS[operator](left, right)
 
+    def check_comparison(self, examples: Lookup, nodes: Sequence[NodeId]) -> None:
+        """Raise `UsageError` if the sides could never be equal, in which case `!=` would always hold."""
+        self.compare(examples)
+        assert self._comparison is not None, "the condition is not a pattern"
+        literal = self._read_operand(self._comparison[3], examples)
+        if len(self._names) > 1 or not isinstance(literal, str):
+            return
+        value_name = self._names[0].rpartition(".")[2]
+        noun, known = ("check", _CHECK_NAMES) if value_name == "check" else ("node", nodes)
+        for name in re.split(", | and ", literal) if value_name == "voters" else [literal]:
+            if name not in known:
+                raise UsageError(f"the lab has no {noun} {name[:40]!r}; write a value in braces, as in {{ID.leader}}")
+
     def holds(self, footage: Footage, peer: NodeId) -> bool:
         if self.pattern is None:
             return self.compare(Observation(footage, peer))
         return (self.find_stop(footage, peer) is None) == self.is_negated
 
-    def find_stop(self, footage: Footage, peer: NodeId) -> int | None:
-        """Return the step of the pattern's first match, or one at which the comparison becomes true, or None."""
+    def find_stop(self, footage: Footage, peer: NodeId, since_step: int = 0) -> int | None:
+        """Return the step of the pattern's first match, or the last one at which the comparison became true, or None.
+
+        For example, if a write takes `{copies}` through 5, 0, 1, 2, 3, then `{copies} = 2` stops at the 2, although it
+        no longer holds. `{copies} = 5` has no stop yet: a comparison that held from the start counts only if it still
+        holds. A comparison is not tested before `since_step`.
+        """
         if self.pattern is not None:
             match = next(find_matches(footage.trace, self.pattern, footage.first_step), None)
             return match.step if match is not None and match.step <= footage.last_step else None
-        if not self.holds(footage, peer):
-            return None
-        # Go back in growing strides, because the comparison may also have held before the step's commands.
-        stride = 1
-        steps = range(footage.first_step, footage.last_step + 1)
+        stop = None
+        for step in reversed(self._list_steps_to_test(footage, max(since_step, footage.first_step))):
+            if self.holds(footage._replace(last_step=step), peer):
+                stop = step
+            elif stop is not None:
+                return stop
+        return stop if stop is not None and self.holds(footage, peer) else None
 
-        def holds_at(step: int) -> bool:
-            return self.holds(footage._replace(last_step=step), peer)
-
-        while stride < len(steps) and holds_at(steps[-stride]):
-            stride += max(1, stride // 4)
-        return steps[bisect_left(steps, True, lo=max(0, len(steps) - stride), key=holds_at)]
+    def _list_steps_to_test(self, footage: Footage, first_step: int) -> list[int]:
+        values = [VALUES[name] for name in self._names if name in VALUES]  # those of earlier steps are constant
+        later = range(first_step + 1, footage.last_step + 1)
+        return [
+            first_step,
+            *(step for step in later if any(each.may_change_at(footage.trace, step) for each in values)),
+        ]
 
     def describe_miss(self, footage: Footage, peer: NodeId) -> str:
         """Say what the run shows instead."""
         if self.pattern is not None:
             return f"'{self.pattern.text}' {'occurred' if self.is_negated else 'did not occur'}"
         steps: dict[str, Lookup] = {**self._earlier, "": Observation(footage, peer)}
-        values = {name: look_up(name, steps) for name in PLACEHOLDER.findall(self.text) or ["elapsed"]}
+        values = {name: look_up(name, steps) for name in self._names}
         found = ", ".join(f"{name}: {'none' if value is None else str(value)}" for name, value in values.items())
         return f"'{self.text}' does not hold ({found})"
 
     def _read_operand(self, text: str, values: Lookup) -> Value | None:
         if (placeholder := PLACEHOLDER.fullmatch(text)) is not None:
             return look_up(placeholder[1], {**self._earlier, "": values})
+        if "{" in text:
+            raise UsageError("a comparison has one value on each side; give several conditions as a list in `expect`")
         if text.isdecimal():
             return int(text)
         duration_us = parse_duration(text.replace(" ", ""))

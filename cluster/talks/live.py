@@ -11,6 +11,8 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.clock.monotonic import now_us
 from cluster.commands import model, parse
@@ -27,6 +29,7 @@ from cluster.talks.values import fill
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import CommandDone, Event
+from cluster.telemetry.freeze import lab_age_us
 
 STEP_TIMEOUT_S: Final = 30
 _POLL_TIME_DIVISOR: Final = 8
@@ -100,7 +103,11 @@ class LivePerformance(LabCommander):
         await self.execute("pace 1")
         await self.execute("workload off")
         await self.execute(START_MARKER)
-        self._run = create_run(self.view)
+        # Leave the freezes of earlier parts out of the picture's clock, as a recording does.
+        view = self.view
+        assert view.lab is not None, "a session begins with `LabOpened`"
+        zero_us = view.now_us - lab_age_us(view, view.lab.at_us)
+        self._run = create_run(replace(view, lab=replace(view.lab, at_us=zero_us)))
         await self._require("reset")
 
     async def _run_step(self, step: Step) -> Scene:

@@ -114,7 +114,7 @@ def _check_command(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]
 
 def _check_condition(condition: Condition, nodes: list[NodeId], *, is_until: bool) -> None:
     if condition.pattern is None:
-        condition.compare(_read_example)
+        condition.check_comparison(_read_example, nodes)
         return
     if is_until and condition.is_negated:
         raise UsageError("a step cannot stop at the absence of an event; give a duration, and move this to `expect`")

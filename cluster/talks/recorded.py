@@ -24,6 +24,8 @@ def recording_path(talk: Talk, runs_dir: Path) -> Path:
     """Return the file of a talk's rehearsal. Its name depends only on what the lab does, so captions can be edited."""
     actions = [(step.prepare, step.do, step.until, step.peer) for step in talk.steps]
     script = msgspec.json.encode((talk.nodes, talk.voters, talk.profile, talk.settings, talk.part_starts, actions))
+    if not talk.retries:
+        script += b"no retries"
     return runs_dir / "talks" / f"{hashlib.sha256(script).hexdigest()[:16]}.flt"
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from typing import NamedTuple
 
 from cluster.causes.lab.recorded_run import RecordedRun
@@ -38,7 +39,9 @@ class Scene(NamedTuple):
 
 def collect_values(scenes: Sequence[Scene]) -> dict[str, Lookup]:
     """Return the values of the steps that have an ID."""
-    return {scene.step.id.lower(): Observation(scene.footage, scene.focus.peer) for scene in scenes if scene.step.id}
+    return {
+        scene.step.id.lower(): cache(Observation(scene.footage, scene.focus.peer)) for scene in scenes if scene.step.id
+    }
 
 
 class Take:
@@ -52,11 +55,15 @@ class Take:
         # The lab runs on briefly after a stop. A step without commands includes that time, so that it misses nothing.
         self._previous_stop = earlier[-1].footage.last_step if earlier and not (step.do or step.prepare) else None
         self._until = Condition(step.until, self._values) if step.until else None
+        self._tested_step = 0
         self._peer: NodeId = fill(step.peer, self._values).lower()
         self.commands = tuple(fill(line, self._values) for line in step.do)
 
     def has_stopped(self, at_us: Micros) -> bool:
-        return self._until is None or self._until.holds(self._cut(at_us), self._peer)
+        """Return whether the step has reached its stop. Call it with increasing times, until it returns True."""
+        footage = self._cut(at_us)
+        since_step, self._tested_step = self._tested_step, footage.last_step
+        return self._until is None or self._until.find_stop(footage, self._peer, since_step) is not None
 
     def build_scene(self, ended_us: Micros, cluster: ClusterView) -> Scene:
         """Return the scene. Raise `UsageError` if the step did not go as scripted."""

@@ -34,6 +34,7 @@ class Talk(msgspec.Struct, frozen=True, kw_only=True):
     voters: int = 0
     profile: str = "lan"
     settings: dict[str, str | int | float] = msgspec.field(default_factory=dict, name="set")
+    retries: bool = True
 
     @property
     def part_starts(self) -> list[int]:
@@ -55,6 +56,7 @@ class Talk(msgspec.Struct, frozen=True, kw_only=True):
             tuning=tuple((require_parameter(name).name, str(value)) for name, value in self.settings.items()),
             workload_rate=0,
             clients=1,
+            resends_commands=self.retries,
             tracing=True,
             record=record,
         )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from cluster.causes.detector.state import is_suspected, silence_limit_us
@@ -14,18 +15,21 @@ from cluster.causes.picture.focus import RUMOUR, Focus
 from cluster.causes.picture.node_states import read_detector, read_vote_responses
 from cluster.causes.picture.notes import times_out
 from cluster.causes.raft.log_replay import LogReplay
+from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.causes.violations import list_violations
 from cluster.commands.words import did_you_mean
 from cluster.core.detect.events import SubjectSnapshot, VerdictChanged
 from cluster.core.errors import UsageError
+from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import SECOND, NodeId, sorted_by_number
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.input_kinds import GOSSIP, START
+from cluster.telemetry.input_kinds import GOSSIP, START, TRACE_STARTED
+from cluster.telemetry.turns import Turn
 from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 
-PLACEHOLDER: Final = re.compile(r"\{\s*([^{}]*?)\s*\}")
+PLACEHOLDER: Final = re.compile(r"\{([^{}]*)\}")
 
 
 class Duration(int):
@@ -46,8 +50,11 @@ class Observation:
         self._footage = footage
         self._trace = footage.trace
         self._step = footage.last_step
-        self._running = [node for node in footage.nodes if self._trace.process_state(node, self._step) == "up"]
         self.peer = peer
+
+    @cached_property
+    def _running(self) -> list[NodeId]:
+        return [node for node in self._footage.nodes if self._trace.process_state(node, self._step) == "up"]
 
     def __call__(self, name: str) -> Value | None:
         return VALUES[name].read(self)
@@ -125,10 +132,19 @@ class Observation:
 
 
 class ValueType(NamedTuple):
-    """A value. `example` stands in for it while a talk's file is checked."""
+    """A value. `example` stands in for it while a talk's file is checked.
+
+    A value that is slow to read has `changes_in`, which selects the turns that can change it.
+    """
 
     example: Value
     read: Callable[[Observation], Value | None]
+    changes_in: Callable[[Turn], object] | None = None
+
+    def may_change_at(self, trace: RunTrace, step: int) -> bool:
+        if self.changes_in is None or trace.events_at(step):
+            return True
+        return any(turn.input_kind in (START, TRACE_STARTED) or self.changes_in(turn) for turn in trace.turns_at(step))
 
 
 VALUES: Final = {
@@ -139,23 +155,25 @@ VALUES: Final = {
     "check": ValueType("name", lambda run: next(iter(run.list_failed_checks()), None)),
     "leader": ValueType("n1", lambda run: run.in_role("leader")),
     "follower": ValueType("n2", lambda run: run.in_role("followers")),
-    "first": ValueType("n1", Observation.first_to_time_out),
+    "first": ValueType("n1", Observation.first_to_time_out, times_out),
     "term": ValueType(1, lambda run: run.highest("term")),
     "commit": ValueType(1, lambda run: run.highest("commit")),
     "votes": ValueType(1, lambda run: len(run.list_voters())),
     "voters": ValueType("n1, n2 and n3", lambda run: join_words(run.list_voters()) or None),
     "copies": ValueType(1, Observation.count_copies),
-    "reached": ValueType(1, Observation.count_reached),
+    "reached": ValueType(1, Observation.count_reached, lambda turn: reports_of(turn, RumourReceived)),
     "gossip_rate": ValueType(1, Observation.gossip_rate),
     "suspecting": ValueType(1, lambda run: sum(map(is_suspected, run.list_detectors()))),
-    "silence": ValueType(Duration(SECOND), Observation.first_suspected_silence),
+    "silence": ValueType(
+        Duration(SECOND), Observation.first_suspected_silence, lambda turn: reports_of(turn, VerdictChanged)
+    ),
     "limit": ValueType(Duration(SECOND), Observation.mean_limit),
 }
 
 
 def look_up(placeholder: str, steps: Mapping[str, Lookup]) -> Value | None:
     """Return the value `NAME` or `ID.NAME`. In `steps`, the current step has the ID "" once it has run."""
-    step_id, _, name = placeholder.lower().rpartition(".")
+    step_id, _, name = placeholder.strip().lower().rpartition(".")
     if name not in VALUES:
         raise UsageError(f"unknown value {name[:40]!r}{did_you_mean(name, VALUES)}; choose from {', '.join(VALUES)}")
     if not step_id and step_id not in steps:

@@ -56,6 +56,7 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
     client_count: int = msgspec.field(default=4, name="clients")  # the number of clients that share the load
     policy: ClientPolicy = ClientPolicy()
     clock_path: str = ""  # as in `NodeSpec`
+    resends_commands: bool = True  # as in `LabSpec`
 
 
 # The largest `LabSpec.seed`. Node seeds are derived from it by multiplication, and must fit in 64 bits.
@@ -122,6 +123,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     user_nodes: UserNodeOptions | None = msgspec.field(default=None, name="own")
     # Trace for the dashboard's `W` key, unless the lab is large or busy. Unlike `tracing`, this is not recorded.
     rolling_trace: bool = False
+    resends_commands: bool = True  # resend a `put` or `get` after an attempt whose outcome is unknown
 
 
 class StartupSucceeded(msgspec.Struct, frozen=True, array_like=True, tag="opened"):

@@ -122,7 +122,9 @@ class Client:
         # Operator commands use separate connections, so that they do not wait behind a hanging operation.
         self._operator_router = Router(f"{spec.name}.orders", spec.ports, spec.voters, spec.secret, rng)
         self._kv = KeyValueClient(self._router, spec.policy, spec.timeout_us)
-        self._operator_client = KeyValueClient(self._operator_router, _OPERATOR_POLICY, spec.timeout_us)
+        self._operator_client = KeyValueClient(
+            self._operator_router, _OPERATOR_POLICY, spec.timeout_us, resends=spec.resends_commands
+        )
         self._chooser = OperationChooser(spec.name, spec.incarnation, spec.secret, spec.client_count, rng)
         self._acknowledged = AcknowledgedWrites()
         self._pace = Pacer(spec.rate)

@@ -53,11 +53,20 @@ class KeyValueClient:
         router: Sends each attempt to the cluster's leader.
         policy: The retry settings. If `policy.attempts` is 1, the client opens no session.
         timeout_us: The default timeout of a request.
+        resends: Whether to retry after an attempt whose outcome is unknown. Rejected attempts are retried either way.
     """
 
-    def __init__(self, router: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
+    def __init__(
+        self,
+        router: Router,
+        policy: ClientPolicy = ClientPolicy(),
+        timeout_us: Micros = 1_000 * MS,
+        *,
+        resends: bool = True,
+    ) -> None:
         self._router = router
         self._timeout_us = timeout_us
+        self._resends = resends
         self._retries = RetrySession(policy)
         self._session_lock = asyncio.Lock()
 
@@ -121,6 +130,8 @@ class KeyValueClient:
             attempt = attempt + 1
             left_us = deadline_us - loop_time_us()
             attempt_timeout_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
+            if not self._resends:
+                attempt_timeout_us = left_us
             reply, node = await self._router.request(build_request(), max(_SHORTEST_ATTEMPT_US, attempt_timeout_us))
             if reply.error == NO_SESSION:
                 # The failure is definite only if no earlier attempt may have been applied.
@@ -128,7 +139,8 @@ class KeyValueClient:
             if reply.outcome == "ok" or self._is_final(reply):
                 return reply, node
             may_have_applied = may_have_applied or reply.outcome == "unknown"
-            if attempt == attempts or loop_time_us() + _RETRY_DELAY_US >= deadline_us:
+            is_last = attempt == attempts or (may_have_applied and not self._resends)
+            if is_last or loop_time_us() + _RETRY_DELAY_US >= deadline_us:
                 return (Reply("unknown", error=reply.error, leader=reply.leader) if may_have_applied else reply), node
             await asyncio.sleep(_RETRY_DELAY_US / 1e6)
 

@@ -25,6 +25,7 @@ ALLOWED = {
     "parses a file format": (
         "cluster/check/formats/jepsen_log.py",
         "cluster/sim/repro.py: faultline repro ([1-9][0-9]{0,5})\\Z",
+        "cluster/talks/conditions.py: , | and ",
         "scenarios/spec/expressions.py",
         "scenarios/spec/demo.py: counter ",
         "tui/tools/screenshots/svg.py",

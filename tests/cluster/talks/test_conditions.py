@@ -43,8 +43,16 @@ def test_false_claim_is_caught(true, false, miss):
     assert Condition(false, {}).describe_miss(footage, "n1") == miss
 
 
-def test_step_stops_where_the_comparison_becomes_true():
+@pytest.mark.parametrize("operator", [">=", "="])
+def test_step_stops_where_the_comparison_becomes_true(operator):
     run, truth = observe(STORMY)
     learned = sorted(next(turn.step for turn in turns if turn.gossip.has_rumour("x")) for turns in truth.turns.values())
     footage = run._replace(last_step=learned[-1] + 50)
-    assert [Condition(f"{{reached}} >= {n}", {}).find_stop(footage, "n1") for n in range(1, 7)] == [*learned, None]
+    stops = [Condition(f"{{reached}} {operator} {n}", {}).find_stop(footage, "n1") for n in range(1, 7)]
+    assert stops == [*learned, None]
+
+
+def test_comparison_that_held_from_the_start_is_a_stop_only_if_it_still_holds():
+    footage, _, _ = second_election()
+    assert Condition("{term} = 1", {}).find_stop(footage, "n1") is None
+    assert Condition("{term} >= 1", {}).find_stop(footage, "n1") == footage.first_step

@@ -38,6 +38,12 @@ def test_every_shipped_caption_has_an_expectation(name):
         ('expect = ["{vote} = 3"]', "expect .*unknown value 'vote'.*votes"),
         ('expect = ["{elapsed} < 3"]', "expect .*cannot compare a duration with a whole number"),
         ('expect = ["{leader} < n3"]', "expect .*names have no order"),
+        ('expect = ["{leader} != a.leader"]', "expect .*no node 'a.leader'; write a value in braces"),
+        ('expect = ["{leader} != {a.leader} and {term} > 99"]', "expect .*one value on each side"),
+        ('expect = ["{leader} != n1 and n2"]', "expect .*no node 'n1 and n2'"),
+        ('expect = ["{voters} != n1 and n6"]', "expect .*no node 'n6'"),
+        ('until = "{check} != safety"', "until .*no check 'safety'"),
+        pytest.param(f'peer = "{{{" " * 9000}"', "peer: the lab has no node", id="long unclosed placeholder"),
         ('question = "{a.leader?"', "question: a brace has no partner"),
         (f'question = "{"x" * 281}"', "question: 281 characters exceed the limit of 280"),
         ('view = "rafts"', "view: expected one of .*did you mean 'raft'"),
@@ -64,6 +70,11 @@ def test_error_outside_the_steps_names_its_cause(tmp_path, text, message):
         load(tmp_path, text)
 
 
+def test_values_can_be_compared_with_names(tmp_path):
+    conditions = ["{ Leader } != N2", "{voters} = n1, n2 and n5", "{check} = Leader completeness"]
+    assert load(tmp_path, f"{FIRST}expect = {conditions}").steps[0].expect == tuple(conditions)
+
+
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_encoding_and_line_ends_do_not_matter(tmp_path, encoding):
     assert load(tmp_path, FIRST.replace("\n", "\r\n"), encoding) == load(tmp_path, FIRST)
@@ -72,4 +83,5 @@ def test_encoding_and_line_ends_do_not_matter(tmp_path, encoding):
 def test_recording_survives_a_new_caption_but_not_a_new_command(tmp_path):
     path = recording_path(load(tmp_path, FIRST), tmp_path)
     assert recording_path(load(tmp_path, FIRST.replace("führt", "leads")), tmp_path) == path
+    assert recording_path(load(tmp_path, f"retries = false\n{FIRST}"), tmp_path) != path
     assert recording_path(load(tmp_path, FIRST + 'do = ["crash n1"]'), tmp_path) != path

@@ -77,10 +77,8 @@ class FakeWriter:
 class Bench:
     """A client between a fake cluster and a fake supervisor."""
 
-    def __init__(self, *replies: Reply, incarnation: int = 0) -> None:
-        spec = WorkloadSpec(
-            "c3", {"n1": 1, "n2": 2}, ("n1", "n2"), b"secret", "/nowhere", 1, 0.0, incarnation=incarnation
-        )
+    def __init__(self, *replies: Reply, **options: Any) -> None:
+        spec = WorkloadSpec("c3", {"n1": 1, "n2": 2}, ("n1", "n2"), b"secret", "/nowhere", 1, 0.0, **options)
         self.tasks: list[asyncio.Task[Any]] = []
         group = cast(asyncio.TaskGroup, self)
         self.client = Client(spec, group)
@@ -268,6 +266,13 @@ async def test_operator_request_is_retried_until_it_completes(verb: str, monkeyp
     assert answer.outcome == "ok"
     asked = [operation for operation in bench.route.asked if not isinstance(operation, OpenSession)]
     assert asked == [InSession(7, 1, 1, Put("k", "v")) if verb == "put" else Get("k")] * 33
+
+
+async def test_write_with_unknown_outcome_is_not_resent_if_resending_is_off() -> None:
+    bench = Bench(REFUSED, UNKNOWN, Reply("ok"), resends_commands=False)
+    answer = await bench.answered(RunOperation(1, "put", "k", "v", "", 60 * SECOND))
+    assert answer.outcome == "unknown"
+    assert bench.route.asked[1:] == [InSession(7, 1, 1, Put("k", "v"))] * 2
 
 
 async def test_oversized_key_is_never_sent() -> None:
