@@ -9,6 +9,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from cluster.core.errors import UsageError
+from cluster.core.gossip.deltas import NODE_ID_BYTES_MAX
 from cluster.core.gossip.machine import GENERATION_LEAP_MAX, Gossip
 from cluster.core.gossip.messages import Ack, Ack2, Delta, Digest, KeyValue, Syn
 from cluster.core.gossip.ready import DeleteKey, GossipReceived, RemoveNode, SetKey, Tick
@@ -134,6 +135,7 @@ def test_a_generation_far_in_the_future_is_refused() -> None:
     assert (node.generation_of("n3"), node.generation_of("n4")) == (1, 0)
     assert node.refused == 4
     assert tell(node, "n2", Delta("n3", far - 1, 1, 0, ())) == ["n3"], "one less is believed"
+    assert tell(node, "n2", Delta("n3", far, 1, 0, ())) == ["n3"], "the leap counts from the known generation"
 
 
 def test_delta_after_a_version_gap_is_not_merged() -> None:
@@ -158,7 +160,7 @@ def test_an_id_that_was_forgotten_long_ago_may_be_used_again() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 4, 1, 0, ()))
     node.step(RemoveNode("n3"), 0)
-    tell(node, "n2", Delta("n3", 4, 9, 0, ()), now=POLICY.tombstone_grace_us + 1)
+    tell(node, "n2", Delta("n3", 4, 9, 0, ()), now=POLICY.tombstone_grace_us)
     assert node.nodes() == ["n1", "n3"]
 
 
@@ -351,3 +353,53 @@ def test_node_limit_bounds_the_known_nodes(options: dict[str, int], known: int) 
     deltas = tuple(Delta(f"n{number}", 1, 1, 0, ()) for number in range(2, 400))
     gossip.step(GossipReceived("n2", Ack2(deltas)), 0)
     assert len(gossip.nodes()) == known
+
+
+def test_unknown_node_has_no_state() -> None:
+    node = lone()
+    assert (node.heartbeat_of("n9"), node.version_of("n9"), node.keys_of("n9"), node.inspect("n9")) == (0, 0, {}, None)
+
+
+def test_single_key_travels_both_ways_without_a_new_heartbeat() -> None:
+    one, other = (lone(name, policy=GossipPolicy(heartbeats=False)) for name in ("n1", "n2"))
+    exchange(one, other, 0)
+    one.step(SetKey("a", "1"), 0)
+    other.step(SetKey("b", "2"), 0)
+    exchange(one, other, one.deadline())
+    assert (other.keys_of("n1"), one.keys_of("n2")) == ({"a": "1"}, {"b": "2"})
+
+
+def test_request_for_an_older_generation_gets_every_key_and_an_unknown_node_is_skipped() -> None:
+    node = lone(generation=2)
+    node.step(SetKey("a", "1"), 0)
+    request = Ack((Digest("n9", 1, 1, 1), Digest("n1", 1, 50, 9)), ())
+    ((_, response),) = node.step(GossipReceived("n2", request), 0).sends
+    assert [delta.keys for delta in response.deltas] == [(KeyValue("a", "1", 1),)]
+
+
+def test_stale_delta_does_not_hide_the_rest_of_its_message() -> None:
+    node = lone()
+    tell(node, "n2", Delta("n3", 2, 1, 0, ()), Delta("n4", 1, 1, 0, ()))
+    assert tell(node, "n2", Delta("n3", 1, 9, 0, ()), Delta("n4", 1, 2, 0, ())) == ["n4"]
+
+
+def test_closed_cluster_accepts_only_its_members() -> None:
+    members = ["a", "b" * NODE_ID_BYTES_MAX]
+    node = Gossip("n1", members, 1, POLICY, random.Random(1), is_closed=True)
+    tell(node, "a", *(Delta(name, 1, 1, 0, ()) for name in ("stranger", *members)))
+    assert node.nodes() == ["n1", *members]
+
+
+def test_node_removed_before_it_was_seen_can_join() -> None:
+    node = lone()
+    node.step(RemoveNode("n2"), 0)
+    tell(node, "n2", Delta("n2", 1, 1, 0, ()))
+    assert node.nodes() == ["n1", "n2"]
+
+
+@pytest.mark.parametrize(("has_bug", "evidence"), [(False, []), (True, ["n2"])])
+def test_repeated_heartbeat_is_evidence_only_with_the_injected_bug(has_bug: bool, evidence: list[str]) -> None:
+    node = lone(policy=GossipPolicy(count_stale_heartbeats=has_bug))
+    tell(node, "n2", *(Delta(name, 2, 5, 0, ()) for name in ("n2", "n3", "n4")))
+    syn = Syn((Digest("n1", 1, 0, 0), Digest("n2", 2, 5, 0), Digest("n3", 2, 4, 0), Digest("n4", 1, 5, 0)))
+    assert node.step(GossipReceived("n2", syn), 0).evidence == evidence

@@ -43,7 +43,8 @@ def test_a_third_of_all_messages_lost_only_delays() -> None:
 
 def test_expected_and_fewest_rounds() -> None:
     assert expected_rounds(50, 3) == pytest.approx(4.126, abs=0.001)
-    assert [minimum_rounds(n, 3) for n in (1, 2, 4, 5, 16, 17, 50)] == [0, 1, 1, 2, 2, 3, 3]
+    assert [expected_rounds(n, 1) for n in (0, 1, 2)] == pytest.approx([0, 0, 1.693], abs=0.001)
+    assert [minimum_rounds(n, 3) for n in (0, 1, 2, 4, 5, 16, 17, 50)] == [0, 0, 1, 1, 2, 2, 3, 3]
 
 
 def test_every_node_reports_a_rumour_once_with_its_sender() -> None:

@@ -6,7 +6,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.core.gossip.messages import Delta, Digest, KeyValue
-from cluster.core.gossip.state import GOSSIP_VALUE_BYTES_MAX, EndpointState
+from cluster.core.gossip.state import GOSSIP_KEYS_MAX, GOSSIP_VALUE_BYTES_MAX, EndpointState
+from cluster.core.types import KEY_BYTES_MAX
 
 
 def versions(known: EndpointState) -> list[tuple[str, int]]:
@@ -120,7 +121,7 @@ def test_only_new_keys_are_reported() -> None:
 
 def test_bounds_are_in_bytes_not_characters() -> None:
     known = EndpointState("n1", 1)
-    known.put("a", "é" * (GOSSIP_VALUE_BYTES_MAX // 2))
+    known.put("a" * KEY_BYTES_MAX, "é" * (GOSSIP_VALUE_BYTES_MAX // 2))
     with pytest.raises(UsageError):
         known.put("a", "é" * (GOSSIP_VALUE_BYTES_MAX // 2 + 1))
 
@@ -161,3 +162,22 @@ def test_copy_that_needs_a_reset_does_not_skip_the_deletion_with_a_later_delta()
     assert known.max_version == 2
     known.merge(delta(KeyValue("a", "x", 1), KeyValue("c", "x", 3), gc=4, top=4), 0)
     assert versions(known) == [("a", 1), ("c", 3)]
+
+
+def test_full_copy_does_not_skip_the_keys_that_it_has_no_room_for() -> None:
+    """The owner has purged its tombstone and reused the room, but this copy purges later."""
+    known = EndpointState("n1", 1)
+    full = GOSSIP_KEYS_MAX
+    known.merge(delta(*(KeyValue(f"k{n}", "", n, deleted=n == full) for n in range(1, full + 1)), top=full), 1_000)
+    changed, added = KeyValue("k1", "y", full + 1), KeyValue("new", "x", full + 2)
+    update = delta(changed, added, gc=full, start=full, top=full + 2)
+    assert known.merge(update, 0) == [changed]
+    known.purge_tombstones(1_000)
+    assert known.merge(update, 0) == [added]
+
+
+def test_peer_that_is_not_ahead_causes_no_reset() -> None:
+    known = EndpointState("n1", 1)
+    known.merge(delta(KeyValue("a", "x", 1), KeyValue("b", "x", 2), top=2), 0)
+    known.merge(delta(KeyValue("b", "x", 2), gc=4, top=2), 0)
+    assert versions(known) == [("a", 1), ("b", 2)]
