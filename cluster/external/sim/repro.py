@@ -25,7 +25,7 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.driver import Finding, ProgramOutcome
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, check_plan
-from cluster.external.sim.runtimes import Runtime
+from cluster.external.sim.runtimes import Runtime, list_arguments
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
@@ -41,14 +41,13 @@ _ITEMS_PER_FRAME = 64
 
 
 class ProgramIdentity(msgspec.Struct, frozen=True):
-    """Describes the program of a run. `command` is for display, and `hash` covers only the program's main file."""
+    """Describes the program of a run. `command` is never run, and `hash` covers only the program's main file."""
 
     command: str
     hash: str
     runtime: str
     runtime_version: str
     shim_version: int
-    arguments_hash: str = ""
 
 
 class Program(NamedTuple):
@@ -80,13 +79,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
 def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
     content = Path(runtime.program).read_bytes() if runtime.program else b""
     command = shlex.join(argv).encode(errors="replace").decode()
-    # Neither another path to the same file nor an interpreter's option makes it another program.
-    words = [os.path.basename(word) for word in runtime.command]
-    main = os.path.basename(runtime.program)
-    arguments = os.fsencode(shlex.join(words[words.index(main) + 1 if main and main in words else 1 :]))
-    return ProgramIdentity(
-        command, _hash(content), runtime.name, runtime.version, runtime.shim_version, _hash(arguments)
-    )
+    return ProgramIdentity(command, _hash(content), runtime.name, runtime.version, runtime.shim_version)
 
 
 def _hash(content: bytes) -> str:
@@ -111,10 +104,19 @@ def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramO
     is_rebuilt = current.runtime == stored.runtime == "go" and current.runtime_version != stored.runtime_version
     if current.hash != stored.hash and not is_rebuilt:
         return "the program has changed"
-    if stored.arguments_hash not in ("", current.arguments_hash):
-        return "the program's arguments have changed"
-    for name, digest in hash_imports(program.launcher.runtime, outcome).items():
-        if repro.imports and repro.imports.get(name, digest) != digest:
+    runtime = program.launcher.runtime
+    with suppress(ValueError):  # an edited command may not parse
+        if list_arguments(shlex.split(stored.command), runtime) != list_arguments(
+            shlex.split(current.command), runtime
+        ):
+            return "the program's arguments have changed"
+    before, after = repro.imports or {}, hash_imports(runtime, outcome)
+    # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It counts
+    # only if it takes the place of another file with the same name.
+    missing = {os.path.basename(name) for name, digest in before.items() if digest not in after.values()}
+    for name, digest in after.items():
+        is_replacement = os.path.basename(name) in missing and digest not in before.values()
+        if before.get(name, digest) != digest or is_replacement:
             return f"the imported file {name} has changed"
     return ""
 
@@ -133,7 +135,7 @@ def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOu
         )
     if current.shim_version != stored.shim_version:
         changes.append("the simulator has changed")
-    unrecorded = "the program's arguments, a file that it imports, " if repro.imports is None else ""
+    unrecorded = "an imported file, " if repro.imports is None else ""
     return ", and ".join(changes) or f"{unrecorded}the environment or the repro's setup has changed"
 
 

@@ -91,6 +91,23 @@ def has_shim(argv: Sequence[str]) -> bool:
     return bool(PYTHON_NAME.fullmatch(name) or _NODE_NAME.fullmatch(name)) or list(argv[:2]) == ["go", "run"]
 
 
+def list_arguments(argv: Sequence[str], runtime: Runtime) -> list[str]:
+    """Return the program's own arguments, without directories. `argv` may come from another machine.
+
+    The interpreter, its options and the main file's name are omitted.
+    """
+    words = [os.path.basename(word.rstrip("/")) for word in argv]
+    if runtime.name == "go":
+        return [word for word in words[3 if words[:2] == ["go", "run"] else 1 :] if not word.endswith(".go")]
+    for index, word in enumerate(words):
+        if word == os.path.basename(runtime.program) or word.endswith((".py", ".js", ".cjs", ".mjs", ".ts")):
+            return words[index + 1 :]
+        if word in ("-m", "-c", "-e") and runtime.name != "protocol":
+            return words[index:]
+    has_interpreter = words and (PYTHON_NAME.fullmatch(words[0]) or _NODE_NAME.fullmatch(words[0]))
+    return words[2 if has_interpreter else 1 :]
+
+
 def build_environment(runtime: Runtime, node: str) -> dict[str, str]:
     """Return a node's environment. It loads the Python or Node.js shim, even if a wrapper starts the interpreter."""
     node_options = "--trace-sigint"  # prints the stack of a hung node

@@ -96,13 +96,15 @@ def test_repro_that_a_changed_simulator_misses_is_searched_for_and_never_passes(
     (failure,) = json.loads(sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--json")[1])["violations"]
     path = Path(failure["repro"])
     document = json.loads(path.read_text(encoding="utf-8"))
-    document["program"] |= {"shim_version": 1, "runtime_version": "3.9.0", "arguments_hash": ""}
+    document["program"] |= {"shim_version": 1, "runtime_version": "3.9.0"}
     document["setup"]["faults"] = []
     path.write_text(json.dumps(document), encoding="utf-8")
 
     code, out, err = sim("--repro", str(path), *NODE, "no retry", "--stop", "1")
     assert (code, "searching seeds 0..49" in err, "-found.json" in out) == (1, True, True)
 
+    document["program"]["command"] = shlex.join(NODE)
+    path.write_text(json.dumps(document), encoding="utf-8")
     code, out, _ = sim("--repro", str(path), *NODE, "--seeds", "0..0")
     assert (code, "gone" in out) == (3, False)
     assert "and the simulator has changed" in out
