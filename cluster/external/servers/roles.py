@@ -103,13 +103,19 @@ class RoleTracker:
 class ShardRoles:
     """Keeps one `RoleTracker` per shard. A server belongs to the shard that it last led, or else to the shard "".
 
-    Attributes:
-        shards: The shard of each server that has reported one.
+    If a shard's current leader reports another name, as after resharding, the old name is *retired* until it has a
+    leader again.
     """
 
     def __init__(self, clock: Clock, outbox: Outbox) -> None:
         self._trackers: defaultdict[str, RoleTracker] = defaultdict(lambda: RoleTracker(clock, outbox))
-        self.shards: dict[NodeId, str] = {}
+        self._last_led: dict[NodeId, str] = {}
+        self._retired: set[str] = set()
+
+    @property
+    def shards(self) -> dict[NodeId, str]:
+        """The shard of each server that has reported one, unless its name is retired."""
+        return {node: shard for node, shard in self._last_led.items() if shard not in self._retired}
 
     @property
     def leaders(self) -> list[NodeId]:
@@ -143,13 +149,17 @@ class ShardRoles:
         return self._tracker_of(node).roles.get(node, ("", 0))
 
     def observe(self, node: NodeId, *, is_leader: bool, term: int, shard: str = "") -> None:
-        if is_leader and shard and shard != self.shards.get(node):
+        if is_leader and shard and shard != self._last_led.get(node):
+            if node in self._last_led and self._tracker_of(node).leader == node:
+                self._retired.add(self._last_led[node])
             was_running = bool(self.role_of(node)[0])
             self.forget(node)
-            self.shards[node] = shard
+            self._last_led[node] = shard
             if was_running:  # it was promoted, unlike a server that starts as a leader
                 self._tracker_of(node).observe(node, is_leader=False, term=term)
         self._tracker_of(node).observe(node, is_leader=is_leader, term=term)
+        if self._tracker_of(node).leader == node:
+            self._retired.discard(shard)
 
     def mark_unresponsive(self, node: NodeId) -> None:
         self._tracker_of(node).mark_unresponsive(node)
@@ -158,4 +168,4 @@ class ShardRoles:
         self._tracker_of(node).forget(node)
 
     def _tracker_of(self, node: NodeId) -> RoleTracker:
-        return self._trackers[self.shards.get(node, "")]
+        return self._trackers[self._last_led.get(node, "")]

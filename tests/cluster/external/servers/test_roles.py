@@ -86,3 +86,19 @@ def test_each_shard_has_its_own_leader():
     assert (roles.leaders, roles.is_settled) == (["n3", "n2"], True)
     roles.forget("n2")
     assert not roles.is_settled
+
+
+def test_former_leader_does_not_keep_the_old_name_of_a_renamed_shard():
+    clock = Clock()
+    roles = ShardRoles(clock, Outbox(clock))
+    roles.observe("n1", is_leader=True, term=1, shard="a")
+    roles.observe("n2", is_leader=True, term=2, shard="a")
+    roles.observe("n2", is_leader=True, term=2, shard="b")
+    roles.observe("n1", is_leader=True, term=1, shard="a")
+    assert (roles.shards, roles.stale_leaders) == ({"n2": "b"}, {"n1": 1})
+    roles.observe("n1", is_leader=False, term=2)
+    assert (roles.shards, roles.is_settled) == ({"n2": "b"}, True)
+
+    roles.observe("n1", is_leader=True, term=3, shard="a")
+    roles.observe("n1", is_leader=False, term=3)
+    assert (roles.shards, roles.is_settled) == ({"n1": "a", "n2": "b"}, False)
