@@ -13,6 +13,7 @@ Invariants:
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import shutil
@@ -164,6 +165,8 @@ def create(env: Environment) -> None:
     )
     if done.returncode != 0:
         reason = last_line(done.stderr)
+        if f"[Errno {errno.ENOSPC}]" in reason:
+            raise BootstrapError(f"cannot prepare {env.venv}: {diagnose(reason).message}")
         raise BootstrapError(
             f"{base} cannot create a virtual environment ({reason}); install the venv module {DEBIAN_HINT}"
         )

@@ -135,7 +135,11 @@ def create_clock_page(path: str) -> None:
     """Create the page of a new lab. Raise `OSError` if it cannot be written."""
     # Write every byte now. A full disk must fail here, because a later write through the mapping would kill the
     # process.
-    Path(path).write_bytes(_first_page())
+    try:
+        Path(path).write_bytes(_first_page())
+    except OSError as error:
+        error.filename = path  # a failed write names no file
+        raise
 
 
 def _first_page() -> bytearray:

@@ -13,7 +13,7 @@ A failed recovery removes what it created, so that it can be retried.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -56,10 +56,18 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
     last_seen: int = 0
 
 
-def recover(survivor: Path, target: Path, node_count: int, *, damaged: bool = False) -> Recovery:
+def recover(
+    survivor: Path,
+    target: Path,
+    node_count: int,
+    *,
+    damaged: bool = False,
+    finish: Callable[[tuple[str, ...]], None] = lambda _: None,
+) -> Recovery:
     """Create the directories of `node_count` new nodes in `target`, from the directory `survivor` of a stopped node.
 
     A damaged log is rejected by default. With `damaged`, its readable part is used and its files are not modified.
+    `finish` receives the new nodes as the last step. If it raises, their directories are removed too.
 
     Raises `UsageError` if `survivor` has no entries or `target` is not empty, `CorruptLog` if the log is unusable, and
     `StorageFailed` if a directory cannot be used.
@@ -83,6 +91,7 @@ def recover(survivor: Path, target: Path, node_count: int, *, damaged: bool = Fa
             (target / node).mkdir(mode=0o700, parents=True)  # fails if a concurrent recovery created it
             new_directories.append(target / node)
             _write_initial_log(target / node, snapshot, recovered_log.hard.term)
+        finish(nodes)
     except BaseException as error:
         _remove_new_directories(target, new_directories, is_new_target)
         if isinstance(error, FileExistsError):

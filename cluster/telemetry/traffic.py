@@ -293,6 +293,7 @@ class WarningGroup(msgspec.Struct, frozen=True, array_like=True):
     node: NodeId
     text: str
     count: int = 1
+    code: str = ""  # for the JSON report; most warnings have none
 
 
 class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):

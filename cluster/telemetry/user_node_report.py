@@ -98,13 +98,16 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
     def to_ms(at_us: int) -> float:
         return round((at_us - lab.at_us) / 1000, 1)
 
+    stopped = [WarningGroup(each.at_us, "", each.answer, code=INCOMPLETE_FILE) for each in view.write_failures.values()]
     warnings = [
-        {"at_ms": to_ms(each.at_us), "node": each.node, "text": each.text, "count": each.count}
-        for each in list_warnings(view)
-    ]
-    warnings += [
-        {"at_ms": to_ms(failure.at_us), "node": "", "text": failure.answer, "count": 1, "code": INCOMPLETE_FILE}
-        for failure in view.write_failures.values()
+        {
+            "at_ms": to_ms(each.at_us),
+            "node": each.node,
+            "text": each.text,
+            "count": each.count,
+            **({"code": each.code} if each.code else {}),
+        }
+        for each in (*list_warnings(view), *stopped)
     ]
     return {
         **{name: shared[name] for name in _SHARED_FIELDS},

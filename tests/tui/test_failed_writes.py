@@ -8,6 +8,9 @@ from unittest import mock
 
 import pytest
 
+from cluster.backends.mqtt.local import _write_private_file
+from cluster.backends.redis.embedded import configure_server
+from cluster.clock.lab_clock import create_clock_page
 from cluster.core.errors import EnvironmentFailed
 from cluster.supervisor.data_dir import write_membership
 from cluster.supervisor.event_hub import EventHub
@@ -17,6 +20,7 @@ from cluster.telemetry.events import CommandDone, LabClosed
 from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, list_file_warnings
 from cluster.telemetry.specs import LabSpec
 from cluster.text.output_files import write_atomically
+from requirements import bootstrap
 from scenarios import record_writer
 from scenarios.packs.scaffold import create_incident
 from tui.cli.drill.output import ResultSink
@@ -24,12 +28,15 @@ from tui.cli.own.examples import copy_examples
 from tui.modes.drill.run import DrillRun
 from tui.shell.config import CHOICES_FILE_NAME, save_choice
 from tui.terminal.clipboard import SAVED_COPY_NAME, Clipboard
+from tui.tools.bench.suites.check import _check_in_subprocess
 
 REASON = os.strerror(errno.EFBIG)
 WRITERS = {
     "export": lambda folder: write_atomically(folder / "old.json", b"new content"),
     "record": lambda folder: record_writer.write_atomically(folder / "old.json", b"new content"),
     "membership": lambda folder: write_membership(folder, LabSpec(nodes=1), ("n1",)),
+    "redis": lambda folder: configure_server(folder, 1, program="redis-server"),
+    "mqtt": lambda folder: _write_private_file(folder / "old.json", "new content"),
     "examples": copy_examples,
     "new": lambda folder: create_incident(folder, "mine"),
 }
@@ -104,3 +111,21 @@ async def test_failure_to_record_the_last_event_is_reported_before_the_lab_close
         await end_lab(lab, mock.AsyncMock(), mock.Mock(), mock.AsyncMock(), files, "finished")
     assert [type(event) for event in events] == [CommandDone, LabClosed]
     assert list_file_warnings(hub.view) == [RunWarning(INCOMPLETE_FILE, f"recording {path} stopped: {REASON}")]
+
+
+def test_setup_does_not_blame_the_venv_module_for_a_full_disk(tmp_path, monkeypatch):
+    failure = mock.Mock(returncode=1, stderr="Error: [Errno 28] No space left on device")
+    monkeypatch.setattr(bootstrap.subprocess, "run", mock.Mock(return_value=failure))
+    with pytest.raises(bootstrap.BootstrapError, match="the disk is full"):
+        bootstrap.create(bootstrap.Environment("runtime", tmp_path))
+
+
+def test_error_names_the_clock_file(tmp_path):
+    with failing_writes(), pytest.raises(OSError, match=f"{REASON}.*/clock"):
+        create_clock_page(str(tmp_path / "clock"))
+
+
+@pytest.mark.exhaustive
+def test_benchmark_reports_a_check_that_wrote_nothing(tmp_path):
+    with pytest.raises(EnvironmentFailed, match="no complete report"):
+        _check_in_subprocess(tmp_path / "missing.edn")

@@ -32,6 +32,7 @@ from cluster.backends.mqtt.embedded import (
 )
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
+from cluster.text.output_files import replacing
 
 __all__ = [
     "CHECK_FUNCTION",
@@ -114,8 +115,9 @@ def _hash_password(password: str) -> str:
 
 
 def _write_private_file(path: Path, text: str) -> None:
-    path.touch(mode=0o600)
-    path.write_text(text, encoding="utf-8")
+    with replacing(path) as unfinished:
+        unfinished.touch(mode=0o600)
+        unfinished.write_text(text, encoding="utf-8")
 
 
 def serve(payload: bytes) -> None:

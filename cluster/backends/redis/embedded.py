@@ -21,6 +21,7 @@ from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
 from cluster.processes.valkey import find_embedded_valkey
+from cluster.text.output_files import replacing
 
 # The attributes of a backend module, as documented in `cluster.backends.group.BackendModule`.
 REQUIRED_PACKAGES = ("redis",)
@@ -122,8 +123,9 @@ def configure_server(folder: Path, port: int, password: str = "", program: str =
         "repl-diskless-sync-delay 0",
         "repl-ping-replica-period 1",
     )
-    config.touch(mode=0o600)
-    config.write_text("\n".join(lines) + "\n", encoding="utf-8")
+    with replacing(config) as unfinished:
+        unfinished.touch(mode=0o600)
+        unfinished.write_text("\n".join(lines) + "\n", encoding="utf-8")
     return Server((program, str(config)), f"redis://:{password}@127.0.0.1:{port}/0", port, password)
 
 

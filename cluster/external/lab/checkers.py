@@ -35,6 +35,7 @@ from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
 from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
 from cluster.telemetry.violations import ViolationDetail
@@ -176,7 +177,8 @@ class UserNodeCheckers(Checkers):
         now = self._read_time_us()
         key = (problem.node, problem.code or text)
         if key in self._warnings or len(self._warnings) < _WARNINGS_MAX or self._is_finishing:
-            earlier = self._warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0)
+            code = INCOMPLETE_FILE if problem.kind is ProblemKind.INCOMPLETE_FILE else ""
+            earlier = self._warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0, code)
             self._warnings[key] = replace(earlier, count=earlier.count + 1 + problem.suppressed)
         self._publish(NodeWarning(problem.node, now, text + suppressed))
         if problem.kind is ProblemKind.UNSUPPORTED:

@@ -160,6 +160,7 @@ class ProblemKind(StrEnum):
     """The kind of a `Problem`, which determines how the supervisor reacts to it."""
 
     WARNING = "warning"  # fails the `strict` check, if there is one
+    INCOMPLETE_FILE = "incomplete-file"  # a log has lost output; fails no check
     VIOLATION = "violation"  # fails the `protocol` check
     UNSUPPORTED = "unsupported"  # the program does not implement the workload's setup; the run proves nothing
     TWO_LEADERS = "two-leaders"  # fails the `election safety` check

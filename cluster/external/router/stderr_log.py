@@ -95,7 +95,7 @@ class StderrLog:
         if node not in self._truncated:
             self._truncated.add(node)
             text = f"{self._names.get(node, node)}.log is incomplete: {cause}"
-            self._outbox.report_problem("", f"log of {node}", text, ProblemKind.WARNING)
+            self._outbox.report_problem("", f"log of {node}", text, ProblemKind.INCOMPLETE_FILE)
 
     def take(self, now_us: Micros) -> list[StderrLogged]:
         """Return the lines collected since the last call, as events."""

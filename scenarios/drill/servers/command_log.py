@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import re
 import signal
 from collections.abc import Callable
@@ -20,6 +21,7 @@ COMMAND_CHARS_MAX = 2_000
 _EVENT_CHARS_MAX = 150
 _RECORD = re.compile(r"(begin|end) ([0-9]{1,9}) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
 _LIBEDIT_HEADER = "_HiStOrY_V2_\n"
+_DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EROFS)
 _LEAVING = ("exit", "logout")
 
 
@@ -36,13 +38,31 @@ class CommandLog:
         self._running: dict[str, int] = {}  # the index of each shell's command in the journal, by PID
         self._last_numbers: dict[str, str] = {}
         self._is_announcing = False
+        self._has_write_error = False
         journal.listeners.append(self._show_event)
 
     def _show_event(self, text: str) -> None:
         """Let the shells print an event at their next prompt, since the trainee may not see the console."""
         if not self._is_announcing:
-            with suppress(OSError), (self._folder / "events").open("a", encoding="utf-8") as file:
-                file.write(f"[drill] {_shorten(text, _EVENT_CHARS_MAX)}\n")
+            try:
+                with (self._folder / "events").open("a", encoding="utf-8") as file:
+                    file.write(f"[drill] {_shorten(text, _EVENT_CHARS_MAX)}\n")
+            except OSError as error:
+                self.report_write_error(error)
+
+    def report_write_error(self, error: OSError) -> None:
+        """Warn the trainee, once, that the shell's files have lost output."""
+        if self._has_write_error or error.errno not in _DISK_ERRORS:  # the trainee may delete or replace any file
+            return
+        self._has_write_error = True
+        with suppress(OSError):
+            (self._folder / "incomplete").touch()  # unlike an event, an empty file fits on a full disk
+        self._announce_outside_shells(f"the shell's logs are incomplete: {self._folder}: {error.strerror}")
+
+    def _announce_outside_shells(self, text: str) -> None:
+        self._is_announcing = True
+        self._journal.announce(text)
+        self._is_announcing = False
 
     def begin(self, command: str, at_s: float) -> int:
         """Record that a command has started, and return its index in the journal."""
@@ -59,9 +79,7 @@ class CommandLog:
             )
         record = replace(record, result=f"exit {exit_code}", exit_code=exit_code, ended_s=self._journal.now_s())
         self._journal.actions[index] = record
-        self._is_announcing = True
-        self._journal.announce(record.description)
-        self._is_announcing = False
+        self._announce_outside_shells(record.description)
         self._on_end()
 
     def poll(self) -> None:

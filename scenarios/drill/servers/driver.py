@@ -104,9 +104,9 @@ class ServerDriver:
         self._drill = replace(self._drill, file=file)
         run_dir = self._lab.session.run_dir
         folder = workspace.create_workspace(run_dir, self._drill.file.shell, servers, self._drill.search_path)
-        self._observer = ServerObserver(folder / "home/logs")
         self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request)
         self._commands = CommandLog(folder, self._journal, self._application.request_audit)
+        self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
 
     async def _prepare(self) -> None:
         self._run_in_background(self._poll())

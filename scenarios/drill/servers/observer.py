@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
@@ -37,7 +38,8 @@ class ServerObserver:
         hidden: Matches the log lines to withhold, because they would reveal the injection.
     """
 
-    def __init__(self, log_dir: Path) -> None:
+    def __init__(self, log_dir: Path, on_write_error: Callable[[OSError], None]) -> None:
+        self._on_write_error = on_write_error
         self._log_dir = log_dir
         self._offsets = Counter[str]()
         self.hidden: re.Pattern[str] | None = None
@@ -90,9 +92,11 @@ class ServerObserver:
                 self.add_output(server.name, data.decode(errors="replace").splitlines(), at_s)
 
     def _save(self, process: str, lines: list[str]) -> None:
-        # The trainee may delete or replace anything in the directory.
-        with suppress(OSError), (self._log_dir / f"{process}.log").open("a", encoding="utf-8") as file:
-            file.writelines(f"{escape_controls(line)}\n" for line in lines)
+        try:
+            with (self._log_dir / f"{process}.log").open("a", encoding="utf-8") as file:
+                file.writelines(f"{escape_controls(line)}\n" for line in lines)
+        except OSError as error:
+            self._on_write_error(error)
 
     def _add_line(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
         self._event_counts[f"{process} {event}"] += 1

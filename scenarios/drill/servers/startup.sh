@@ -5,9 +5,12 @@
 . "$DRILL_DIR/environment" || exit 1
 
 help() { cat "$DRILL_DIR/help"; }
-_drill_record() { printf '%s %s %s\0' "$1" $$ "$2" >>"$DRILL_DIR/commands"; }
+_drill_record() { printf '%s %s %s\0' "$1" $$ "$2" 2>/dev/null >>"$DRILL_DIR/commands"; }
 _drill_end() {
-    _drill_record end $?
+    if ! _drill_record end $? || [ -e "$DRILL_DIR/incomplete" ]; then
+        [ -n "${_drill_warned-}" ] || echo "[drill] the shell's logs are incomplete: cannot write to $DRILL_DIR; free some space"
+        _drill_warned=1
+    fi
     cat <&9 # the drill's events since the last prompt
 }
 

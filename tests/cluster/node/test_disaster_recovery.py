@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -17,6 +18,7 @@ from cluster.node.disaster_recovery import Recovery, recover
 from cluster.node.errors import StorageFailed
 from cluster.node.segments import SegmentedLog
 from cluster.storage import snapshot_files
+from tui.cli import run
 
 GROUP = Membership(("n1", "n2", "n3"))
 
@@ -118,3 +120,10 @@ def test_concurrent_recovery_to_one_target_is_rejected_and_removes_nothing(
     assert {path.name for path in (tmp_path / "new").iterdir()} == set(first[0].nodes)
     for node in first[0].nodes:
         SegmentedLog(tmp_path / "new" / node).close()
+
+
+def test_recovery_can_be_retried_if_its_last_file_does_not_fit(tmp_path: Path) -> None:
+    command = ["recover", str(survivor(tmp_path / "n3")), "--to", str(tmp_path / "new"), "-n", "1"]
+    with mock.patch("cluster.supervisor.data_dir.replacing", side_effect=OSError(errno.ENOSPC, "No space")):
+        assert run(command) == 4
+    assert run(command) == 0

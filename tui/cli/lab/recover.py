@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from functools import partial
 from pathlib import Path
 
 import click
@@ -44,8 +45,8 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     from cluster.telemetry.specs import LabSpec
 
     target = target or directory.with_name(directory.name + "-recovered")
-    result = recover(directory, target, nodes, damaged=damaged)
-    write_membership(target, LabSpec(nodes=nodes, voters=nodes), result.nodes)
+    save_membership = partial(write_membership, target, LabSpec(nodes=nodes, voters=nodes))
+    result = recover(directory, target, nodes, damaged=damaged, finish=save_membership)
     if as_json:
         print(msgspec.json.encode(result).decode())
         return 0

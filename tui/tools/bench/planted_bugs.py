@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 
 import msgspec
 
 from cluster.external.sim.plan import SweepPlan, build_plan
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.text.output_files import write_atomically
 
 _EXAMPLES = Path(__file__).parents[3] / "cluster" / "examples"
 
@@ -36,9 +36,9 @@ class PlantedBug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         for old, new in self.edits:
             assert source.count(old) == 1, f"{self.program} must contain {old!r} exactly once"
             source = source.replace(old, new)
-        shutil.copy(_EXAMPLES / "node.py", directory)
+        write_atomically(directory / "node.py", (_EXAMPLES / "node.py").read_bytes())
         path = directory / self.program
-        path.write_text(source, encoding="utf-8")
+        write_atomically(path, source.encode())
         return path
 
     def build_plan(self) -> SweepPlan:

@@ -8,6 +8,8 @@ import pytest
 
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.router import stderr_log
+from cluster.telemetry.user_node_report import list_warnings
+from tests.cluster.external.lab.test_checkers import Run
 
 
 @pytest.fixture
@@ -16,7 +18,7 @@ def outbox():
 
 
 @pytest.mark.skipif(not os.path.exists("/dev/full"), reason="needs /dev/full")
-def test_full_disk_is_named_once(tmp_path, outbox):
+async def test_full_disk_is_named_once_and_does_not_fail_strict(tmp_path, outbox):
     (tmp_path / "n0.log").symlink_to("/dev/full")
     log = stderr_log.StderrLog(tmp_path, outbox)
     for _ in range(3):
@@ -24,6 +26,12 @@ def test_full_disk_is_named_once(tmp_path, outbox):
     outbox.flush_problems(force=True)
     (problem,) = outbox.take()
     assert problem.text == f"n0.log is incomplete: cannot write to {tmp_path}: No space left on device"
+
+    run = Run(is_strict=True)
+    run.checkers.report_problem(problem)
+    view = await run.finish()
+    assert view.checks["strict"].state == "ok"
+    assert [warning.code for warning in list_warnings(view)] == ["incomplete_file"]
 
 
 @pytest.mark.parametrize(("rotations", "warnings"), [(1, 0), (3, 1)])

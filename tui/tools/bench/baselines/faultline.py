@@ -20,6 +20,7 @@ from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import NodeEventBatch
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.specs import NodeSpec
+from cluster.text.output_files import write_atomically
 from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, encode_requests, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
@@ -72,7 +73,7 @@ class Faultline:
                 niceness=0,  # the same priority as the baseline systems
             )
             path = servers.path / f"{node}.spec"
-            path.write_bytes(msgspec.msgpack.encode(spec))
+            write_atomically(path, msgspec.msgpack.encode(spec))
             servers.spawn(node, [sys.executable, "-P", "-m", "cluster.node", str(path)])
         try:
             await asyncio.wait_for(asyncio.shield(leader_found), LEADER_TIMEOUT_S)
