@@ -7,10 +7,13 @@ import pytest
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
 from cluster.core.errors import UsageError
+from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import MS
 from cluster.sim.setup import Setup
+from cluster.talks.conditions import Condition
 from cluster.talks.scenes import Take
 from cluster.talks.talk import Step
+from cluster.talks.values import VALUES, Observation
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import election_wins, traced_run
@@ -129,3 +132,44 @@ def test_caption_has_the_values_at_the_end_of_the_step(ended_ms, caption, text):
 def test_caption_with_a_missing_value_fails(name):
     with pytest.raises(UsageError, match="the run has no value"):
         build(0, 50, caption=f"{{{name}}}")
+
+
+@pytest.mark.parametrize("text", ["role leader", "{votes} = 2"])
+def test_stop_is_found_in_the_last_step_but_not_after_it(text):
+    footage = build(900, 1_900, until="role leader").footage
+    won = footage.last_step
+    condition = Condition(text, {})
+    assert condition.find_stop(footage._replace(first_step=won - 1), "n1") == won
+    assert condition.find_stop(footage._replace(first_step=won - 2, last_step=won - 1), "n1") is None
+
+
+def test_step_can_stop_at_a_crash():
+    footage = build(900, 1_900, until="{reached} = 2").footage
+    assert footage.time_of_step(footage.last_step) == 1_000 * MS
+
+
+def test_loss_is_counted_in_only_one_of_two_steps():
+    first = build(2_500, 3_000, until="{lost} = 1", caption="{lost}")
+    second = build(3_000, 3_000, first, caption="{lost}")
+    assert int(first.caption) + int(second.caption) == int(build(2_500, 3_000, caption="{lost}").caption)
+
+
+def test_silence_and_limit_are_those_of_the_peer():
+    crashed, successor, *_ = (turn.node for turn in election_wins(record().trace))
+    footage = build(900, 1_900).footage
+    values = Observation(footage, crashed)
+    limits_us = [snapshot.silence_limits_us[0] for snapshot in values.list_detectors()]
+    assert values("silence") in limits_us
+    assert values("limit") == sum(limits_us) // 2
+    assert Observation(footage, successor)("silence") is None
+    assert Observation(footage, "n9")("limit") is None
+
+
+def test_gossip_rate_is_per_second():
+    footage = build(500, 1_000).footage  # the crash is exactly at its end
+    count = sum(isinstance(sent.message, GossipMessage) for turn in footage.list_turns() for sent in turn.sent)
+    assert Observation(footage, "n1")("gossip_rate") == 2 * count > 0
+
+
+def test_two_values_can_be_compared_without_naming_a_node():
+    Condition("{leader} != {follower}", {}).check_comparison(lambda name: VALUES[name].example, ["n1"])

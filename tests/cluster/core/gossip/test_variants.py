@@ -74,3 +74,7 @@ def test_state_can_be_restored_from_another_node() -> None:
     ready = fresh.step(GossipReceived("n9", Ack2(world.nodes["n2"].peer_states())), world.now)
     assert [(news.origin, news.text) for news in ready.learned] == [("n1", "x")]
     assert fresh.nodes()[1:] == [name for name in world.nodes["n2"].nodes() if name != "n2"]
+
+
+def test_reused_generation_hides_a_restart() -> None:
+    assert Gossip("n1", [], 7, GossipPolicy(reuse_generation=True), random.Random(1)).generation_of("n1") == 1
