@@ -14,8 +14,9 @@ from cluster.talks.conditions import Condition
 from cluster.talks.scenes import Take
 from cluster.talks.talk import Step
 from cluster.talks.values import VALUES, Observation
+from cluster.telemetry.turn_reports import encode_turn_reports
 from cluster.telemetry.view import EMPTY
-from tests.cluster.causes.live_reports import START_US, events, reports
+from tests.cluster.causes.live_reports import START_US, events, note_of, reports
 from tests.cluster.causes.runs import election_wins, traced_run
 from tests.cluster.telemetry.sample_events import light, opened
 
@@ -141,6 +142,28 @@ def test_stop_is_found_in_the_last_step_but_not_after_it(text):
     condition = Condition(text, {})
     assert condition.find_stop(footage._replace(first_step=won - 1), "n1") == won
     assert condition.find_stop(footage._replace(first_step=won - 2, last_step=won - 1), "n1") is None
+
+
+def test_stop_of_the_previous_step_is_not_used_again():
+    previous = build(550, 900, until="{reached} = 1")
+    assert not begin(900, previous, until="{reached} = 1").has_stopped(host_time(950))
+
+
+def test_node_is_reached_even_if_its_report_of_the_rumor_was_dropped():
+    (dropped,) = record().trace.turns_at(build(550, 900, until="{reached} = 3").footage.last_step)
+    trace, _ = traced_run(SETUP)
+    run = RecordedRun(opened(START_US), over=True)
+    for event in events(trace):
+        run.add_event(event)
+    for node in SETUP.members:
+        turns = [turn for turn in trace.turns if turn.node == node]
+        before = [note_of(turn, trace) for turn in turns if turn.at_us < dropped.at_us]
+        after = [note_of(turn, trace) for turn in turns if turn.at_us > dropped.at_us]
+        run.add_reports(node, encode_turn_reports(before))
+        run.add_reports(node, encode_turn_reports(after), dropped_count=1)
+    ended_us = host_time(1_900)  # the two running nodes have since reported their full state
+    run.merge_until(ended_us)
+    assert Take(Step(caption="{reached}"), [], run, START_US).build_scene(ended_us, EMPTY).caption == "2"
 
 
 def test_step_can_stop_at_a_crash():

@@ -49,6 +49,7 @@ def test_three_messages_make_both_equal() -> None:
     other.step(SetKey("b", "2"), 0)
     flown = exchange(one, other, 0)
     assert [type(message) for message in flown] == [Syn, Ack, Ack2]
+    assert flown[1].digests == (Digest("n1", 0, 0, 0),), "an unknown node is requested from the start"
     assert one.keys_of("n2") == {"b": "2"}
     assert other.keys_of("n1") == {"a": "1"}
     assert (other.generation_of("n1"), other.heartbeat_of("n1"), other.version_of("n1")) == (1, 1, 1)

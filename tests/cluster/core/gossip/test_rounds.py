@@ -27,6 +27,7 @@ def test_rounds_keep_their_rate_but_stay_half_an_interval_apart(late_us, next_us
     due_us = node.deadline()
     node.step(Tick(), due_us + late_us)
     assert node.deadline() == due_us + next_us
+    assert isinstance(node.deadline(), int)
 
 
 @pytest.mark.parametrize(("interval_us", "wait_us"), [(25 * MS, 20_000), (400 * MS, 80_001)])

@@ -112,9 +112,10 @@ def test_file_above_the_size_limit_is_pinned(disk, size, pinned):
     assert disk.pinned_paths == pinned
 
 
-def test_failed_rename_changes_nothing(disk):
+@pytest.mark.parametrize("paths", [("a", "b"), ("missing", "b"), pytest.param(("a",), id="to the outside")])
+def test_failed_rename_changes_nothing(disk, paths):
     run(disk, OLD + "create b; fsync .")
-    disk.finish(FileOperation("rename", ("a", "b")), FileChange("n0", 9))
+    disk.finish(FileOperation("rename", paths), FileChange("n0", 9))
     assert lose_power(disk) == ({"a": "old", "b": ""}, [])
 
 
@@ -168,6 +169,27 @@ def test_file_that_is_moved_in_replaces_the_old_one_atomically(disk, tmp_path):
     move_in(disk, outside)
     run(disk, "fsync .")
     assert lose_power(disk) == ({"a": "new"}, [])
+
+
+@pytest.mark.parametrize(
+    ("size", "reported_size", "pinned"), [(0, 3, set()), (1, None, {"a"}), (FILE_BYTES_MAX, FILE_BYTES_MAX, set())]
+)
+def test_file_that_is_moved_in_is_pinned_only_if_it_has_unreported_data(disk, tmp_path, size, reported_size, pinned):
+    (outside := tmp_path / "t").touch()
+    if reported_size:
+        os.truncate(outside, reported_size)
+        report_outside(disk, outside, 0)
+    os.truncate(outside, size)
+    move_in(disk, outside)
+    assert disk.pinned_paths == pinned
+
+
+def test_file_survives_the_removal_of_the_directory_in_which_it_was_moved_in(disk, tmp_path):
+    (tmp_path / "t/d").mkdir(parents=True)
+    (tmp_path / "t/d/f").touch()
+    move_in(disk, tmp_path / "t")
+    run(disk, "fsync .; rename a/d/f f; rmdir a/d; fsync a")
+    assert lose_power(disk)[0] == {"f": ""}
 
 
 def test_sync_through_an_outside_link_is_durable(disk, tmp_path):
