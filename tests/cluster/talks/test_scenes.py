@@ -145,12 +145,12 @@ def test_stop_is_found_in_the_last_step_but_not_after_it(text):
 
 
 def test_stop_of_the_previous_step_is_not_used_again():
-    previous = build(550, 900, until="{reached} = 1")
-    assert not begin(900, previous, until="{reached} = 1").has_stopped(host_time(950))
+    previous = build(0, 900, until="{term} = 1")
+    assert not begin(900, previous, until="{term} = 1").has_stopped(host_time(1_900))
 
 
 def test_node_is_reached_even_if_its_report_of_the_rumor_was_dropped():
-    (dropped,) = record().trace.turns_at(build(550, 900, until="{reached} = 3").footage.last_step)
+    (dropped,) = record().trace.turns_at(build(550, 900, until="{reached} = 2").footage.last_step)
     trace, _ = traced_run(SETUP)
     run = RecordedRun(opened(START_US), over=True)
     for event in events(trace):

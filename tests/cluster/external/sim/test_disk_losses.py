@@ -117,6 +117,7 @@ def test_failed_rename_changes_nothing(disk, paths):
     run(disk, OLD + "create b; fsync .")
     disk.finish(FileOperation("rename", paths), FileChange("n0", 9))
     assert lose_power(disk) == ({"a": "old", "b": ""}, [])
+    assert not disk.pinned_paths
 
 
 def test_kept_rename_does_not_keep_the_data(disk):

@@ -12,13 +12,15 @@ from cluster.external.sim.loops import LoopDetector
 PEER = {"n0": "n1", "n1": "n0"}
 
 
-def exchange(react, *, stop="early", timer_us=None, fault_until_us=0, messages_left=0, until_us=SECOND, hop_us=HOP_US):
+def exchange(
+    react, *, idle=(), stop="early", timer_us=None, fault_until_us=0, messages_left=0, until_us=SECOND, hop_us=HOP_US
+):
     """Call `react(body, now_us)` for each input, and return the cycle if the detector stops the run."""
-    detector = LoopDetector(tuple(PEER), stop)
+    detector = LoopDetector((*PEER, *idle), stop)
     inputs = {"n0": [{"type": "relay", "value": 0}]}
     count = 0
     for now_us in range(hop_us, until_us, hop_us):
-        delivered, inputs = inputs, {}
+        delivered, inputs = inputs, {node: [] for node in idle}
         for node, bodies in delivered.items():
             detector.record_turn(node, now_us, timer_us and now_us + timer_us)
             if detector.should_stop(messages_left, 20 * SECOND, has_faults=now_us < fault_until_us):
@@ -73,9 +75,17 @@ def test_polling_is_not_stopped_while_a_fault_or_timer_can_end_it(options):
     assert exchange(poll, **options) is None
 
 
-@pytest.mark.parametrize("options", [{"messages_left": 1_000_000}, {"stop": "at-limit"}])
+@pytest.mark.parametrize("options", [{"messages_left": 200_000}, {"stop": "at-limit"}])
 def test_loop_continues_if_the_run_can_afford_it_or_is_from_an_older_repro(options):
     assert exchange(relay, **options) is None
+
+
+def test_loop_is_stopped_if_it_would_just_exceed_the_message_limit():
+    assert exchange(relay, messages_left=190_000)  # 10,000 per second, for another 19.5 s
+
+
+def test_turns_of_an_idle_node_do_not_hide_a_loop():
+    assert exchange(relay, stop="at-once", idle=["n2"])
 
 
 @pytest.mark.parametrize(("messages_per_s", "is_loop"), [(160, False), (400, True)])
