@@ -85,7 +85,7 @@ def test_loop_is_stopped_if_it_would_just_exceed_the_message_limit():
 
 
 def test_turns_of_an_idle_node_do_not_hide_a_loop():
-    assert exchange(relay, stop="at-once", idle=["n2"])
+    assert exchange(relay, idle=["n2"])
 
 
 @pytest.mark.parametrize(("messages_per_s", "is_loop"), [(160, False), (400, True)])
