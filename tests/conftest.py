@@ -17,7 +17,7 @@ from xdist.scheduler import Scheduling
 # Test the sources, in child processes too, even if modules are compiled. FAULTLINE_NATIVE=1 tests the compiled modules.
 os.environ.setdefault("FAULTLINE_NATIVE", "0")
 
-from tests import programs, tiers, workers
+from tests import costs, programs, tiers, workers
 
 # A per-example deadline would fail on a busy machine. Each test still has pytest's timeout.
 hypothesis.settings.register_profile("faultline", deadline=None, print_blob=True)
@@ -26,7 +26,6 @@ hypothesis.settings.load_profile("faultline")
 # With Python's default of 700 allocations, garbage collection takes a fifth of the CPU time of the dashboard tests.
 _GC_THRESHOLD = 50_000
 _PLAN_FILE = "plan.json"
-_SCHEDULER = pytest.StashKey[workers.StagedScheduling]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -37,10 +36,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         choices=("0", "1", "2", "today"),
         help="also run the exhaustive tests, and the slow tests of a third of the incidents",
     )
+    parser.addoption("--save-costs", type=Path, metavar="FILE", help="write each group's wall and CPU time as CSV")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "needs(*programs): requires external programs; see tests/programs.py")
+    config.pluginmanager.register(costs.Meter())
+    if not hasattr(config, "workerinput"):
+        config.pluginmanager.register(costs.Summary(config.getoption("--save-costs")))
     # Only `--all` searches for new examples. Otherwise a commit could pass once and then fail.
     changes = {"derandomize": not config.getoption("--all")}
     if not tiers.Selection.from_config(config).exhaustive:
@@ -88,26 +91,19 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Schedul
     if config.getoption("dist") != "load":
         return None
     plan_path = config._tmp_path_factory.getbasetemp() / _PLAN_FILE
-    config.stash[_SCHEDULER] = workers.StagedScheduling(config, log, plan_path)
-    return config.stash[_SCHEDULER]
+    return workers.StagedScheduling(config, log, plan_path, costs.load())
 
 
 @pytest.hookimpl(tryfirst=True)  # before the worker reports its collection
 def pytest_collection_finish(session: pytest.Session) -> None:
-    if getattr(session.config, "workerinput", {}).get("workerid") == "gw0":
-        workers.write_plan(Path(session.config.option.basetemp).with_name(_PLAN_FILE), session.items)
+    if hasattr(session.config, "workerinput"):
+        workers.prepare(session, Path(session.config.option.basetemp).with_name(_PLAN_FILE))
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     for mark in item.iter_markers("needs"):
         for name in mark.args:
             programs.require(name)
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    if _SCHEDULER in config.stash:
-        for line in config.stash[_SCHEDULER].describe_stages():
-            terminalreporter.write_line(line)
 
 
 @pytest.fixture(scope="session")

@@ -1,4 +1,4 @@
-"""The scheduler runs every test once, stage by stage, and keeps a group on one worker."""
+"""The scheduler runs every test once, within the CPU budget, and keeps a group on one worker."""
 
 import json
 import os
@@ -7,13 +7,16 @@ import subprocess
 import sys
 from types import SimpleNamespace
 
+import psutil
 import pytest
 from xdist.remote import Producer
 
 from scenarios.catalog import load_specs
+from tests import costs, workers
+from tests.costs import Cost
+from tests.groups import Group, Stage
 from tests.scenarios.faultline_runs import ROOT
 from tests.thirds import select_incidents
-from tests.workers import CONCURRENCY, LONG_MODULES, Stage, StagedScheduling
 
 
 class Worker:
@@ -38,13 +41,15 @@ class Worker:
 
 @pytest.fixture
 def start(tmp_path, monkeypatch):
-    monkeypatch.setitem(CONCURRENCY, Stage.DETERMINISTIC, 2)
-    monkeypatch.setitem(CONCURRENCY, Stage.PROCESSES, 3)
+    monkeypatch.setattr(workers, "CORES", 2)
+    monkeypatch.setattr(workers, "REAL_TIME_SHARE", 0.75)
 
-    def start_scheduler(plan, worker_count):
+    def start_scheduler(plan, worker_count, recorded=()):
         (tmp_path / "plan").write_text(json.dumps(plan))
         config = SimpleNamespace(getvalue=lambda _: ["popen"] * worker_count, getoption=lambda _: None)
-        scheduler = StagedScheduling(config, Producer("tests", enabled=False), tmp_path / "plan")
+        scheduler = workers.StagedScheduling(
+            config, Producer("tests", enabled=False), tmp_path / "plan", dict(recorded)
+        )
         for worker in [Worker() for _ in range(worker_count)]:
             scheduler.add_node(worker)
             scheduler.add_node_collection(worker, [f"test{number}" for number in range(len(plan))])
@@ -67,67 +72,92 @@ def run_all(scheduler, choose=lambda running: min(running, key=lambda worker: le
     return steps
 
 
-def test_each_test_runs_once_in_stage_order_and_within_the_limit(start):
+def test_each_test_runs_once_and_within_the_limits(start):
     rng = random.Random(1)
     for _ in range(300):
-        plan = [(rng.choice(list(Stage)), rng.choice("abc")) for _ in range(rng.randrange(12))]
-        scheduler = start(plan, rng.randint(1, 5))
+        plan = [Group(rng.choice(list(Stage)), rng.choice("abc")) for _ in range(rng.randrange(20))]
+        recorded = {group: Cost(8, rng.choice([1, 4, 8, 16])) for group in plan}
+        scheduler = start(plan, rng.randint(1, 7), recorded)
         steps = run_all(scheduler, rng.choice)
         assert sorted(test for worker in scheduler.nodes for test in worker.finished) == list(range(len(plan)))
-        for stage, step in zip(sorted(stage for stage, _ in plan), steps, strict=True):
-            assert {plan[test][0] for test in step} == {stage}
-            assert len(step) <= CONCURRENCY[stage]
+        for worker in scheduler.nodes:
+            is_deterministic = [plan[test].stage is Stage.DETERMINISTIC for test in worker.finished]
+            assert is_deterministic == sorted(is_deterministic)
+        for step in steps:
+            real_time = [plan[test] for test in step if plan[test].stage is not Stage.DETERMINISTIC]
+            assert len(step) - len(real_time) <= 2
+            if len(real_time) > 1:
+                assert {group.stage for group in real_time} == {Stage.PROCESSES}
+                assert sum(recorded[group].cpu_s / 8 for group in real_time) <= 1.5
 
 
-def test_workers_take_whole_groups_and_fill_each_stage(start):
-    groups = [(1, "a"), (1, "b"), (2, "c"), (2, "d"), (2, "e")]
+def test_light_groups_run_beside_the_longest_one_and_the_deterministic_tests(start):
+    real_time = {"x": Cost(10, 1), "y": Cost(10, 1), "z": Cost(10, 1), "H": Cost(20, 20), "L": Cost(30, 30)}
+    recorded = {Group(Stage.PROCESSES, name): cost for name, cost in real_time.items()}
+    groups = [Group(Stage.DETERMINISTIC, "a"), Group(Stage.DETERMINISTIC, "b"), *recorded]
     plan = [group for group in groups for _ in range(6)]
-    steps = ["".join(sorted(plan[test][1] for test in step)) for step in run_all(start(plan, 3))]
-    assert steps[:10] == ["ab"] * 10
-    assert steps[12] == "cde"
+    steps = ["".join(sorted(plan[test].name for test in step)) for step in run_all(start(plan, 6, recorded))]
+    assert steps[:30] == ["Labxyz"] * 30
 
 
 def test_queued_test_of_a_crashed_worker_is_reassigned(start):
-    scheduler = start([(1, "a")] * 6 + [(2, "b")], 2)
+    scheduler = start([(Stage.DETERMINISTIC, "a")] * 6 + [(Stage.PROCESSES, "b")], 2)
     crashed, survivor = scheduler.nodes
     assert scheduler.remove_node(crashed) == "test0"
     run_all(scheduler)
     assert sorted(survivor.finished) == [1, 2, 3, 4, 5, 6]
 
 
-STAGED_TESTS = """
-import pathlib, pytest
+BURN_A_SECOND = "import time\nwhile time.process_time() < 1: pass\n"
+STAGED_TESTS = f"""
+import os, subprocess, sys, pytest
+
+NICENESS = os.nice(0)
 
 @pytest.mark.processes
 def test_gossip_storm():
-    assert len(list(pathlib.Path().glob("second-*"))) == 3
+    subprocess.run([sys.executable, "-c", {BURN_A_SECOND!r}])
 
 @pytest.mark.processes
 @pytest.mark.parametrize("number", range(3))
-def test_second(number):
-    assert len(list(pathlib.Path().glob("done-*"))) == 5
-    pathlib.Path(f"second-{number}").touch()
+def test_real_time(number):
+    assert os.nice(0) == NICENESS
 
 @pytest.mark.parametrize("number", range(5))
-def test_first(number):
-    pathlib.Path(f"done-{number}").touch()
+def test_deterministic(number):
+    assert os.nice(0) >= 19
 """
 
 
 @pytest.mark.exhaustive
-def test_real_xdist_runs_and_reports_every_stage(tmp_path):
+@pytest.mark.processes  # otherwise every inner worker would inherit the lowest priority
+def test_real_xdist_sets_priorities_and_reports_costs(tmp_path):
     (tmp_path / "test_staged.py").write_text(STAGED_TESTS)
-    command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", "-n", "3", "--basetemp", tmp_path / "temp"]
+    command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", "-n", "2", "--basetemp", tmp_path / "temp"]
+    command += ["--save-costs", "costs.csv"]
     environment = os.environ | {"PYTHONPATH": str(ROOT)}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
-    assert "stage 1 (deterministic): 5 tests" in done.stdout
-    assert "stage 2 (processes): 3 tests" in done.stdout
-    assert "stage 3 (alone): 1 tests" in done.stdout
+    assert "deterministic: 5 tests" in done.stdout
+    assert "processes: 3 tests" in done.stdout
+    assert "alone: 1 tests" in done.stdout
+    saved = costs.load(tmp_path / "costs.csv")
+    assert {group.stage: cost.cpu_s for group, cost in saved.items()} == {Stage.PROCESSES: 0, Stage.ALONE: 1}
 
 
-def test_long_modules_exist():
-    assert all((ROOT / module).is_file() for module in LONG_MODULES)
+def test_sampler_counts_a_running_process_once(request):
+    sampler = costs.ProcessSampler()
+    command = [sys.executable, "-c", BURN_A_SECOND + "print(flush=True)\nopen(0).read()"]
+    with psutil.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        sampler.sample(process)
+        sampler.sample(process)
+    assert round(sampler.cpu_by_test_s[request.node.nodeid]) == 1
+
+
+def test_recorded_groups_exist():
+    slugs = {spec.slug for spec in load_specs()}
+    assert [name for _, name in costs.load() if name not in slugs and not (ROOT / name).is_file()] == []
 
 
 def test_every_incident_is_in_exactly_one_third():

@@ -1,22 +1,20 @@
-"""Runs the tests in stages: first the deterministic ones, then those with real processes in real time.
+"""Schedules the tests on the xdist workers. `tests.groups` defines stages and groups.
 
-The first stage keeps every core busy. The second mostly waits, and leaves CPU time for its processes to run on time.
-The third runs one test at a time, for the incidents that set `run_alone`.
+Real-time tests mostly wait, so they are admitted by their CPU use, as recorded in `costs.csv`. The deterministic tests
+run beside them at the lowest priority, on the CPU time that is left.
 
 Invariants:
-- No stage starts before the previous one has ended, unless a worker crashes.
-- The tests of a *group* share their set-up: a module's fixtures or an incident's runs. A group stays on one worker,
-  unless another worker has nothing else to do.
+- A worker runs no real-time test after a deterministic one, because only root can raise a priority again.
+- A test of the stage `ALONE` runs beside no other real-time test.
+- A group stays on one worker, unless another worker has nothing else to do.
 """
 
 from __future__ import annotations
 
 import json
 import os
-import time
 from collections import deque
-from enum import IntEnum
-from functools import cache
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -24,56 +22,43 @@ from xdist.remote import Producer
 from xdist.scheduler import LoadScheduling
 from xdist.workermanage import WorkerController
 
-from scenarios.catalog import load_specs
+from tests.costs import Cost
+from tests.groups import Group, Stage, classify
 
-_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-# Each worker spends several seconds on collection, so more than this gain nothing.
-_WORKERS_MAX = 8
-
-
-class Stage(IntEnum):
-    DETERMINISTIC = 1
-    PROCESSES = 2
-    ALONE = 3
-
-
-CONCURRENCY = {
-    Stage.DETERMINISTIC: min(_WORKERS_MAX, _CORES),
-    Stage.PROCESSES: min(_WORKERS_MAX, _CORES + 1),
-    Stage.ALONE: 1,
-}
-# The longest groups. If one started late, the other workers would be idle at the end of its stage.
-LONG_MODULES = ("tests/e2e/test_compile.py", "tests/architecture/test_static.py")
+_HOST_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+# Each worker spends several seconds on collection, so using more cores gains nothing.
+CORES = min(8, _HOST_CORES)
+# The share of the cores that real-time tests may use on average. The rest absorbs their bursts.
+REAL_TIME_SHARE = 0.75
+_UNRECORDED_COST = Cost(wall_s=10, cpu_s=5)
+_NICENESS_MAX = 19
 
 
 def count(config: pytest.Config) -> int:
-    """Return the number of workers. Given paths, start only two, because each worker must first collect the tests."""
-    return 2 if config.args_source is pytest.Config.ArgsSource.ARGS else max(CONCURRENCY.values())
+    """Return the number of workers. Given paths, start few, because each worker must first collect the tests."""
+    return 4 if config.args_source is pytest.Config.ArgsSource.ARGS else 2 * CORES + 2
 
 
-def write_plan(path: Path, items: list[pytest.Item]) -> None:
-    """Write each test's stage and group for the scheduler, to which xdist passes only the ids."""
-    path.write_text(json.dumps([_classify(item) for item in items]))
+def prepare(session: pytest.Session, plan_path: Path) -> None:
+    """Set up a worker that has collected the tests."""
+    plan = [classify(item) for item in session.items]
+    if session.config.workerinput["workerid"] == "gw0":
+        plan_path.write_text(json.dumps(plan))  # for the scheduler, to which xdist passes only the ids
+    if any(group.stage is not Stage.DETERMINISTIC for group in plan):
+        session.config.pluginmanager.register(BackgroundPriority())
 
 
-def _classify(item: pytest.Item) -> tuple[Stage, str]:
-    module = item.nodeid.partition("::")[0]
-    shares_runs = "real_runs" in item.fixturenames
-    is_real_time = (
-        item.get_closest_marker("processes") or item.get_closest_marker("terminal") or "browser" in item.fixturenames
-    )
-    if not (shares_runs or is_real_time):
-        return Stage.DETERMINISTIC, module
-    name = item.nodeid.replace("_", "-")
-    for slug, stage in _stage_by_slug().items():
-        if slug in name:
-            return stage, slug if shares_runs else module
-    return Stage.PROCESSES, module
+class BackgroundPriority:
+    """A plugin that gives a worker, and its future children, the lowest priority at its first deterministic test."""
 
-
-@cache
-def _stage_by_slug() -> dict[str, Stage]:
-    return {spec.slug: Stage.ALONE if spec.scenario.must_run_alone else Stage.PROCESSES for spec in load_specs()}
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> None:
+        if classify(item).stage is not Stage.DETERMINISTIC:
+            return
+        os.nice(_NICENESS_MAX)
+        # On Linux, this policy also lets a process that wakes up take the core at once.
+        with suppress(AttributeError, OSError):
+            os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
 
 
 class StagedScheduling(LoadScheduling):
@@ -83,12 +68,13 @@ class StagedScheduling(LoadScheduling):
     therefore waiting, and the scheduler starts that test by sending another.
     """
 
-    def __init__(self, config: pytest.Config, log: Producer, plan_path: Path) -> None:
+    def __init__(self, config: pytest.Config, log: Producer, plan_path: Path, costs: dict[Group, Cost]) -> None:
         super().__init__(config, log)
         self._plan_path = plan_path
-        self._plan: list[tuple[Stage, str]] = []
-        self._unsent: dict[Stage, dict[str, deque[int]]] = {stage: {} for stage in Stage}
-        self._began_s: dict[Stage, float] = {}
+        self._costs = costs
+        self._plan: list[Group] = []
+        self._unsent: dict[Stage, dict[Group, deque[int]]] = {stage: {} for stage in Stage}
+        self._background: set[WorkerController] = set()  # the workers that take only deterministic tests
 
     @property
     def has_pending(self) -> bool:
@@ -101,8 +87,11 @@ class StagedScheduling(LoadScheduling):
     def schedule(self) -> None:
         if self.collection is None and self._check_nodes_have_same_collection():
             self.collection = next(iter(self.node2collection.values()))
-            self._plan = [(Stage(stage), group) for stage, group in json.loads(self._plan_path.read_text())]
-            self._add(sorted(range(len(self.collection)), key=lambda test: self._plan[test][1] not in LONG_MODULES))
+            self._plan = [Group(Stage(stage), name) for stage, name in json.loads(self._plan_path.read_text())]
+            # If a long group started late, the other workers would be idle at the end.
+            self._add(sorted(range(len(self._plan)), key=lambda test: -self._cost(self._plan[test]).wall_s))
+            if self._unsent[Stage.DETERMINISTIC]:
+                self._background.update(self.nodes[: min(CORES, len(self.nodes) // 2)])
         self._start_tests(self.nodes)
 
     def check_schedule(self, node: WorkerController, duration: float = 0) -> None:
@@ -115,44 +104,48 @@ class StagedScheduling(LoadScheduling):
         self._start_tests(self.nodes)
         return None if crashed is None else self.collection[crashed]
 
-    def describe_stages(self) -> list[str]:
-        """Return the size and duration of each stage that has run."""
-        lines = []
-        for stage, began_s in self._began_s.items():
-            ended_s = next((at_s for later, at_s in self._began_s.items() if later > stage), time.monotonic())
-            tests = sum(planned is stage for planned, _ in self._plan)
-            lines.append(f"stage {stage.value} ({stage.name.lower()}): {tests} tests in {ended_s - began_s:.0f} s")
-        return lines
+    def _cost(self, group: Group) -> Cost:
+        return self._costs.get(group, _UNRECORDED_COST)
 
     def _add(self, tests: list[int]) -> None:
         for test in tests:
-            stage, group = self._plan[test]
-            self._unsent[stage].setdefault(group, deque()).append(test)
+            group = self._plan[test]
+            self._unsent[group.stage].setdefault(group, deque()).append(test)
 
     def _start_tests(self, nodes: list[WorkerController]) -> None:
         for node in nodes:
             queue = self.node2pending[node]
             if self.collection is None or node not in self.node2collection or node.shutting_down:
                 continue
-            if not queue and self._may_start(self._current_stage()):
+            if not queue:
                 self._send_next(node)
-            if len(queue) == 1 and self._may_start(stage := self._plan[queue[0]][0]):
-                self._began_s.setdefault(stage, time.monotonic())
+            if len(queue) == 1 and self._fits(self._plan[queue[0]], self._running_groups()):
                 self._send_next(node)
 
-    def _current_stage(self) -> Stage:
-        queued = [self._plan[queue[0]][0] for queue in self.node2pending.values() if queue]
-        return min(queued or [stage for stage in Stage if self._unsent[stage]], default=Stage.PROCESSES)
+    def _running_groups(self) -> list[Group]:
+        return [
+            self._plan[queue[0]] for node, queue in self.node2pending.items() if len(queue) + node.shutting_down > 1
+        ]
 
-    def _may_start(self, stage: Stage) -> bool:
-        running = sum(len(queue) + node.shutting_down > 1 for node, queue in self.node2pending.items())
-        return stage is self._current_stage() and running < CONCURRENCY[stage]
+    def _fits(self, group: Group, others: list[Group]) -> bool:
+        """Return whether a test of `group` may run beside one test of each of `others`."""
+        if group.stage is Stage.DETERMINISTIC:
+            return sum(other.stage is Stage.DETERMINISTIC for other in others) < CORES
+        real_time = [each for each in (group, *others) if each.stage is not Stage.DETERMINISTIC]
+        if len(real_time) == 1:
+            return True
+        if any(each.stage is Stage.ALONE for each in real_time):
+            return False
+        return sum(self._cost(each).cores for each in real_time) <= REAL_TIME_SHARE * CORES
 
     def _send_next(self, node: WorkerController) -> None:
-        stage = next((stage for stage in Stage if self._unsent[stage]), None)
+        stages = [Stage.DETERMINISTIC] if node in self._background else Stage
+        stage = next((stage for stage in stages if self._unsent[stage]), None)
         if stage is None:
             node.shutdown()  # after its queued test
             return
+        if stage is Stage.DETERMINISTIC:
+            self._background.add(node)
         groups = self._unsent[stage]
         group = self._choose_group(node, stage)
         test = groups[group].popleft()
@@ -161,10 +154,15 @@ class StagedScheduling(LoadScheduling):
         self.node2pending[node].append(test)
         node.send_runtest_some([test])
 
-    def _choose_group(self, node: WorkerController, stage: Stage) -> str:
-        """Return the worker's current group, or else the first that no worker has, or else the last."""
+    def _choose_group(self, node: WorkerController, stage: Stage) -> Group:
+        """Return the worker's current group, or else the first that no worker has, or else the last.
+
+        Prefer a group that need not wait for the other workers' groups.
+        """
         groups = self._unsent[stage]
-        current = {worker: self._plan[queue[-1]][1] for worker, queue in self.node2pending.items() if queue}
-        if current.get(node) in groups:
-            return current[node]
-        return next((group for group in groups if group not in current.values()), next(reversed(groups)))
+        current = {worker: self._plan[queue[-1]] for worker, queue in self.node2pending.items() if queue}
+        if (own := current.pop(node, None)) in groups:
+            return own
+        others = list(current.values())
+        free = [group for group in groups if group not in others] or [next(reversed(groups))]
+        return next((group for group in free if self._fits(group, others)), free[0])

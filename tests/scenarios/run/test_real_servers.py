@@ -26,7 +26,7 @@ from tests.cluster.backends.servers import mosquitto, redis_server
 from tests.programs import needs, require
 from tests.scenarios.faultline_runs import faultline
 
-pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(300)]
 
 VERDICTS = {"broken": "FAIL", "canonical": "PASS"}
 
@@ -59,6 +59,7 @@ def _trials(*, reachable: bool) -> Iterator[object]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("card", "variant"), [*_trials(reachable=True)])
+@pytest.mark.processes
 def test_verdict_is_the_same_on_an_external_server(card: IncidentSpec, variant: str, tmp_path: Path) -> None:
     with ExitStack() as stack:
         options = []
@@ -80,6 +81,7 @@ def test_verdict_is_the_same_on_an_external_server(card: IncidentSpec, variant: 
     assert all(outcome["coverage"].values())
 
 
+@pytest.mark.processes
 def test_default_etcd_works_by_hostname_with_a_password_and_an_http_proxy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -110,6 +112,7 @@ def test_default_etcd_works_by_hostname_with_a_password_and_an_http_proxy(
         ("lock-leak-crash", "redis=redis-server", {"redis"}),
     ],
 )
+@pytest.mark.processes
 def test_program_can_replace_the_built_in_server(slug: str, backend: str, servers: set[str], tmp_path: Path) -> None:
     require(backend.partition("=")[2])
     code, outcome = faultline("run", slug, "--variant", "canonical", "--backend", backend, "--runs", tmp_path)
@@ -129,6 +132,7 @@ def test_program_can_replace_the_built_in_server(slug: str, backend: str, server
         ("split-brain-scheduler", "canonical", 0),
     ],
 )
+@pytest.mark.processes
 def test_etcd_members_are_partitioned_like_built_in_ones(slug: str, variant: str, code: int, tmp_path: Path) -> None:
     got, outcome = faultline("run", slug, "--variant", variant, "--backend", "kv=etcd", "--runs", tmp_path)
     assert (got, outcome["verdict"]) == (code, VERDICTS[variant]), outcome
@@ -141,6 +145,7 @@ def test_etcd_members_are_partitioned_like_built_in_ones(slug: str, variant: str
 
 
 @pytest.mark.slow
+@pytest.mark.processes
 def test_real_redis_primary_and_replica_are_partitioned_like_built_in_ones(tmp_path: Path) -> None:
     require("redis-server")
     code, outcome = faultline("run", "split-brain-scheduler", "--backend", "redis=redis-server", "--runs", tmp_path)
