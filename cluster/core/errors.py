@@ -70,3 +70,10 @@ class InvariantViolation(FaultlineError):
 
 class EnvironmentFailed(FaultlineError):
     """The host environment failed, through no fault of the user or the cluster. The message is shown as one line."""
+
+
+def innermost_error(error: BaseException) -> BaseException:
+    """Return the first leaf of an exception group, or the exception itself."""
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
+    return error

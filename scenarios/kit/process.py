@@ -25,14 +25,14 @@ from typing import Any
 
 import msgspec
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import UsageError, innermost_error
 from cluster.net.connection import FramedConnection
 from cluster.processes.zygote import EXIT_CRASHED
 from cluster.workload.run_clock import loop_with_lab_clock, wall_us
 from scenarios.kit.failpoint import Failpoints
 from scenarios.kit.history import History
 from scenarios.packs.importer import directory_of
-from scenarios.packs.locations import display_path, error_location, error_summary, innermost_error
+from scenarios.packs.locations import display_path, error_location, error_summary
 from scenarios.process_messages import (
     PROCESS_CODEC,
     RUNNER_CODEC,
@@ -73,6 +73,7 @@ async def _run_process(config: ProcessConfig) -> None:
     app = importlib.import_module(f"scenarios.{config.app}")
     connection = _RunnerConnection()
     await asyncio.get_running_loop().create_unix_connection(lambda: connection, config.control_socket)
+    has_crashed = False
     try:
         async with asyncio.TaskGroup() as tasks:
             process = Process(config, connection, tasks)
@@ -87,7 +88,9 @@ async def _run_process(config: ProcessConfig) -> None:
     except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
         traceback.print_exception(failures)
         print(_describe_crash(failures, app), file=sys.stderr)  # noqa: T201 - standard error is this process's log
-        raise SystemExit(EXIT_CRASHED) from None
+        has_crashed = True
+    if has_crashed:
+        raise SystemExit(EXIT_CRASHED)
 
 
 def _describe_crash(failure: BaseException, process_module: ModuleType) -> str:

@@ -17,13 +17,6 @@ def display_path(file: Path) -> str:
         return str(file)
 
 
-def innermost_error(error: BaseException) -> BaseException:
-    """Return the first leaf of an exception group, or the exception itself."""
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return error
-
-
 def error_location(error: BaseException, directory: Path) -> tuple[Path, int] | None:
     """Return the innermost file and line inside `directory` that the exception passed through."""
     locations = [(frame.filename, frame.lineno) for frame in extract_tb(error.__traceback__)]

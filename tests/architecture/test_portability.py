@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import subprocess
 import sys
 from pathlib import Path
@@ -63,6 +64,18 @@ def test_planted_dependency_is_caught(code: str) -> None:
 @pytest.mark.parametrize("code", PORTABLE)
 def test_portable_code_is_accepted(code: str) -> None:
     assert platform_dependencies(Source.of("cluster/portable.py", code)) == []
+
+
+def raises_in_star_handler(tree: ast.AST) -> bool:
+    handlers = [handler for node in ast.walk(tree) if isinstance(node, ast.TryStar) for handler in node.handlers]
+    return any(isinstance(node, ast.Raise) and node.exc for handler in handlers for node in ast.walk(handler))
+
+
+@pytest.mark.exhaustive
+def test_no_star_handler_raises_a_new_exception() -> None:
+    """Python 3.11.2, which Debian 12 ships, wraps that exception in a group, so a caller's `except` misses it."""
+    assert raises_in_star_handler(ast.parse("try: pass\nexcept* OSError: raise SystemExit"))
+    assert [source.path for source in sources(*PRODUCT) if raises_in_star_handler(source.tree)] == []
 
 
 @pytest.mark.slow

@@ -23,7 +23,7 @@ from typing import ClassVar
 import click
 
 from cluster import __version__
-from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
+from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError, innermost_error
 from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform.system import IS_WINDOWS
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
@@ -283,7 +283,4 @@ def _invoke(arguments: list[str]) -> object:
         )
         if expected is None or defects is not None:
             raise defects or group from None
-        first: BaseException = expected
-        while isinstance(first, BaseExceptionGroup):
-            first = first.exceptions[0]
-        raise first from None
+        raise innermost_error(expected) from None

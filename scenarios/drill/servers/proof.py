@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import count
 
-from cluster.core.errors import EnvironmentFailed, FaultlineError
+from cluster.core.errors import EnvironmentFailed, FaultlineError, innermost_error
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.journal import Journal, Listener
@@ -23,10 +23,7 @@ async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repa
     try:
         result = await _Trial(drill, listener).run(uses_wrong_repair=uses_wrong_repair)
     except* FaultlineError as errors:
-        error: BaseException = errors
-        while isinstance(error, BaseExceptionGroup):
-            error = error.exceptions[0]
-        result = False, str(error)
+        result = False, str(innermost_error(errors))
     return result
 
 

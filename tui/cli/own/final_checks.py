@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from cluster.core.errors import FaultlineError
+from cluster.core.errors import FaultlineError, innermost_error
 from cluster.session.protocol import Session
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
@@ -48,8 +48,10 @@ async def run_final_checks(session: Session, store: Store) -> bool:
             for task in waits:
                 task.cancel()
     except* FaultlineError as errors:
-        raise errors.exceptions[0] from None
-    return not interrupt.is_set()
+        error = innermost_error(errors)
+    else:
+        return not interrupt.is_set()
+    raise error
 
 
 async def _finish(session: Session, store: Store) -> None:

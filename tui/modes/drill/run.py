@@ -22,7 +22,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from cluster.core.errors import FaultlineError, UsageError
+from cluster.core.errors import FaultlineError, UsageError, innermost_error
 from cluster.text.output_files import write_new_file
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import last_diagnosis
@@ -220,7 +220,7 @@ class DrillRun:
                     log = await self._run_session()
                     server.end(f"drill finished; root cause: {self._plan.root_cause}")
         except* FaultlineError as errors:
-            self._failure = str(_first_error(errors))
+            self._failure = str(innermost_error(errors))
             self._checkpoint_file = None
         else:
             self._checkpoint_file = None
@@ -439,10 +439,3 @@ def _build_batch_view(result: BatchResult) -> BatchView:
         served=result.served,
         is_overloaded=result.host_overloaded,
     )
-
-
-def _first_error(group: BaseExceptionGroup[FaultlineError]) -> BaseException:
-    first: BaseException = group
-    while isinstance(first, BaseExceptionGroup):
-        first = first.exceptions[0]
-    return first

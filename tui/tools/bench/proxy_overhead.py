@@ -18,7 +18,7 @@ import msgspec
 from msgspec.structs import replace
 
 import cluster
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, innermost_error
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.server_file.addresses import LOOPBACK
@@ -68,11 +68,10 @@ async def measure_overhead(for_us: Micros) -> Overhead:
             latency_rounds = await _run_rounds(direct, proxied, 1, count)
             throughput_rounds = await _run_rounds(direct, proxied, IN_FLIGHT, count)
     except* (EnvironmentFailed, ConnectionError) as errors:
-        error: BaseException = errors
-        while isinstance(error, BaseExceptionGroup):  # each lab's task group adds a level
-            error = error.exceptions[0]
-        raise EnvironmentFailed(f"the etcd benchmark failed: {error}") from None
-    return compare(latency_rounds, throughput_rounds)
+        error = innermost_error(errors)
+    else:
+        return compare(latency_rounds, throughput_rounds)
+    raise EnvironmentFailed(f"the etcd benchmark failed: {error}")
 
 
 def compare(latency_rounds: Sequence[Round], throughput_rounds: Sequence[Round]) -> Overhead:

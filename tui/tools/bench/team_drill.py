@@ -158,7 +158,7 @@ def measure_team_drill(progress: Progress, incident: str, batches: int) -> TeamR
             return asyncio.run(_measure(Path(directory), incident, batches))
         except* (TimeoutError, aiohttp.ClientError) as errors:
             cause = str(errors.exceptions[0]) or "timeout"
-            raise EnvironmentFailed(f"the team drill did not complete: {cause}") from errors
+    raise EnvironmentFailed(f"the team drill did not complete: {cause}")
 
 
 async def _measure(home: Path, incident: str, batches: int) -> TeamResults:
