@@ -24,6 +24,7 @@ from cluster.core.errors import UsageError
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import SECOND, NodeId, sorted_by_number
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.gossip_trace import GossipUpdate
 from cluster.telemetry.input_kinds import GOSSIP, START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
 from cluster.text.durations import format_duration
@@ -144,7 +145,15 @@ class ValueType(NamedTuple):
     def may_change_at(self, trace: RunTrace, step: int) -> bool:
         if self.changes_in is None or trace.events_at(step):
             return True
-        return any(turn.input_kind in (START, TRACE_STARTED) or self.changes_in(turn) for turn in trace.turns_at(step))
+        return any(_reveals_state(trace, turn) or self.changes_in(turn) for turn in trace.turns_at(step))
+
+
+def _reveals_state(trace: RunTrace, turn: Turn) -> bool:
+    if turn.input_kind in (START, TRACE_STARTED):
+        return True
+    # After a gap, the gossip state stays unknown until the node's next full report.
+    is_full_report = any(update.is_complete for update in reports_of(turn, GossipUpdate))
+    return is_full_report and trace.find_gap(turn.node, 0, turn.step) is not None
 
 
 VALUES: Final = {

@@ -14,6 +14,7 @@ from cluster.talks.conditions import Condition
 from cluster.talks.scenes import Take
 from cluster.talks.talk import Step
 from cluster.talks.values import VALUES, Observation
+from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turn_reports import encode_turn_reports
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.live_reports import START_US, events, note_of, reports
@@ -164,6 +165,12 @@ def test_node_is_reached_even_if_its_report_of_the_rumor_was_dropped():
     ended_us = host_time(1_900)  # the two running nodes have since reported their full state
     run.merge_until(ended_us)
     assert Take(Step(caption="{reached}"), [], run, START_US).build_scene(ended_us, EMPTY).caption == "2"
+    take = Take(Step(caption="", until="{reached} = 2"), [], run, START_US)
+    footage = take.build_scene(ended_us, EMPTY).footage
+    before, at_stop = (Observation(footage._replace(last_step=footage.last_step - back), "n1") for back in (1, 0))
+    assert (before("reached"), at_stop("reached"), at_stop("node")) == (1, 2, dropped.node)
+    resumed = [turn.step for turn in run.trace.turns if turn.input_kind == TRACE_STARTED]
+    assert [VALUES["reached"].may_change_at(run.trace, step) for step in resumed] == [True] * 3
 
 
 def test_step_can_stop_at_a_crash():
