@@ -85,3 +85,21 @@ def test_recording_survives_a_new_caption_but_not_a_new_command(tmp_path):
     assert recording_path(load(tmp_path, FIRST.replace("führt", "leads")), tmp_path) == path
     assert recording_path(load(tmp_path, f"retries = false\n{FIRST}"), tmp_path) != path
     assert recording_path(load(tmp_path, FIRST + 'do = ["crash n1"]'), tmp_path) != path
+
+
+@pytest.mark.parametrize("command", ["add n6", "replace n1 n6"])
+def test_later_step_can_name_a_new_node(tmp_path, command):
+    talk = load(tmp_path, f'{FIRST}do = ["{command}"]\n[[step]]\ncaption = "c"\ndo = ["crash n6"]')
+    assert talk.steps[1].do == ("crash n6",)
+
+
+def test_text_can_be_as_long_as_the_limit(tmp_path):
+    assert len(load(tmp_path, f'{FIRST}question = "{"x" * 280}"').steps[0].question) == 280
+
+
+def test_single_word_names_a_file_if_there_is_one(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(UsageError, match="unknown talk 'rafts'"):
+        load_talk("rafts")
+    (tmp_path / "rafts").write_text(FIRST, encoding="utf-8")
+    assert load_talk("rafts").title == "T"

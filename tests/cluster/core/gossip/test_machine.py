@@ -165,6 +165,15 @@ def test_an_id_that_was_forgotten_long_ago_may_be_used_again() -> None:
     assert node.nodes() == ["n1", "n3"]
 
 
+def test_quarantine_holds_exactly_as_many_nodes_as_the_cluster_can() -> None:
+    node = Gossip("n1", ["n2"], 1, POLICY, random.Random(1), nodes_max=3)
+    for name in "abcd":
+        tell(node, "n2", Delta(name, 1, 1, 0, ()))
+        node.step(RemoveNode(name), 0)
+    tell(node, "n2", *(Delta(name, 1, 2, 0, ()) for name in "cd"))
+    assert set(node.nodes()) == {"n1", "d"}
+
+
 def test_node_count_and_name_length_are_bounded() -> None:
     node = lone()
     for number in range(2, NODES_MAX + 20):

@@ -1,0 +1,46 @@
+"""Cutting a rehearsal into scenes. The stored rehearsal has a part of two steps and a part of one."""
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from cluster.talks.loading import load_talk
+from cluster.talks.recorded import RecordedPerformance, recording_path
+from tests.released.samples import FIFTH, unpacked
+
+
+@pytest.fixture
+def talk():
+    return load_talk(str(FIFTH / "talk.toml"))
+
+
+@pytest.fixture
+def path(talk, tmp_path):
+    return recording_path(talk, unpacked("rehearsal.tar.gz", tmp_path, FIFTH) / "runs")
+
+
+async def test_step_comes_with_the_earlier_scenes_of_its_part(talk, path):
+    performance = RecordedPerformance(talk, path)
+    first, second = await performance.perform(1)
+    path.unlink()  # it is read only once
+    (third,) = await performance.perform(2)
+    assert (first.step, second.step, third.step) == talk.steps
+    assert (first.caption, second.caption) == ("n3 leads term 1.", "After 1.4 s, n1 and n2 elect n1.")
+    assert [scene.cluster.nodes["n3"].process for scene in (first, second)] == ["up", "down"]
+    assert first.cluster.lab is not None
+
+
+async def test_takes_after_the_last_step_are_ignored(talk, path):
+    (scene,) = await RecordedPerformance(replace(talk, steps=talk.steps[:1]), path).perform(0)
+    assert scene.step == talk.steps[0]
+
+
+async def test_recording_with_too_few_takes_is_rejected(talk, path):
+    with pytest.raises(UsageError, match="the recording ends after step 3"):
+        await RecordedPerformance(replace(talk, steps=talk.steps * 2), path).perform(0)
+
+
+async def test_edited_expectation_is_checked_against_the_recording(talk, path):
+    steps = (talk.steps[0], replace(talk.steps[1], expect=("{term} = 9",)))
+    with pytest.raises(UsageError, match="step 2 of the recording: expect"):
+        await RecordedPerformance(replace(talk, steps=steps), path).perform(0)

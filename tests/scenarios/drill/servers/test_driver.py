@@ -1,0 +1,141 @@
+"""The results of a server drill's batches and its final outcome, for scripted requests and without servers."""
+
+import asyncio
+from itertools import count
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from cluster.core.errors import UsageError
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.plan import Batch
+from scenarios.drill.engine.server_outcome import DataLoss, Outage
+from scenarios.drill.servers import driver
+from scenarios.drill.servers.application import Request
+from scenarios.drill.servers.causes_file import read_causes_file
+from scenarios.drill.servers.observer import ServerObserver
+from scenarios.drill.servers.shells import ScriptResult
+from tests.scenarios.drill.servers.files import write_drill
+
+BATCH_S = 10
+
+
+class ScriptedDriver(driver.ServerDriver):
+    """Has the orders 1 to 3. The final audit finds the first, misses the second, and cannot read the third."""
+
+    def __init__(self, folder, audit=None):
+        write_drill(folder)
+        (cause,) = read_causes_file(str(folder / "shop.causes.toml"), 1).cause.values()
+        super().__init__(SimpleNamespace(source="shop", cause=cause), BATCH_S, Journal(print))
+        self.now_s = self.check_exit_code = 0
+        self._journal.now_s = lambda: self.now_s
+        self._lab = SimpleNamespace(view=SimpleNamespace(lab=SimpleNamespace(servers=())))
+        self._observer = ServerObserver(folder, pytest.fail)
+        self._application = SimpleNamespace(audit=audit or self._audit)
+        self._tasks = asyncio.get_running_loop()
+        for order in (1, 2, 3):
+            self._ledger.record_write(order, 1, 2)
+
+    async def _audit(self):
+        for order in (1, 2):
+            self._ledger.record_read(order, self.now_s, self.now_s, is_present=order == 1)
+
+    async def _inject_cause(self):
+        self._injection_s = self._observer.began_s + 1, self._observer.began_s + 2
+
+    async def check_cause(self):
+        return ScriptResult(self.check_exit_code, [])
+
+    async def run_until(self, ended_s, failed_s=(), *, total=100, affected=True):
+        """Run a batch of `total` requests, of which one fails at each time in `failed_s`."""
+        self.now_s = ended_s
+        self._observer.requests += [Request("write", 1, at_s, at_s, "timeout") for at_s in failed_s]
+        self._observer.requests += [Request("write", 1, ended_s, ended_s)] * (total - len(failed_s))
+        result = await self.run_batch(Batch(len(self._journal.batches) + 1, 0, affected))
+        self._journal.batches.append(result)
+        return result
+
+
+@pytest.fixture(autouse=True)
+def _skip_waiting(monkeypatch):
+    monkeypatch.setattr(driver, "time", SimpleNamespace(monotonic=count(step=BATCH_S).__next__))
+
+
+@pytest.mark.parametrize(
+    ("failed_s", "total", "verdict", "served"),
+    [
+        ([], 100, "PASS", 1),
+        ([15] * 5, 100, "PASS", 0.95),
+        ([15] * 5, 99, "FAIL", 0.949),
+        ([15], 1, "FAIL", 0),
+        pytest.param([12.9], 100, "FAIL", 0.99, id="end of the outage"),
+        pytest.param([13], 100, "PASS", 0.99, id="after the outage"),
+        pytest.param([], 0, "ERROR", 1, id="suspended console"),
+    ],
+)
+async def test_batch_after_the_onset_is_checked_against_the_objective(tmp_path, failed_s, total, verdict, served):
+    drill = ScriptedDriver(tmp_path)
+    await drill.run_until(10, [10])
+    result = await drill.run_until(20, failed_s, total=total)
+    assert (result.verdict, result.violations, result.served) == (verdict, len(failed_s), served)
+
+
+async def test_single_failure_fails_only_the_onset(tmp_path):
+    drill = ScriptedDriver(tmp_path)
+    baseline = await drill.run_until(10, [5], affected=False)
+    onset = await drill.run_until(20, [15])
+    await drill.run_until(21)
+    later = await drill.run_until(30, [22])
+    assert [batch.verdict for batch in (baseline, onset, later)] == ["PASS", "FAIL", "PASS"]
+    assert onset.began_s == 10.001
+    assert [fault.after_s for fault in onset.truth.faults] == [1]
+
+
+@pytest.mark.parametrize(
+    ("failed_s", "expected"),
+    [([], 0), ([16, 17, 18, 19], 10), pytest.param([19.9] * 3, 30, id="measured over at least a second")],
+)
+async def test_unmitigated_violations_extend_the_initial_rate_to_a_whole_batch(tmp_path, failed_s, expected):
+    drill = ScriptedDriver(tmp_path)
+    await drill.run_until(10, [5], affected=False)
+    assert await drill.measure_unmitigated_violations() == 0
+    await drill.run_until(20, failed_s)
+    await drill.run_until(30, [25] * 100)
+    assert await drill.measure_unmitigated_violations() == expected
+
+
+@pytest.mark.parametrize(("affected", "exit_code", "is_gone"), [(True, 0, True), (True, 1, False), (False, 0, None)])
+async def test_outcome_has_the_outages_the_audit_and_the_check_of_the_cause(tmp_path, affected, exit_code, is_gone):
+    drill = ScriptedDriver(tmp_path)
+    drill.check_exit_code = exit_code
+    await drill.run_until(10, [9], affected=affected)
+    await drill.run_until(20, [11], affected=affected)
+    await drill.conclude()
+    outcome = drill.outcome
+    assert (outcome.acknowledged, outcome.unverified, outcome.is_cause_gone) == (3, 1, is_gone)
+    assert outcome.outages == (Outage(9, 11, 2),)
+    assert outcome.losses == (DataLoss(1, 1, 20),)
+
+
+async def test_final_audit_ends_when_it_makes_no_progress(tmp_path, monkeypatch):
+    monkeypatch.setattr(driver, "AUDIT_PATIENCE_S", 0)
+    drill = ScriptedDriver(tmp_path, audit=asyncio.Event().wait)
+    await drill.run_until(10)
+    await drill.conclude()
+    assert (drill.outcome.unverified, drill.outcome.losses) == (3, ())
+
+
+async def test_batch_counts_from_the_last_one_and_waits_for_its_duration(tmp_path, monkeypatch):
+    drill = ScriptedDriver(tmp_path)
+    await drill.run_until(10)
+    monkeypatch.setattr(driver.time, "monotonic", lambda: 500)
+    monkeypatch.setattr(driver, "asyncio", SimpleNamespace(sleep=AsyncMock()))
+    await drill.run_until(12.001)
+    driver.asyncio.sleep.assert_awaited_once_with(BATCH_S)
+    assert drill._journal.batch_began_monotonic_s == 498
+
+
+async def test_command_is_rejected_before_the_servers_run(tmp_path):
+    with pytest.raises(UsageError, match="still starting"):
+        ScriptedDriver(tmp_path).restart("cache")
