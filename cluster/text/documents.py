@@ -23,16 +23,16 @@ _TOO_MANY_DIGITS = f"a number exceeds the limit of {NUMBER_DIGITS_MAX} digits"
 
 # Closing quotes are optional so that an unterminated string is scanned once; the parser reports it.
 _TOML_LEXEME = (
-    r'(?P<string>"""(?:[^"\\]++|\\.|"(?!""))*+"{0,5}'
-    r"|'''(?:[^']++|'(?!''))*+'{0,5}"
-    r'|"(?:[^"\\\n]++|\\.)*+"?'
+    r'(?P<string>"""(?>[^"\\]++|\\.|"(?!""))*+"{0,5}'
+    r"|'''(?>[^']++|'(?!''))*+'{0,5}"
+    r'|"(?>[^"\\\n]++|\\.)*+"?'
     r"|'[^'\n]*+'?)"
     r"|(?P<comment>#[^\n]*+)|(?P<word>[\w+-]++)|(?P<dot>\.)"
     r"|(?P<open>[\[{])|(?P<close>[\]}])|(?P<newline>\n)|(?P<other>[^ \t])"
 )
-_JSON_STRING = rb'"(?:[^"\\]++|\\.)*+"?'
+_JSON_STRING = rb'"(?>[^"\\]++|\\.)*+"?'
 # A number that may be too large: it has a positive exponent or too many digits.
-_JSON_NUMBER_CANDIDATE = rb"(?<![\d.])\d++(?:\.\d++)?+[eE]\+?\d++|(?<![\d.])\d{%d,}+" % (NUMBER_DIGITS_MAX + 1)
+_JSON_NUMBER_CANDIDATE = rb"(?<![\d.])\d++(?>\.\d++)?+[eE]\+?\d++|(?<![\d.])\d{%d,}+" % (NUMBER_DIGITS_MAX + 1)
 _NON_STRUCTURAL_BYTES = bytes(byte for byte in range(256) if byte not in b'[]{},"')
 _DEPTH_CHANGE = {ord("["): 1, ord("{"): 1, ord("]"): -1, ord("}"): -1}
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 _TABLE_HEADER = re.compile(r"\s*+(\[\[?)([^\[\]#,]++)\]\]?\s*+(?:#|\Z)")
 _KEY_ASSIGNMENT = re.compile(r"""\s*+([\w.\-"' ]++)\s*+=""")
-_KEY_PART = re.compile(r"""(?:"[^"]*+"|'[^']*+'|[^.])++""")
+_KEY_PART = re.compile(r"""(?>"[^"]*+"|'[^']*+'|[^.])++""")
 _TRIPLE_QUOTE = re.compile(r'"""|\'\'\'')
 # Every prefix of a path is stored, which takes quadratic memory. Longer paths are therefore truncated.
 _PATH_CHARS_MAX = 128

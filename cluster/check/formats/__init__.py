@@ -24,11 +24,11 @@ FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] 
 }
 
 _ANSI_COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
-_BLANKS_AND_COMMENTS = re.compile(rf"(?:[{BLANK}]|{COMMENT.pattern})*+")
+_BLANKS_AND_COMMENTS = re.compile(rf"(?>[{BLANK}]|{COMMENT.pattern})*+")
 _JSON_START = re.compile(
-    rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
+    rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?>\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
-_EDN_START = re.compile(rf"(?:\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
+_EDN_START = re.compile(rf"(?>\#[\w./-]++[{BLANK}]*+)*+[\[({{]")
 # Some tools print a prefix before each record. These patterns detect such a prefix, to give a specific error message.
 # `_LOG_PREFIX` is for `docker logs`, `journalctl` and `grep`. `_NAME_IN_BRACKETS` is for `kubectl logs --prefix`, whose
 # prefix resembles an EDN vector.

@@ -72,13 +72,13 @@ INVISIBLE_CHARS = re.compile(
 _WORD_CHAR = rf"""[^{BLANK};"()\[\]{{}}\\]"""
 # One token with its leading whitespace. Possessive quantifiers prevent backtracking.
 _TOKEN = re.compile(
-    rf"""(?:[{BLANK}]++|;[^\n]*+)*+(?:
-      (?P<text>"[^"\\]*+(?:\\.[^"\\]*+)*+")
+    rf"""(?>[{BLANK}]++|;[^\n]*+)*+(?:
+      (?P<text>"[^"\\]*+(?>\\.[^"\\]*+)*+")
     | (?P<open>\#?\{{|[\[(])
     | (?P<close>[\])}}])
     | (?P<discard>\#_)
     | \#(?P<tag>:?[A-Za-z]{_WORD_CHAR}*)
-    | (?P<atom>\\[^{BLANK}]{_WORD_CHAR}*|\#"[^"\\]*+(?:\\.[^"\\]*+)*+"|{_WORD_CHAR}+)
+    | (?P<atom>\\[^{BLANK}]{_WORD_CHAR}*|\#"[^"\\]*+(?>\\.[^"\\]*+)*+"|{_WORD_CHAR}+)
     | (?P<end>\Z)
     )""",
     re.VERBOSE | re.DOTALL,
@@ -87,7 +87,7 @@ _TOKEN = re.compile(
 # transactions such as `[[:r 1 nil] [:w 2 3]]` have this form, and so do the results of reading a set.
 _PLAIN_DEPTH = 3
 _PLAIN_ATOM = r"(?:-?[0-9]{1,18}+|:[a-z][a-z0-9-]*+|nil)(?=[ ,\[\]])|[ ,]"
-_PLAIN_VECTOR = re.compile(rf"\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM})*+\])*+\])*+\]")
+_PLAIN_VECTOR = re.compile(rf"\[(?>{_PLAIN_ATOM}|\[(?>{_PLAIN_ATOM}|\[(?>{_PLAIN_ATOM})*+\])*+\])*+\]")
 _VECTOR_TOKEN = re.compile(rf"[ \t]*+(?P<vector>{_PLAIN_VECTOR.pattern})")
 # Most records are flat maps with keyword keys. Matching one as a whole is five times faster than tokenizing it.
 # `_FLAT_MAP` matches such a map, `_FLAT_MAP_ENTRY` one key with its value, and `_FLAT_MAP_VALUE` a value: an atom, a
@@ -97,7 +97,7 @@ _FLAT_MAP_VALUE = (
 )
 _FLAT_MAP_ENTRY = re.compile(rf"""(:{_WORD_CHAR}++)[{BLANK}]++({_FLAT_MAP_VALUE})""")
 _FLAT_MAP = re.compile(
-    rf"""[{BLANK}]*+(\{{(?:[{BLANK}]*+:{_WORD_CHAR}++[{BLANK}]++{_FLAT_MAP_VALUE})++[{BLANK}]*+\}})"""
+    rf"""[{BLANK}]*+(\{{(?>[{BLANK}]*+:{_WORD_CHAR}++[{BLANK}]++{_FLAT_MAP_VALUE})++[{BLANK}]*+\}})"""
 )
 _INT = re.compile(r"[+-]?\d+N?")
 _FLOAT = re.compile(r"[+-]?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?M?")

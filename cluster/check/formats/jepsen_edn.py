@@ -15,7 +15,7 @@ from cluster.check.formats.edn import BLANK, EdnError, Tagged, edn_text, parse_i
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.records import RecordParser
 
-_COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
+_COMMENT = re.compile(rf"^(?>(?!\n)[{BLANK}])*+;", re.MULTILINE)
 
 
 def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:

@@ -21,7 +21,7 @@ from cluster.external.maelstrom.message import Header, build_alteration
 from cluster.telemetry.traffic import Alteration
 
 # The line is scanned rather than decoded, so that all other values stay byte for byte the same, at any nesting depth.
-_TOKEN: Final = re.compile(rb'(?P<string>"(?:[^"\\]|\\.)*+")(?P<colon>:)?|[\w.+-]+|[\[\]{},]')
+_TOKEN: Final = re.compile(rb'(?P<string>"(?>[^"\\]|\\.)*+")(?P<colon>:)?|[\w.+-]+|[\[\]{},]')
 _ESCAPE_OR_CHARACTER: Final = re.compile(rb"\\u....|\\.|(?P<character>[0-9A-Za-z])")
 _LAST_INTEGER_DIGIT: Final = re.compile(rb"-?\d*(\d)")
 _OPPOSITES: Final = {b"true": b"false", b"false": b"true"}
