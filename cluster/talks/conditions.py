@@ -118,6 +118,8 @@ class Condition:
     def _read_operand(self, text: str, values: Lookup) -> Value | None:
         if (placeholder := PLACEHOLDER.fullmatch(text)) is not None:
             return look_up(placeholder[1], {**self._earlier, "": values})
+        if text.startswith(("=", "<", ">")):
+            raise UsageError(f"unknown operator; choose from {', '.join(OPERATORS)}")
         if "{" in text:
             raise UsageError("a comparison has one value on each side; give several conditions as a list in `expect`")
         if text.isdecimal():

@@ -40,6 +40,7 @@ def test_every_shipped_caption_has_an_expectation(name):
         ('expect = ["{leader} < n3"]', "expect .*names have no order"),
         ('expect = ["{leader} != a.leader"]', "expect .*no node 'a.leader'; write a value in braces"),
         ('expect = ["{leader} != {a.leader} and {term} > 99"]', "expect .*one value on each side"),
+        ('expect = ["{votes} => 2"]', "expect .*unknown operator"),
         ('expect = ["{leader} != n1 and n2"]', "expect .*no node 'n1 and n2'"),
         ('expect = ["{voters} != n1 and n6"]', "expect .*no node 'n6'"),
         ('until = "{check} != safety"', "until .*no check 'safety'"),
