@@ -29,7 +29,7 @@ _HOST_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") e
 # Each worker spends several seconds on collection, so using more cores gains nothing.
 CORES = min(8, _HOST_CORES)
 # The share of the cores that real-time tests may use on average. The rest absorbs their bursts.
-REAL_TIME_SHARE = 0.75
+REAL_TIME_SHARE = 2 / 3
 _UNRECORDED_COST = Cost(wall_s=10, cpu_s=5)
 _NICENESS_MAX = 19
 
