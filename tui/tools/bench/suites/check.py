@@ -28,7 +28,7 @@ from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry
 from cluster.check.history_checker import check_history
 from cluster.check.operations import build_operations
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import UNDECODABLE, EnvironmentFailed
 from cluster.runtime import native
 from cluster.runtime.platform.processes import max_rss_bytes
 from cluster.text.input_limits import MIB
@@ -259,7 +259,7 @@ def _check_in_subprocess(path: Path, *options: str) -> dict[str, Any]:
     whole_s = round(time.perf_counter() - began, 3)
     try:
         result = msgspec.json.decode(answer.read_bytes(), type=_CheckReport)
-    except msgspec.DecodeError as error:
+    except UNDECODABLE as error:
         raise EnvironmentFailed(f"faultline check wrote no complete report to {answer}") from error
     memory_mb = round(max_rss_bytes(used.ru_maxrss) / 1e6)
     return {
