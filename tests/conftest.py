@@ -26,6 +26,7 @@ hypothesis.settings.load_profile("faultline")
 # With Python's default of 700 allocations, garbage collection takes a fifth of the CPU time of the dashboard tests.
 _GC_THRESHOLD = 50_000
 _PLAN_FILE = "plan.json"
+_LOCK_FILE = "collection.lock"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -42,7 +43,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "needs(*programs): requires external programs; see tests/programs.py")
     config.pluginmanager.register(costs.Meter())
-    if not hasattr(config, "workerinput"):
+    if hasattr(config, "workerinput"):
+        config.pluginmanager.register(workers.CollectionTurns(Path(config.option.basetemp).with_name(_LOCK_FILE)))
+    else:
         config.pluginmanager.register(costs.Summary(config.getoption("--save-costs")))
     # Only `--all` searches for new examples. Otherwise a commit could pass once and then fail.
     changes = {"derandomize": not config.getoption("--all")}

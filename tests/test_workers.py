@@ -85,7 +85,7 @@ def test_each_test_runs_once_and_within_the_limits(start):
             assert is_deterministic == sorted(is_deterministic)
         for step in steps:
             real_time = [plan[test] for test in step if plan[test].stage is not Stage.DETERMINISTIC]
-            assert len(step) - len(real_time) <= 2
+            assert len(step) - len(real_time) <= 3
             if len(real_time) > 1:
                 assert {group.stage for group in real_time} == {Stage.PROCESSES}
                 assert sum(recorded[group].cpu_s / 8 for group in real_time) <= 1.5
@@ -110,7 +110,7 @@ def test_queued_test_of_a_crashed_worker_is_reassigned(start):
 
 BURN_A_SECOND = "import time\nwhile time.process_time() < 1: pass\n"
 STAGED_TESTS = f"""
-import os, subprocess, sys, pytest
+import os, signal, subprocess, sys, pytest
 
 NICENESS = os.nice(0)
 
@@ -126,6 +126,7 @@ def test_real_time(number):
 @pytest.mark.parametrize("number", range(5))
 def test_deterministic(number):
     assert os.nice(0) >= 19
+    assert round(signal.getitimer(signal.ITIMER_REAL)[0], -3) == 3_000
 """
 
 
@@ -134,7 +135,7 @@ def test_deterministic(number):
 def test_real_xdist_sets_priorities_and_reports_costs(tmp_path):
     (tmp_path / "test_staged.py").write_text(STAGED_TESTS)
     command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", "-n", "2", "--basetemp", tmp_path / "temp"]
-    command += ["--save-costs", "costs.csv"]
+    command += ["--save-costs", "costs.csv", "--timeout", "1000"]
     environment = os.environ | {"PYTHONPATH": str(ROOT)}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout

@@ -11,13 +11,17 @@ Invariants:
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
+import zlib
 from collections import deque
-from contextlib import suppress
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
+import pytest_timeout
 from xdist.remote import Producer
 from xdist.scheduler import LoadScheduling
 from xdist.workermanage import WorkerController
@@ -29,9 +33,10 @@ _HOST_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") e
 # Each worker spends several seconds on collection, so using more cores gains nothing.
 CORES = min(8, _HOST_CORES)
 # The share of the cores that real-time tests may use on average. The rest absorbs their bursts.
-REAL_TIME_SHARE = 2 / 3
+REAL_TIME_SHARE = 0.6
 _UNRECORDED_COST = Cost(wall_s=10, cpu_s=5)
 _NICENESS_MAX = 19
+_BACKGROUND_TIMEOUT_FACTOR = 3  # at the lowest priority, a test often waits for a core for 80% of its time
 
 
 def count(config: pytest.Config) -> int:
@@ -48,13 +53,45 @@ def prepare(session: pytest.Session, plan_path: Path) -> None:
         session.config.pluginmanager.register(BackgroundPriority())
 
 
+class CollectionTurns:
+    """A plugin that lets one worker at a time do each step of the collection.
+
+    In a new checkout, the first worker fills the caches for the others. Otherwise all would compile every module.
+    """
+
+    def __init__(self, lock_path: Path) -> None:
+        self._lock_path = lock_path
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_make_collect_report(self, collector: pytest.Collector) -> Generator[None, object, object]:
+        with self._locked(collector.nodeid):
+            return (yield)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_collection_modifyitems(self) -> Generator[None, object, object]:
+        with self._locked("items"):  # Hypothesis parses all our modules here, and caches their constants
+            return (yield)
+
+    @contextmanager
+    def _locked(self, step: str) -> Iterator[None]:
+        with self._lock_path.open("a") as file:
+            fcntl.lockf(file, fcntl.LOCK_EX, 1, zlib.crc32(step.encode()))  # each step has its own byte
+            yield
+
+
 class BackgroundPriority:
     """A plugin that gives a worker, and its future children, the lowest priority at its first deterministic test."""
 
-    @pytest.hookimpl(tryfirst=True)
-    def pytest_runtest_setup(self, item: pytest.Item) -> None:
-        if classify(item).stage is not Stage.DETERMINISTIC:
-            return
+    @pytest.hookimpl(wrapper=True, tryfirst=True)  # before the timeout starts
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        if classify(item).stage is Stage.DETERMINISTIC:
+            self._lower_priority()
+            mark = item.get_closest_marker("timeout")
+            timeout_s = mark.args[0] if mark else pytest_timeout.get_env_settings(item.config).timeout or 0
+            item.add_marker(pytest.mark.timeout(_BACKGROUND_TIMEOUT_FACTOR * timeout_s), append=False)
+        return (yield)
+
+    def _lower_priority(self) -> None:
         os.nice(_NICENESS_MAX)
         # On Linux, this policy also lets a process that wakes up take the core at once.
         with suppress(AttributeError, OSError):
@@ -129,8 +166,8 @@ class StagedScheduling(LoadScheduling):
 
     def _fits(self, group: Group, others: list[Group]) -> bool:
         """Return whether a test of `group` may run beside one test of each of `others`."""
-        if group.stage is Stage.DETERMINISTIC:
-            return sum(other.stage is Stage.DETERMINISTIC for other in others) < CORES
+        if group.stage is Stage.DETERMINISTIC:  # one more than the cores, because these tests also wait at times
+            return sum(other.stage is Stage.DETERMINISTIC for other in others) <= CORES
         real_time = [each for each in (group, *others) if each.stage is not Stage.DETERMINISTIC]
         if len(real_time) == 1:
             return True

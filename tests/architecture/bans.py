@@ -47,6 +47,7 @@ POLLS = {
     "tests/scenarios/drill/evaluation/real.py": "a command-line tool that plays a drill in real time; no test runs it",
     "tests/cluster/node/lab.py": "callbacks of another connection change the state without a notification",
     "tests/e2e/test_database_files.py": "PostgreSQL does not signal that a commit waits for a standby",
+    "tests/cluster/external/proxy/network.py": "the proxy changes its counters without a notification",
     "tests/e2e/terminal.py": "a terminal does not signal that its contents changed",
     "tests/e2e/cli_process.py": "another process creates its run directory without a notification",
     "tests/cluster/external/sim/planted_node.py": "a node program, which sleeps in virtual time",

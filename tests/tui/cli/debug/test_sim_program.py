@@ -192,6 +192,7 @@ def test_sweep_in_which_no_write_succeeds_is_vacuous_and_saves_a_run(sim, capsys
 @pytest.mark.exhaustive
 def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeypatch, capsys):
     monkeypatch.setattr(process, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
+    monkeypatch.setitem(process.NodeProcess.__init__.__kwdefaults__, "busy_limit_s", 2)
     monkeypatch.setattr(shrink, "RUNS_MAX", 1)
     code, out, err = sim(*NODE, "spin", *SMALL, "--seeds", "3..9", "--json")
     report = json.loads(out)
