@@ -1,4 +1,4 @@
-"""Only `cluster/runtime/platform/` depends on the platform, and the check catches each kind of dependency."""
+"""Only `cluster/runtime/platform/` depends on the platform, and the source avoids the known bugs of Python 3.11.2."""
 
 from __future__ import annotations
 
