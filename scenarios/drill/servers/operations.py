@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
 
@@ -28,9 +28,10 @@ _START_WAIT_S = 10.0  # a member of a cluster may become ready only after the tr
 
 
 class Operations:
-    def __init__(self, lab: LabCommander) -> None:
+    def __init__(self, lab: LabCommander, perform_line: Callable[[str], str] = str) -> None:
         assert lab.view.lab is not None
         self._lab = lab
+        self._perform_line = perform_line
         self._servers = lab.view.lab.servers
 
     async def execute(self, words: Sequence[str]) -> str:
