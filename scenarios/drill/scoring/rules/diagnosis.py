@@ -18,6 +18,7 @@ from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.scoring.ground_truth import matches_detail
 from scenarios.drill.scoring.rules.evidence import RELEVANT_LINES_COUNTED_MAX, supports_diagnosis
 from scenarios.drill.scoring.score import DIAGNOSIS_PART, AssessedPin, Deduction, Reason
+from scenarios.drill.scoring.server_detail import matches_server_detail
 from scenarios.drill.trainee.actions import LineId, Verb
 
 DETAIL_POINTS = 10  # the part of the diagnosis points that the detail is worth
@@ -55,7 +56,14 @@ def list_accepted_details(log: DrillLog) -> tuple[str, ...]:
 def is_detail_correct(log: DrillLog) -> bool | None:
     """Return whether the trainee gave a correct detail, or None if the drill does not score one."""
     details = list_accepted_details(log)
-    return matches_detail(last_detail_answer(log), details, log.rubric.detail_question) if details else None
+    return _answer_matches(log, details) if details else None
+
+
+def _answer_matches(log: DrillLog, details: Sequence[str]) -> bool:
+    answer, question = last_detail_answer(log), log.rubric.detail_question
+    if log.servers is not None and log.servers.detail_candidates:
+        return matches_server_detail(answer, details, question, log.servers.detail_candidates)
+    return matches_detail(answer, details, question)
 
 
 def diagnosis_deductions(log: DrillLog, max_points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
@@ -86,8 +94,7 @@ def _detail_deduction(log: DrillLog) -> Deduction:
     answer = last_detail_answer(log)
     if not answer:
         return Deduction(Reason.NO_DETAIL, DETAIL_POINTS, "no answer to the detail question", DIAGNOSIS_PART)
-    question = log.rubric.detail_question
-    fitting = next((batch for batch in log.batches if matches_detail(answer, batch.truth.details, question)), None)
+    fitting = next((batch for batch in log.batches if _answer_matches(log, batch.truth.details)), None)
     text = f"wrong detail: {answer}"
     if fitting is not None:
         text = (
