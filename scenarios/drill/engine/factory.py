@@ -37,6 +37,7 @@ from scenarios.drill.servers.definition import ServerDrill, plan_server_drill
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb, is_v1_script
 from scenarios.drill.trainee.console import Console
+from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
 from scenarios.spec.model import IncidentSpec
 
@@ -123,8 +124,23 @@ def create_session(
         rubric = build_rubric(spec, plan.level, measured)
     console = Console(journal, driver, spec.drill.hints, plan, server_driver)
     session = DrillSession(plan, script, scale, journal, driver, console, rubric)
+    if server_driver is not None:
+        server_driver.perform_line = partial(_perform_from_shell, session, TextPrompt(session, spec, plan))
     if measured is not None:
         session.are_settings_a_fix = partial(is_measured_fix, spec, measured)
     elif plan.cause:
         session.are_settings_a_fix = lambda settings: settings == spec.variant_settings("canonical")
     return session
+
+
+def _perform_from_shell(session: DrillSession, prompt: TextPrompt, line: str) -> str:
+    """Execute a line as the text prompt does, and return a confirmation or a listing."""
+    recorded_count = len(session.actions)
+    output = prompt.execute(line)
+    for record in session.actions[recorded_count:]:
+        if record.action.verb == Verb.RESOLVE and not session.has_accepted_resolve:
+            raise UsageError(f"resolve: {record.result}")
+        # The prompt's other suggestions name commands that the shell lacks.
+        detail_question = output if record.action.verb == Verb.DIAGNOSE else []
+        output = [f"recorded {record.description}", *detail_question]
+    return "\n".join(output)

@@ -1,4 +1,8 @@
-"""Records the trainee's shell commands in the drill's journal, from the records that `startup.sh` writes."""
+"""Records the trainee's shell commands in the drill's journal, from the records that `startup.sh` writes.
+
+A statement at a client's prompt gets its own record if the client logs it at once. Input that a client saves only when
+it exits is added to the client's record, and marked as undated.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ import re
 import signal
 from collections.abc import Callable
 from contextlib import suppress
+from math import ceil
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -20,19 +25,27 @@ from scenarios.drill.trainee.actions import DrillAction, Verb
 COMMAND_CHARS_MAX = 2_000
 _EVENT_CHARS_MAX = 150
 _RECORD = re.compile(r"(begin|end) ([0-9]{1,9}) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
+# Shell words that neither run another command nor redirect output.
+_PLAIN_ARGUMENTS = r"""(?: (?:[^;&|<>()`'"\\\n]|\\.|'[^']*'|"(?:(?!\$\()[^"`\\]|\\.)*")*+)?"""
+_PSQL_QUERY = re.compile(rb"^[/*]\*+ QUERY \*+/?\n(.*?)\n[/*]\*{20,}/?\n", re.DOTALL | re.MULTILINE)
+_QUERY_BYTES_MAX = 64 * 1024
 _LIBEDIT_HEADER = "_HiStOrY_V2_\n"
 _DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EROFS)
-_LEAVING = ("exit", "logout")
+_LEAVING = ("exit", "logout", "quit", "\\q")
 
 
 class CommandLog:
-    """Calls `on_end` whenever a command has ended."""
+    """Calls `on_end` whenever a command has ended, or a client has logged a statement."""
 
     def __init__(self, folder: Path, journal: Journal, on_end: Callable[[], None]) -> None:
         self._folder = folder
         self._journal = journal
         self._on_end = on_end
+        actions = "|".join((folder / "actions").read_text(encoding="utf-8").split())
+        self._only_actions = re.compile(rf"(?:\s*(?:{actions}){_PLAIN_ARGUMENTS}(?:;|&&|\n|\Z))+")
         self._offset = 0
+        self._query_offsets: dict[str, int] = {}  # by the shell's PID
+        self._commands_with_queries: set[int] = set()
         self._histories: dict[Path, list[str]] = {}
         self._polled_s = journal.now_s()
         self._running: dict[str, int] = {}  # the index of each shell's command in the journal, by PID
@@ -43,7 +56,8 @@ class CommandLog:
 
     def _show_event(self, text: str) -> None:
         """Let the shells print an event at their next prompt, since the trainee may not see the console."""
-        if not self._is_announcing:
+        is_own_action = any(text == record.description for record in self._journal.actions[-1:])
+        if not self._is_announcing and not is_own_action:
             try:
                 with (self._folder / "events").open("a", encoding="utf-8") as file:
                     file.write(f"[drill] {_shorten(text, _EVENT_CHARS_MAX)}\n")
@@ -64,20 +78,26 @@ class CommandLog:
         self._journal.announce(text)
         self._is_announcing = False
 
-    def begin(self, command: str, at_s: float) -> int:
-        """Record that a command has started, and return its index in the journal."""
+    def begin(self, command: str, at_s: float) -> int | None:
+        """Record that a command has started, and return its index in the journal; None if the console records it."""
+        if self._only_actions.fullmatch(command.strip()):
+            return None
         action = DrillAction(Verb.SHELL.value, _shorten(command))
         self._journal.actions.append(ActionRecord(at_s, action, "still running"))
         return len(self._journal.actions) - 1
 
-    def end(self, index: int, exit_code: int, typed: str = "") -> None:
-        """Complete a command's record. `typed` is what the trainee entered at the command's own prompt."""
+    def end(self, index: int | None, exit_code: int, typed: str = "") -> None:
+        """Complete a command's record. `typed` is the undated input at the command's own prompt."""
+        if index is None:
+            return
         record = self._journal.actions[index]
+        result = f"exit {exit_code}"
         if typed:
+            result += f"; input undated, within {ceil(self._journal.now_s() - record.at_s)} s of the client's start"
             record = replace(
                 record, action=replace(record.action, argument=_shorten(f"{record.action.argument} ▸ {typed}"))
             )
-        record = replace(record, result=f"exit {exit_code}", exit_code=exit_code, ended_s=self._journal.now_s())
+        record = replace(record, result=result, exit_code=exit_code, ended_s=self._journal.now_s())
         self._journal.actions[index] = record
         self._announce_outside_shells(record.description)
         self._on_end()
@@ -91,37 +111,74 @@ class CommandLog:
                 continue
             kind, shell, number, command = found.groups()
             if kind == "end" and shell in self._running:
-                index = self._running.pop(shell)
-                self.end(index, int(number), self._read_client_input(self._journal.actions[index].action.argument))
+                self._record_statements(shell, since_s)
+                ended = self._running.pop(shell)
+                self.end(ended, int(number), self._read_undated_input(ended))
             elif kind == "begin" and self._last_numbers.get(shell) != number and command.strip() not in _LEAVING:
                 self._last_numbers[shell] = number  # bash reports a command twice
-                self._running[shell] = self.begin(command, since_s)
+                if (index := self.begin(command, since_s)) is not None:
+                    self._running[shell] = index
+        for shell in self._running:
+            self._record_statements(shell, since_s)
+
+    def _record_statements(self, shell: str, since_s: float) -> None:
+        index = self._running[shell]
+        command = self._journal.actions[index].action.argument
+        statements = self._read_history(self._folder / f"{shell}.history")
+        for query in self._read_queries(shell):
+            self._commands_with_queries.add(index)
+            if _shorten(query) not in command:  # psql also logs the argument of -c
+                statements.append(query.replace("\n", " "))
+        if statements:
+            action = DrillAction(Verb.SHELL.value, _shorten(" ▸ ".join((command, *statements))))
+            self._journal.add_action(ActionRecord(since_s, action, ended_s=self._journal.now_s()))
+            self._on_end()
+
+    def _read_queries(self, shell: str) -> list[str]:
+        offset = self._query_offsets.get(shell, 0)
+        data = _read_from(self._folder / f"{shell}.queries", offset)
+        queries = list(_PSQL_QUERY.finditer(data))
+        # Skip the results, which psql logs too, but not a query that it is still writing.
+        self._query_offsets[shell] = offset + max(queries[-1].end() if queries else 0, len(data) - _QUERY_BYTES_MAX)
+        return [query[1].decode(errors="replace") for query in queries]
 
     def _read_records(self) -> list[str]:
-        try:
-            with (self._folder / "commands").open("rb") as file:
-                file.seek(self._offset)
-                *records, _ = file.read().split(b"\0")
-        except OSError:  # the trainee has deleted it
-            return []
+        *records, _ = _read_from(self._folder / "commands", self._offset).split(b"\0")
         self._offset += sum(len(record) + 1 for record in records)
         return [record.decode(errors="replace") for record in records]
 
-    def _read_client_input(self, command: str) -> str:
-        """Return what the clients in a command, such as psql and redis-cli, have added to their history files."""
+    def _read_undated_input(self, index: int) -> str:
+        """Return what the clients in a command have added to their history files in the home directory."""
+        command = self._journal.actions[index].action.argument
         added = []
         for path in sorted((self._folder / "home").glob(".*_history")):
-            if path.name[1:].removesuffix("_history") not in command.replace("-", ""):
-                continue  # another command may be writing to it
-            with suppress(OSError):
-                lines = path.read_text(encoding="utf-8", errors="replace").removeprefix(_LIBEDIT_HEADER).splitlines()
-                known = self._histories.get(path, [])
-                while known != lines[: len(known)]:  # a full history drops its oldest lines
-                    known = known[1:]
-                added += lines[len(known) :]
-                self._histories[path] = lines
-        # libedit escapes spaces, and psql stores a line break as \x01.
-        return " ▸ ".join(re.sub(r"\\040|\x01", " ", line) for line in added)
+            if path.name[1:].removesuffix("_history") in command.replace("-", ""):  # not another command's file
+                added += self._read_history(path)
+        # libedit escapes spaces and backslashes, and psql stores a line break as \x01.
+        added = [re.sub(r"\\040|\x01|\\\^A", " ", line).replace("\\134", "\\") for line in added]
+        if index in self._commands_with_queries:  # psql's log lacks only the backslash commands
+            added = [line for line in added if line.lstrip().startswith("\\")]
+        return " ▸ ".join(line for line in added if line not in _LEAVING)
+
+    def _read_history(self, path: Path) -> list[str]:
+        """Return the new lines of a history file."""
+        *lines, _ = _read_from(path, 0).decode(errors="replace").removeprefix(_LIBEDIT_HEADER).split("\n")
+        known = self._histories.get(path, [])
+        if lines == known[: len(lines)]:  # it is unchanged, or the client is rewriting it
+            return []
+        while known != lines[: len(known)]:  # a full history drops its oldest lines
+            known = known[1:]
+        self._histories[path] = lines
+        return lines[len(known) :]
+
+
+def _read_from(path: Path, offset: int) -> bytes:
+    try:
+        with path.open("rb") as file:
+            file.seek(offset)
+            return file.read()
+    except OSError:  # the trainee may delete any file
+        return b""
 
 
 def _shorten(text: str, chars_max: int = COMMAND_CHARS_MAX) -> str:

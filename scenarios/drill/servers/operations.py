@@ -1,4 +1,4 @@
-"""The shell's commands that control the servers, in place of a service manager such as systemd."""
+"""The shell's own commands: those that control the servers in place of systemd, and the console's actions."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from cluster.session.commander import LabCommander
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.servers import ServerInfo
 from cluster.text.columns import align_columns
+from cluster.text.escaping import escape_line
+from scenarios.drill.trainee.queries import HELP
 
 USAGES: Final = {
     "status": ("status [NAME...]", "show the state, role and ports of the servers"),
@@ -24,11 +26,24 @@ USAGES: Final = {
     "primary": ("primary", "print the name of the primary or leader"),
     "port": ("port NAME [PORT]", "print a server's port number"),
 }
+ACTIONS: Final = (
+    "ack",
+    "severity",
+    "update",
+    "answer",
+    "pin",
+    "unpin",
+    "diagnose",
+    "detail",
+    "note",
+    "hint",
+    "resolve",
+)
 _START_WAIT_S = 10.0  # a member of a cluster may become ready only after the trainee has started another
 
 
 class Operations:
-    def __init__(self, lab: LabCommander, perform_line: Callable[[str], str] = str) -> None:
+    def __init__(self, lab: LabCommander, perform_line: Callable[[str], str]) -> None:
         assert lab.view.lab is not None
         self._lab = lab
         self._perform_line = perform_line
@@ -39,6 +54,10 @@ class Operations:
         match words:
             case ["fault", *command]:  # only the scripts of a cause have this one
                 return await self._submit(" ".join(command))
+            case [action, "-h" | "--help"] if action in ACTIONS:
+                return next(line.strip() for line in HELP.splitlines() if line.split()[0] == action)
+            case [action, *_] if action in ACTIONS:
+                return self._perform_line(escape_line(" ".join(words)))
             case [_, "-h" | "--help"]:
                 return ": ".join(USAGES[words[0]])
             case ["status", *names]:

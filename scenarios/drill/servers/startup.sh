@@ -17,6 +17,9 @@ _drill_end() {
 exec 9<"$DRILL_DIR/events"
 cat <&9 >/dev/null
 HISTSIZE=10000
+# Clients write to these files as each statement is entered. A causes file passes the last one to `psql -L`.
+export REDISCLI_HISTFILE="$DRILL_DIR/$$.history" VALKEYCLI_HISTFILE="$DRILL_DIR/$$.history"
+export DRILL_PSQL_LOG="$DRILL_DIR/$$.queries"
 
 if [ -n "${ZSH_VERSION-}" ]; then
     # shellcheck disable=SC2034  # zsh reads SAVEHIST

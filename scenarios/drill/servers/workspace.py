@@ -19,7 +19,7 @@ from cluster.text.escaping import escape_controls
 from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.causes_file import ShellTable
 from scenarios.drill.servers.guard import FOLDER_NAME, SOCKET_NAME
-from scenarios.drill.servers.operations import USAGES
+from scenarios.drill.servers.operations import ACTIONS, USAGES
 
 _GREETING = """\
 This is a real shell on your machine, and not a sandbox. Each command is logged
@@ -68,6 +68,7 @@ def create_workspace(run_dir: Path, shell: ShellTable, servers: Sequence[ServerI
         "environment": _build_environment(folder, shell, search_path),
         ".zshrc": Path(__file__).with_name("startup.sh").read_text(encoding="utf-8"),  # bash accepts any name
         "help": escape_controls(_build_help(shell)),
+        "actions": " ".join(_list_actions(shell)),
         "commands": "",
         "events": "",
         "home/.hushlogin": "",
@@ -86,6 +87,10 @@ def create_workspace(run_dir: Path, shell: ShellTable, servers: Sequence[ServerI
     return folder
 
 
+def _list_actions(shell: ShellTable) -> list[str]:
+    return [name for name in ACTIONS if name not in shell.command and name not in shell.programs]
+
+
 def _list_commands(run_dir: Path, shell: ShellTable) -> dict[str, str]:
     # A client that the file does not mention would connect to its default port, where the trainee may run a server.
     commands = {
@@ -93,7 +98,7 @@ def _list_commands(run_dir: Path, shell: ShellTable) -> dict[str, str]:
         for name in _CLIENTS
         if name not in shell.programs
     }
-    commands |= {name: f"exec {build_client_command(run_dir, name)}" for name in USAGES}
+    commands |= {name: f"exec {build_client_command(run_dir, name)}" for name in (*USAGES, *_list_actions(shell))}
     return commands | {"logs": _LOGS_SCRIPT} | shell.command
 
 
@@ -114,4 +119,5 @@ def _build_environment(folder: Path, shell: ShellTable, search_path: str) -> str
 def _build_help(shell: ShellTable) -> str:
     rows = [*USAGES.values(), ("data/NAME, logs/", "the data directories and the whole logs")]
     commands = "\n".join(f"  {line}" for line in align_columns(rows))
-    return "\n\n".join(filter(None, (_GREETING, commands, shell.help.strip("\n")))) + "\n"
+    actions = f"""As in the console, but quote text (update "We're on it"):\n  {" ".join(_list_actions(shell))}"""
+    return "\n".join(filter(None, (_GREETING, commands, actions, shell.help.strip("\n")))) + "\n"

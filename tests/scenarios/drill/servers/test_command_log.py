@@ -1,0 +1,92 @@
+"""The commands and the client input that a drill's shell records, and their times."""
+
+import os
+
+import pytest
+
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.servers.causes_file import ShellTable, read_causes_file
+from scenarios.drill.servers.command_log import CommandLog
+from scenarios.drill.servers.workspace import create_workspace
+from tests.scenarios.drill.servers.files import CAUSES, write_drill
+from tests.scenarios.faultline_runs import ROOT
+
+PID = os.getpid()
+
+
+class Shell:
+    def __init__(self, run_dir, command, table=None):
+        self.folder = create_workspace(run_dir, table or ShellTable(), [], "")
+        self.now_s = 0
+        self.journal = Journal(print)
+        self.journal.now_s = lambda: self.now_s
+        self.log = CommandLog(self.folder, self.journal, print)
+        self.write("commands", f"begin {PID} 1 {command}\0")
+
+    def write(self, name, text, mode="a"):
+        """Write to a file, and poll a second later."""
+        with (self.folder / name).open(mode) as file:
+            file.write(text)
+        self.now_s += 1
+        self.log.poll()
+
+    def end(self):
+        self.write("commands", f"end {PID} 0\0")
+        return [(record.at_s, record.ended_s, record.description) for record in self.journal.actions]
+
+
+@pytest.mark.parametrize("line", ["ack", " answer 10 ", "ack; severity 1 && update 'a; $(b)'", 'update "it\'s (db1)"'])
+def test_console_action_is_not_a_command(tmp_path, line):
+    assert Shell(tmp_path, line).end() == []
+
+
+@pytest.mark.parametrize(
+    "line", ["updatedb", "ack; wipe db", "ack\nwipe db", 'update "$(wipe db)"', "update `wipe db`", "hint >data/db/x"]
+)
+def test_line_that_does_more_than_an_action_is_a_command(tmp_path, line):
+    assert len(Shell(tmp_path, line).end()) == 1
+
+
+def test_command_of_the_causes_file_replaces_an_action(tmp_path):
+    write_drill(tmp_path, f"shell.command.update = 'echo mine'\n{CAUSES}")
+    shell = Shell(tmp_path, "update db", read_causes_file(str(tmp_path / "shop.causes.toml"), 1).shell)
+    assert shell.end() == [(0, 2, "$ update db (exit 0)")]
+    assert (shell.folder / "bin/update").read_text().endswith("echo mine\n")
+
+
+def test_rewritten_history_gives_each_statement_once(tmp_path):
+    shell = Shell(tmp_path, "redis-cli")
+    for history in ("ping\n", "", "ping\ndel", "ping\ndel a\n", "del a\nping\n"):
+        shell.write(f"{PID}.history", history, "w")
+    assert shell.end() == [
+        (0, 7, "$ redis-cli (exit 0)"),
+        (1, 2, "$ redis-cli ▸ ping"),
+        (4, 5, "$ redis-cli ▸ del a"),
+        (5, 6, "$ redis-cli ▸ ping"),
+    ]
+
+
+@pytest.mark.parametrize("edge", ["*", "/"], ids=["psql 16", "psql 17"])
+def test_psql_statement_is_dated_and_backslash_command_is_marked(tmp_path, edge):
+    shell = Shell(tmp_path, "psql")
+    shell.write(f"{PID}.queries", f"{edge}******** QUERY *********{edge}\ntruncate\norders;\n")
+    shell.write(f"{PID}.queries", f"{edge}{'*' * 24}{edge}\n\nTRUNCATE TABLE\n")
+    shell.write("home/.psql_history", "truncate\x01orders;\n\\dt\n\\q\n")
+    assert shell.end() == [
+        (0, 5, "$ psql ▸ \\dt (exit 0; input undated, within 5 s of the client's start)"),
+        (2, 3, "$ psql ▸ truncate orders;"),
+    ]
+
+
+def test_psql_without_a_query_log_has_undated_input(tmp_path):
+    shell = Shell(tmp_path, "psql")
+    shell.write("home/.psql_history", "_HiStOrY_V2_\nselect\\0401;\n")
+    assert shell.end() == [(0, 3, "$ psql ▸ select 1; (exit 0; input undated, within 3 s of the client's start)")]
+
+
+@pytest.mark.parametrize("system", ["postgres", "redis", "etcd", "patroni"])
+def test_help_and_prompt_fit_a_small_terminal(tmp_path, system):
+    table = read_causes_file(str(ROOT / f"cluster/examples/{system}-drill.causes.toml"), 1).shell
+    lines = (create_workspace(tmp_path, table, [], "") / "help").read_text().splitlines()
+    assert len(lines) < 24
+    assert max(map(len, lines)) <= 80
