@@ -49,6 +49,7 @@ ALLOWED = {
     ),
     "parses a trainee's free-text answer": (
         "scenarios/drill/scoring/ground_truth.py",
+        "scenarios/drill/scoring/server_detail.py",
         "scenarios/drill/engine/questions.py",
         "scenarios/drill/scoring/rules/communication.py",
     ),
