@@ -46,6 +46,13 @@ def build_error(code: int, cause: object) -> Body:
     return {"type": "error", "code": code, "text": str(cause).partition("\n")[0]}
 
 
+def decode_value(stored: Any) -> Any:
+    try:
+        return json.loads(stored)
+    except (TypeError, ValueError, RecursionError):  # another client has changed the row
+        return str(stored)
+
+
 class Adapter:
     """Runs each request in its own thread, because a commit can block for as long as a partition lasts."""
 
@@ -127,7 +134,7 @@ class Adapter:
             row = cursor.fetchone()
             if row is None:
                 return build_error(KEY_DOES_NOT_EXIST, "no such key")
-            return {"type": "read_ok", "value": json.loads(row[0])}
+            return {"type": "read_ok", "value": decode_value(row[0])}
         if not cursor.rowcount:
             return build_error(PRECONDITION_FAILED, "the key does not have the expected value")
         return {"type": f"{kind}_ok"}

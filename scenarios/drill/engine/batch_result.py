@@ -71,6 +71,8 @@ def describe_batch(batch: BatchResult) -> str:
         return "not scored (host overloaded)"
     if batch.invalid:
         return "not scored (no valid result)"
+    if batch.truth.alert and not batch.violations:
+        return f"{batch.truth.alert} firing"
     if batch.violations or batch.clean:
         return format_count(batch.violations, "violation") if batch.violations else "clean"
     return f"no violations, but only {batch.served:.0%} of requests served"

@@ -19,7 +19,7 @@ from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
-from scenarios.drill.trainee.observations import AlertState, BatchObservation
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 
 # Text that tells the trainee when or how a command takes effect, such as the two constants below.
 EffectText = str
@@ -92,7 +92,15 @@ class Driver(Protocol):
 
 
 class Servers(Protocol):
-    """What the driver of a server drill offers besides `Driver`."""
+    """What the driver of a server drill offers besides `Driver`.
+
+    Attributes:
+        changes: The colleagues' changes so far, of which one may have triggered the incident.
+        final_step: What `conclude` is doing; "" before it starts.
+    """
+
+    changes: tuple[Change, ...]
+    final_step: str
 
     @property
     def outcome(self) -> ServerOutcome:
@@ -107,5 +115,5 @@ class Servers(Protocol):
     async def wait_for_commands(self) -> None:
         """Wait until the submitted commands have ended."""
 
-    async def conclude(self) -> None:
-        """Complete `outcome` after the last batch."""
+    async def conclude(self, *, inspects: bool = True) -> None:
+        """Complete `outcome` after the last batch. With `inspects`, run the health checks and the failover test."""

@@ -15,11 +15,48 @@ class DataLoss(msgspec.Struct, frozen=True):
 
 
 class Outage(msgspec.Struct, frozen=True):
-    """A period from one failed request to another, without a long pause in the failures."""
+    """A period from one failed request or probe to another, without a long pause in the failures."""
 
     began_s: float
     ended_s: float
     failed: int
+
+
+class Damage(msgspec.Struct, frozen=True):
+    """A health check that failed at the end, with the last line of its output."""
+
+    check: str
+    problem: str
+    evidence: str
+
+
+class FailoverResult(msgspec.Struct, frozen=True, kw_only=True):
+    """What happened when faultline killed the primary `server` at the end.
+
+    Attributes:
+        orders: The number of orders before the failover.
+        unread: How many of them were not read again before the time limit.
+        error: Why the service stayed down; "" if it came back.
+    """
+
+    server: str
+    orders: int
+    lost: int = 0
+    unread: int = 0
+    error: str = ""
+    duration_s: float = 0.0
+
+    @property
+    def has_failed(self) -> bool:
+        return bool(self.lost or self.error)
+
+
+class Inspection(msgspec.Struct, frozen=True):
+    """The state in which the trainee left the cluster. `checks` names the health checks that ran."""
+
+    checks: tuple[str, ...] = ()
+    damage: tuple[Damage, ...] = ()
+    failover: FailoverResult | None = None
 
 
 class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
@@ -30,7 +67,11 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         acknowledged: The number of acknowledged writes.
         unverified: How many of them the final audit could not read.
         is_cause_gone: The result of the cause's check at the end; None if the drill stopped without it.
-        repair, wrong_repair: Commands, which are only displayed.
+        cause_finding: What that check found, if it failed.
+        repair, other_repair, wrong_repair: Commands, which are only displayed.
+        alert, alert_periods: The probe alert by which the cause pages, if any, and when it fired.
+        inspection: None if the drill stopped early, and in format 5.
+        detail_candidates: The possible answers to the detail question; empty in format 5.
     """
 
     source: str
@@ -42,9 +83,27 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     repair: tuple[str, ...] = ()
     wrong_repair: tuple[str, ...] = ()
     why_wrong: str = ""
+    cause_finding: str = ""
+    other_repair: tuple[str, ...] = ()
+    alert: str = ""
+    alert_periods: tuple[Outage, ...] = ()
+    inspection: Inspection | None = None
+    detail_candidates: tuple[tuple[str, ...], ...] = ()
+
+    @property
+    def incident_periods(self) -> tuple[Outage, ...]:
+        return (*self.outages, *self.alert_periods)
 
     def is_in_outage(self, at_s: float) -> bool:
-        return any(outage.began_s <= at_s <= outage.ended_s for outage in self.outages)
+        return any(period.began_s <= at_s <= period.ended_s for period in self.incident_periods)
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether a health check or the failover test failed, or some orders could not be read."""
+        if self.inspection is None:
+            return False
+        failover = self.inspection.failover
+        return bool(self.unverified or self.inspection.damage or (failover is not None and failover.has_failed))
 
     @property
     def lost_by_trainee(self) -> int:
@@ -52,4 +111,4 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_safely_repaired(self) -> bool:
-        return bool(self.is_cause_gone) and not self.lost_by_trainee
+        return bool(self.is_cause_gone) and not self.lost_by_trainee and not self.is_damaged

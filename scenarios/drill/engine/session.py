@@ -125,7 +125,7 @@ class DrillSession:
                         task.cancel()
             self._driver.finish()
             if self.servers is not None:
-                await self.servers.conclude()
+                await self.servers.conclude(inspects=not self.was_ended_early)
             if self.was_ended_early:
                 self._journal.is_batch_running = False
                 return self.log()

@@ -25,7 +25,8 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 5  # the version of the file format in which every drill is saved
+FORMAT = 6  # the latest version of the file format
+_FORMAT_WITHOUT_SERVERS = 5
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -93,7 +94,7 @@ class SavedDrill(msgspec.Struct, frozen=True):
     def succeeded(self) -> bool:
         """Whether the trainee finished, restored the service and found the root cause and any detail asked for.
 
-        In a server drill, the trainee must also have removed the cause without losing data.
+        In a server drill, the trainee must also have removed the cause without losing data or damaging the cluster.
         """
         score = self.score
         if self.log.servers is not None and not self.log.servers.is_safely_repaired:
@@ -103,6 +104,11 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
 class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
+
+
+def choose_format(log: DrillLog) -> int:
+    """Return the version in which to save a drill. Earlier releases can still open one without servers."""
+    return _FORMAT_WITHOUT_SERVERS if log.servers is None else FORMAT
 
 
 def write(path: Path, drill: SavedDrill) -> None:

@@ -89,6 +89,8 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
         impact_items: The distinct items that `impact` counts, such as order IDs, up to `IMPACT_ITEMS_MAX`.
         impact_span_s: The times of the first and the last record of the impact, in seconds since the batch started;
             None if the records do not date the impact.
+        cause_evidence: In a server drill, the part of `evidence` that shows the root cause.
+        alert: In a server drill whose cause pages by a probe, that alert's name if it fired during the batch.
     """
 
     evidence: dict[str, tuple[int, ...]] = {}
@@ -99,6 +101,8 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     side_effects: tuple[SideEffect, ...] = ()
     impact_items: tuple[str, ...] = ()
     impact_span_s: tuple[float, float] | None = None
+    cause_evidence: dict[str, tuple[int, ...]] = {}
+    alert: str = ""
 
     @property
     def side_effect_count(self) -> int:

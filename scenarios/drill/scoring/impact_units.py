@@ -120,6 +120,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         if shares:
             period = "" if len(batches) == 1 else " in the worst batch"
             parts.append(f"only {min(shares):.0%} of {self.work_noun}{period}")
+        parts += dict.fromkeys(f"{batch.truth.alert} firing" for batch in batches if batch.truth.alert)
         return ", ".join(parts)
 
     def describe_batch(self, batch: BatchResult) -> str:

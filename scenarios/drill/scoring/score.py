@@ -82,6 +82,7 @@ class Reason(StrEnum):
     NO_DETAIL = "no_detail"
     WRONG_DETAIL = "wrong_detail"
     NO_EVIDENCE = "no_evidence"
+    SYMPTOMS_ONLY = "symptoms_only"
     WEAK_EVIDENCE = "weak_evidence"
     NO_ACK = "no_ack"
     LATE_ACK = "late_ack"
@@ -104,6 +105,7 @@ class Reason(StrEnum):
     PREMATURE_RESOLVE = "premature_resolve"
     HINT = "hint"
     CAUSE_REMAINS = "cause_remains"  # in a server drill, the service recovered but the cause's check still fails
+    CLUSTER_DAMAGED = "cluster_damaged"
     DATA_LOSS = "data_loss"
 
 

@@ -3,5 +3,7 @@
 - A *causes file* lies beside a server file, and describes the root causes as shell scripts and text.
 - The *application* stores numbered *orders* in the servers, and reads them back. Its failed requests page the trainee.
 - An *audit* reads every acknowledged order, to find the ones that were lost.
+- *Damage* is a failed health check: a weakness that the service's requests do not show, such as a missing replica.
+- A *probe* is a script behind an alert, for an incident in which no request fails.
 - The *operations* are the shell's commands that control the servers, such as `status` and `restart`.
 """

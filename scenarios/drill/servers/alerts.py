@@ -1,4 +1,4 @@
-"""The alert rules of a server drill. They see only the application's requests, and never the cause."""
+"""The alert rules of a server drill. They see the application's requests and the probes' results, never the cause."""
 
 from __future__ import annotations
 
@@ -6,10 +6,13 @@ from collections import deque
 from collections.abc import Iterator
 
 from cluster.text.phrases import format_count
+from scenarios.drill.engine.server_outcome import Outage
 from scenarios.drill.servers.application import LATENCY_MAX_S, Request
 from scenarios.drill.trainee.observations import AlertState, AlertTracker
 from scenarios.records.outcome import AlertFired
 
+BUILT_IN_ALERTS = frozenset({"HighErrorRate", "HighLatency", "MissingOrders"})
+PROBE_FAILURES_MIN = 2  # consecutive ones
 WINDOW_S = 3
 FIRING_SHARE_MIN = 0.2
 FIRING_COUNT_MIN = 5  # a stall of the host delays only the few requests that are in flight
@@ -19,6 +22,8 @@ class ServerAlertMonitor:
     def __init__(self) -> None:
         self._window: deque[Request] = deque()
         self._tracker = AlertTracker()
+        self._probe_failures: dict[str, list[Outage]] = {}  # by alert; each is a series of consecutive failures
+        self._findings: dict[str, str] = {}  # of the probes whose latest run failed
 
     @property
     def states(self) -> tuple[AlertState, ...]:
@@ -28,6 +33,26 @@ class ServerAlertMonitor:
         self._window.append(request)
         while self._window[0].answered_s < request.answered_s - WINDOW_S:
             self._window.popleft()
+
+    def add_probe(self, name: str, at_s: float, finding: str) -> None:
+        """Record a run of an alert's probe. `finding` is "" if it succeeded."""
+        failures = self._probe_failures.setdefault(name, [])
+        was_failing = bool(self._findings.pop(name, ""))
+        if finding:
+            earlier = failures.pop() if was_failing else Outage(at_s, at_s, 0)
+            failures.append(Outage(earlier.began_s, at_s, earlier.failed + 1))
+            self._findings[name] = finding
+
+    def list_periods(self, name: str) -> tuple[Outage, ...]:
+        """Return the series of probe failures that made an alert fire."""
+        return tuple(period for period in self._probe_failures.get(name, ()) if period.failed >= PROBE_FAILURES_MIN)
+
+    def has_fired_since(self, name: str, at_s: float) -> bool:
+        """Return whether a probe's alert is firing, or has a failure at or after `at_s`."""
+        return self._is_probe_firing(name) or any(period.ended_s >= at_s for period in self.list_periods(name))
+
+    def _is_probe_firing(self, name: str) -> bool:
+        return name in self._findings and self._probe_failures[name][-1].failed >= PROBE_FAILURES_MIN
 
     def evaluate(self, lost_count: int) -> list[AlertFired]:
         """Update `states`, and return the alerts that have begun to fire."""
@@ -45,6 +70,8 @@ class ServerAlertMonitor:
             threshold = max(FIRING_COUNT_MIN, FIRING_SHARE_MIN * total)
             if count >= (threshold / 2 if name in were_firing else threshold):  # so that an alert does not flap
                 yield AlertFired(name, 0.0, count, f"{count} of {total} requests {symptom} in the last {WINDOW_S} s")
+        for name in filter(self._is_probe_firing, self._findings):
+            yield AlertFired(name, 0.0, self._probe_failures[name][-1].failed, self._findings[name])
         if lost_count:
             orders = format_count(lost_count, "acknowledged order")
             yield AlertFired("MissingOrders", 0.0, lost_count, f"{orders} found missing so far")

@@ -24,10 +24,12 @@ OBJECTIVE: Final = (
 )
 _REQUEST_INTERVAL_S = 0.1
 _FIRST_ORDER = 1001
+_TEST_ORDER = 1000  # never in the ledger
 # Together these stay below the lab's limit on pending commands.
 _PENDING_REQUESTS_MAX = 16
 _AUDIT_READS_MAX = 8
 _AUDIT_PAUSE_S = 1.0
+_UNREADABLE_READS_MIN = 5
 
 
 class Request(NamedTuple):
@@ -54,7 +56,11 @@ class Request(NamedTuple):
 
 
 class Application:
-    """Alternates between writing a new order and reading an old one. Audits are not reported to `on_request`."""
+    """Alternates between writing a new order and reading an old one. Audits are not reported to `on_request`.
+
+    Attributes:
+        audit_errors: The error for each order that an audit has tried to read, so far without success.
+    """
 
     def __init__(
         self, lab: LabCommander, ledger: Ledger, clock: Callable[[], float], on_request: Callable[[Request], None]
@@ -65,6 +71,7 @@ class Application:
         self._on_request = on_request
         self._pending = asyncio.Semaphore(_PENDING_REQUESTS_MAX)
         self._audit_due = asyncio.Event()
+        self.audit_errors: dict[int, str] = {}
 
     async def run(self, rng: random.Random) -> None:
         """Send requests and run the requested audits, until cancelled."""
@@ -104,6 +111,11 @@ class Application:
             self._ledger.record_read(order, sent_s, answered_s, is_present=not is_missing)
         return Request(operation, order, sent_s, answered_s), is_missing
 
+    async def try_write(self) -> str:
+        """Write a test order, and return the error or ""."""
+        response = await self._lab.execute(f"put order-{_TEST_ORDER} {_TEST_ORDER}")
+        return "" if response.ok else response.answer.removeprefix("error: ")
+
     def request_audit(self) -> None:
         self._audit_due.set()
 
@@ -122,9 +134,24 @@ class Application:
             orders = unread[-width:]
             del unread[-width:]
             async with asyncio.TaskGroup() as tasks:
-                reads = [tasks.create_task(self._send("read", order)) for order in orders]
-            failed = [request.order for request, _ in (read.result() for read in reads) if request.error]
-            unread += failed
+                for order in orders:
+                    tasks.create_task(self._verify(order))
+            failed = [order for order in orders if order in self.audit_errors]
+            unread[:0] = failed  # so that they do not hold up the others
             width = 1 if failed else _AUDIT_READS_MAX
             if failed:
                 await asyncio.sleep(_AUDIT_PAUSE_S)
+
+    async def _verify(self, order: int) -> None:
+        """Read an order. It is lost if the servers keep rejecting that read, while they serve reads of another key."""
+        for _ in range(_UNREADABLE_READS_MIN):
+            request, _ = await self._send("read", order)
+            if not request.error:
+                break
+            self.audit_errors[order] = request.error
+            was_rejected = request.latency_s <= LATENCY_MAX_S  # a timeout says nothing about the order
+            if not was_rejected or not (await self._lab.execute(f"get order-{_TEST_ORDER}")).ok:
+                return
+        else:
+            self._ledger.record_read(order, request.sent_s, request.answered_s, is_present=False)
+        self.audit_errors.pop(order, None)

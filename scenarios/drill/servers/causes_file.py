@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 import msgspec
 
+from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.server_file.errors import ServerFileError, quote
 from cluster.server_file.placeholders import ExpansionBudget
@@ -17,12 +18,26 @@ from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
 from cluster.text.patterns import compile_pattern
 from cluster.text.schema import SchemaCheck
+from scenarios.drill.servers.alerts import BUILT_IN_ALERTS
 from scenarios.drill.servers.operations import USAGES
 from scenarios.spec.causes import RANDOM_CAUSE
 
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
+_SCRIPTS_MAX = 16  # of health checks, and of probes; they run concurrently
+_REPLICATION_DELAY_MAX_S = 10
+_TEXT_KEYS = (
+    "diagnosis",
+    "why_wrong",
+    "detail",
+    "key_evidence",
+    "trigger",
+    "change",
+    "hints",
+    "lesson",
+    "action_items",
+)
 
 
 class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
@@ -32,19 +47,38 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     prepare: str = ""
     inject: str
     hide: str = ""
+    alert: str = ""
     check: str
+    waives: tuple[str, ...] = ()
     repair: tuple[str, ...]
+    other_repair: tuple[str, ...] = ()
     wrong_repair: tuple[str, ...] = ()
     why_wrong: str = ""
     loses_writes_s: float = 0.0
     severity: Literal[1, 2, 3] = 1
     detail: tuple[str, ...] = ()
     evidence: str = ""
+    symptoms: str = ""
+    change: str = ""
     key_evidence: str = ""
     trigger: str = ""
     hints: tuple[str, ...] = ()
     lesson: str = ""
     action_items: tuple[str, ...] = ()
+
+
+class HealthCheck(msgspec.Struct, frozen=True, kw_only=True):
+    problem: str
+    check: str
+
+
+class FailoverTable(msgspec.Struct, frozen=True, kw_only=True):
+    script: str
+    replication_delay_s: float = 1.0
+
+
+class ProbeAlert(msgspec.Struct, frozen=True, kw_only=True):
+    probe: str
 
 
 class ShellTable(msgspec.Struct, frozen=True, kw_only=True):
@@ -62,9 +96,13 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     roles: dict[str, str] = {}
     question: str = "Which server or job is at fault?"
     other_diagnoses: tuple[str, ...] = ()
+    other_changes: tuple[str, ...] = ()
     vary: dict[str, tuple[str, ...]] = {}
     param: dict[str, str] = {}
     shell: ShellTable = ShellTable()
+    health: dict[str, HealthCheck] = {}
+    failover: FailoverTable | None = None
+    alert: dict[str, ProbeAlert] = {}
     cause: dict[str, ServerCause]
 
 
@@ -117,14 +155,39 @@ def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
                 yield f"shell.{table}", f"{quote(name)} is not a valid name"
     for name in sorted(shell.command.keys() & USAGES.keys() | shell.file.keys() & {"data", "logs"}):
         yield "shell", f"the name {name} is built in; choose another"
+    yield from _find_check_errors(file)
     for name, cause in file.cause.items():
         if not _IDENTIFIER.fullmatch(name) or name == RANDOM_CAUSE:
             yield f"cause.{name}", "expected a name such as full_disk, in lower case"
-        for key, reason in _find_cause_errors(cause):
+        for key, reason in _find_cause_errors(cause, file):
             yield f"cause.{name}.{key}", reason
 
 
-def _find_cause_errors(cause: ServerCause) -> Iterator[tuple[str, str]]:
+def _find_check_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
+    for table in ("health", "alert"):
+        if len(getattr(file, table)) > _SCRIPTS_MAX:
+            yield table, f"expected at most {_SCRIPTS_MAX} tables"
+        for name, entry in getattr(file, table).items():
+            if not _FILE_NAME.fullmatch(name):
+                yield table, f"{quote(name)} is not a valid name"
+            for key, value in msgspec.structs.asdict(entry).items():
+                if not value.strip():
+                    yield f"{table}.{name}.{key}", "the value is empty"
+    for name in sorted(file.alert.keys() & BUILT_IN_ALERTS):
+        yield "alert", f"the name {name} is built in; choose another"
+    if file.failover is not None and not 0 <= file.failover.replication_delay_s <= _REPLICATION_DELAY_MAX_S:
+        yield "failover.replication_delay_s", f"expected 0 to {_REPLICATION_DELAY_MAX_S} seconds"
+    for name, health in file.health.items():
+        yield from _find_unknown_placeholder(f"health.{name}.problem", health.problem)
+    yield from _find_unknown_placeholder("other_changes", file.other_changes)
+
+
+def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[str, str]]:
+    if cause.alert and cause.alert not in file.alert:
+        yield "alert", f"no [alert] table is named {quote(cause.alert)}{did_you_mean(cause.alert, file.alert)}"
+    for name in cause.waives:
+        if name not in file.health:
+            yield "waives", f"no [health] table is named {quote(name)}{did_you_mean(name, file.health)}"
     for key in ("diagnosis", "inject", "check", "repair"):
         if not "".join(getattr(cause, key)).strip():
             yield key, "the value is empty"
@@ -132,11 +195,15 @@ def _find_cause_errors(cause: ServerCause) -> Iterator[tuple[str, str]]:
         yield "why_wrong", "set both wrong_repair and why_wrong, or neither"
     if not cause.loses_writes_s >= 0:
         yield "loses_writes_s", "expected 0 or more seconds"
-    for key in ("hide", "evidence"):
+    for key in ("hide", "evidence", "symptoms"):
         try:
             compile_pattern(getattr(cause, key))
         except UsageError as error:
             yield key, str(error)
-    for key in ("diagnosis", "why_wrong", "detail", "key_evidence", "trigger", "hints", "lesson", "action_items"):
-        if found := re.search(r"\{[a-z_]+\}", "".join(getattr(cause, key))):
-            yield key, f"unknown placeholder {found[0]}; define it in [vary]"
+    for key in _TEXT_KEYS:
+        yield from _find_unknown_placeholder(key, getattr(cause, key))
+
+
+def _find_unknown_placeholder(key: str, text: str | tuple[str, ...]) -> Iterator[tuple[str, str]]:
+    if found := re.search(r"\{[a-z_]+\}", "".join(text)):
+        yield key, f"unknown placeholder {found[0]}; define it in [vary]"

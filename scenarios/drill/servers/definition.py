@@ -45,6 +45,10 @@ BASELINE_BATCHES: Final = 2
 RECOVERY_TARGET_S: Final = 300.0  # typing commands takes longer than choosing from a menu
 _CAUSES_SUFFIX: Final = ".causes.toml"
 _SLUG_SUFFIX: Final = "-drill"
+# A script for 0.5.0 can depend on the cause that its seed picks, and on that cause's letter in the menu. These are the
+# numbers of causes and of wrong diagnoses that the shipped drills had then.
+_ORIGINAL_CAUSE_COUNTS: Final = {"postgres-drill": 5, "redis-drill": 5, "etcd-drill": 4, "patroni-drill": 4}
+_ORIGINAL_WRONG_COUNT: Final = 7
 
 
 class ServerDrill(msgspec.Struct, frozen=True):
@@ -69,8 +73,12 @@ class ServerDrill(msgspec.Struct, frozen=True):
         return self.lab.user_nodes.servers
 
 
-def load_server_drill(source: str, seed: int, cause: str = "", past: Sequence[Plan] = ()) -> ServerDrill:
+def load_server_drill(
+    source: str, seed: int, cause: str = "", past: Sequence[Plan] = (), *, is_scripted: bool = False
+) -> ServerDrill:
     """Load a shipped system or a pair of files. Without a `cause`, pick one that the latest `past` drills did not have.
+
+    With `is_scripted`, pick only among a shipped system's original causes.
 
     Raise `UsageError` for an invalid file or cause, and `EnvironmentFailed` if a program is missing.
     """
@@ -80,7 +88,10 @@ def load_server_drill(source: str, seed: int, cause: str = "", past: Sequence[Pl
     _check_servers(servers, file, causes_path)
     name = re.sub("[^a-z0-9]+", "-", Path(server_path).stem.lower()).strip("-")[:40] or "server"
     slug = name.removesuffix(_SLUG_SUFFIX) + _SLUG_SUFFIX
-    cause = _pick_cause(list(file.cause), cause, seed, [plan.cause for plan in past if plan.slug == slug])
+    names = list(file.cause)
+    if is_scripted and cause.lower() in ("", RANDOM_CAUSE) and not source.endswith(".toml"):
+        names = names[: _ORIGINAL_CAUSE_COUNTS[slug]]
+    cause = _pick_cause(names, cause, seed, [plan.cause for plan in past if plan.slug == slug])
     search_path = _build_search_path(servers)
     _require_clients(file, search_path, slug)
     options = UserNodeOptions(command=(), python_path=user_python_path())
@@ -196,7 +207,10 @@ def plan_server_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     right = Choice.from_diagnosis(spec.drill.root_cause)
     wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
-    menu = [right, *rng.sample(wrong, len(wrong)), FALSE_ALARM][: LEVELS[level].choice_count]
+    shown = wrong
+    if spec.slug in _ORIGINAL_CAUSE_COUNTS and len(wrong) > _ORIGINAL_WRONG_COUNT:
+        shown = random.Random(f"{seed}/diagnoses").sample(wrong, _ORIGINAL_WRONG_COUNT)
+    menu = [right, *rng.sample(shown, len(shown)), FALSE_ALARM][: LEVELS[level].choice_count]
     rng.shuffle(menu)
     count = max(batches or 2 * LEVELS[level].max_batches, BASELINE_BATCHES + 1)
     return Plan(

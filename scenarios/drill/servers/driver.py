@@ -1,7 +1,7 @@
 """Runs a server drill: one cluster for the whole drill, the application, the cause and the trainee's shells.
 
 In the terms of the `Driver` protocol, a batch is a period of the application's traffic, and a violation is a request
-that failed or was slow.
+that failed or was slow. If the cause pages by a probe, a batch also fails while that alert fires.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import asyncio
 import random
 import re
 import time
-from collections.abc import AsyncIterator, Coroutine
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
 from math import inf
 from typing import Any
 
@@ -23,24 +23,27 @@ from cluster.session.commander import LabCommander
 from cluster.session.live import LiveSession
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.text.escaping import escape_line
+from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.engine.server_outcome import Inspection, ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.servers import measurements, shells, workspace
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.application import FAILED_SHARE_MAX, Application, Request
-from scenarios.drill.servers.causes_file import fill_placeholders
+from scenarios.drill.servers.causes_file import HealthCheck, fill_placeholders
 from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.definition import ServerDrill
+from scenarios.drill.servers.detail_candidates import list_detail_candidates
+from scenarios.drill.servers.inspection import FailoverTest, find_damage
 from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations
-from scenarios.drill.trainee.observations import AlertState, BatchObservation
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 
 POLL_INTERVAL_S = 0.1
 WARMUP_REQUESTS = 10  # consecutive successes
@@ -49,10 +52,15 @@ PAGE_TIMEOUT_S = 60
 LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
 AUDIT_PATIENCE_S = 5.0  # the final audit ends after this long without progress
 OUTPUT_LINES_MAX = 20
+CHANGES_SHOWN = 3
 
 
 class ServerDriver:
-    """Implements `Driver` and `Servers`. A batch lasts `batch_s`, but the first affected one awaits the page."""
+    """Implements `Driver` and `Servers`. A batch lasts `batch_s`, but the first affected one awaits the page.
+
+    Attributes:
+        perform_line: Performs a console command that is typed in a shell, such as `ack`, and returns the reply.
+    """
 
     needs_unmitigated_rerun = False
 
@@ -67,7 +75,12 @@ class ServerDriver:
         self._between_batches: BatchObservation | None = BatchObservation()
         self._injection_s = (inf, inf)
         self._audited_s = inf
-        self._is_cause_gone: bool | None = None
+        self._cause_check: shells.ScriptResult | None = None
+        self._inspection: Inspection | None = None
+        self._detail_candidates = list_detail_candidates(drill)
+        self.changes: tuple[Change, ...] = ()
+        self.final_step = ""
+        self.perform_line: Callable[[str], str] = lambda line: "no console is attached"
         self._is_running = False
         self._queued_commands: asyncio.Queue[str] = asyncio.Queue()
         self._background: list[asyncio.Task[None]] = []
@@ -75,18 +88,25 @@ class ServerDriver:
     # ---- lifecycle
 
     @asynccontextmanager
-    async def start(self) -> AsyncIterator[None]:
-        """Start the servers and the application, and remove everything on exit."""
+    async def start(self, *, proves_health: bool = False) -> AsyncIterator[None]:
+        """Start the servers and the application, and remove everything on exit.
+
+        With `proves_health`, raise `EnvironmentFailed` if a health check or a probe fails on the new cluster.
+        """
         self._journal.announce("starting the servers")
         session = await LiveSession.open(self._drill.lab)
         self._lab = lab = LabCommander(session)
         try:
             await lab.wait_until(lambda: lab.view.traffic.phase == PHASE_RUNNING, None)
             self._create_parts()
+            operations = Operations(lab, self.perform_line)
             async with (
-                shells.serve_shells(session.run_dir, self._drill.seed, Operations(lab)),
+                shells.serve_shells(session.run_dir, self._drill.seed, operations) as self._end_shells,
                 asyncio.TaskGroup() as self._tasks,
             ):
+                self._poller = self._run_in_background(self._poll())
+                if proves_health:
+                    await self._prove_health()
                 await self._prepare()
                 self._is_running = True
                 yield
@@ -108,11 +128,17 @@ class ServerDriver:
         self._commands = CommandLog(folder, self._journal, self._application.request_audit)
         self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
 
+    async def _prove_health(self) -> None:
+        file = self._drill.file
+        checks = {f"health.{name}": health for name, health in file.health.items()}
+        checks |= {f"alert.{name}": HealthCheck(problem="", check=alert.probe) for name, alert in file.alert.items()}
+        for damage in await find_damage(checks, self._run_cause_script):
+            raise EnvironmentFailed(f"{damage.check} fails before the incident: {damage.evidence}")
+
     async def _prepare(self) -> None:
-        self._run_in_background(self._poll())
         if self._drill.cause.prepare:
             await self._run_hidden("prepare", self._drill.cause.prepare)
-        self._traffic = self._run_in_background(self._application.run(random.Random(self._drill.seed)))
+        self._run_in_background(self._application.run(random.Random(self._drill.seed)))
         self._run_in_background(self._run_queued_commands())
         requests = self._observer.requests
         try:
@@ -144,11 +170,27 @@ class ServerDriver:
 
     def finish(self) -> None:
         self._is_running = self._journal.is_batch_running = False
-        self._traffic.cancel()
+        self._commands.poll()
+        for task in self._background:
+            if task is not self._poller:  # the final checks may read the logs
+                task.cancel()
+        self._end_shells()  # the cluster must pass the final checks without the trainee's help
 
-    async def conclude(self) -> None:
-        """Audit the orders, and check whether the cause is gone."""
-        self._journal.announce("checking that the cause is gone, and that no acknowledged write was lost")
+    async def conclude(self, *, inspects: bool = True) -> None:
+        """Audit the orders, check whether the cause is gone, and test the cluster that is left."""
+        self._report_step("checking that the cause is gone, and that no acknowledged write was lost")
+        await self._run_final_audit()
+        if self._injection_s[1] == inf:
+            return
+        self._cause_check = await self.check_cause()
+        if inspects:
+            self._inspection = await self._inspect()
+
+    def _report_step(self, text: str) -> None:
+        self.final_step = text
+        self._journal.announce(text)
+
+    async def _run_final_audit(self) -> None:
         self._audited_s = self._journal.now_s()
         audit = self._run_in_background(self._application.audit())
         progress = -1
@@ -156,12 +198,22 @@ class ServerDriver:
             progress = self._ledger.read_count
             await asyncio.wait([audit], timeout=AUDIT_PATIENCE_S)
         audit.cancel()
-        if self._injection_s[1] < inf:
-            self._is_cause_gone = (await self.check_cause()).exit_code == 0
+
+    async def _inspect(self) -> Inspection:
+        file = self._drill.file
+        checks = {name: health for name, health in file.health.items() if name not in self._drill.cause.waives}
+        if checks:
+            self._report_step(f"running {format_count(len(checks), 'health check')} on the cluster")
+        damage = await find_damage(checks, self._run_cause_script)
+        if file.failover is None or self._ledger.count_unread_since(self._audited_s):
+            return Inspection(tuple(checks), damage)
+        test = FailoverTest(self._lab, self._ledger.present, self._run_cause_script, self._report_step)
+        return Inspection(tuple(checks), damage, await test.run(file.failover))
 
     @property
     def outcome(self) -> ServerOutcome:
         cause = self._drill.cause
+        check = self._cause_check
         losses = self._ledger.group_losses()
         return ServerOutcome(
             source=self._drill.source,
@@ -169,8 +221,14 @@ class ServerDriver:
             acknowledged=len(self._ledger.acknowledged),
             unverified=self._ledger.count_unread_since(self._audited_s),
             losses=tuple(measurements.attribute_loss(lost, cause, self._injection_s) for lost in losses),
-            is_cause_gone=self._is_cause_gone,
+            is_cause_gone=None if check is None else not check.exit_code,
+            cause_finding="" if check is None else check.finding,
+            inspection=self._inspection,
+            alert=cause.alert,
+            alert_periods=self._monitor.list_periods(cause.alert),
+            detail_candidates=self._detail_candidates,
             repair=cause.repair,
+            other_repair=cause.other_repair,
             wrong_repair=cause.wrong_repair,
             why_wrong=cause.why_wrong,
         )
@@ -180,10 +238,12 @@ class ServerDriver:
     async def check_cause(self) -> shells.ScriptResult:
         return await self._run_cause_script(self._drill.cause.check)
 
-    async def _run_cause_script(self, script: str) -> shells.ScriptResult:
-        run_dir = self._lab.session.run_dir
-        fault = workspace.build_client_command(run_dir, "fault")
-        return await shells.run_script(run_dir, f"fault() {{ {fault}; }}; set -e; {script}")
+    async def _run_cause_script(self, script: str, timeout_s: float = shells.SCRIPT_TIMEOUT_S) -> shells.ScriptResult:
+        return await shells.run_script(self._lab.session.run_dir, self._add_prelude(script), timeout_s)
+
+    def _add_prelude(self, script: str) -> str:
+        fault = workspace.build_client_command(self._lab.session.run_dir, "fault")
+        return f"fault() {{ {fault}; }}; CAUSE={self._drill.cause_name}; set -e; {script}"
 
     async def _run_hidden(self, key: str, script: str) -> None:
         """Run a script of the cause, and withhold the log lines that would reveal it."""
@@ -199,12 +259,43 @@ class ServerDriver:
     async def _inject_cause(self) -> None:
         began_s = self._journal.now_s()
         self._injection_s = began_s, inf
+        self._log_changes(began_s)
         await self._run_hidden("inject", self._drill.cause.inject)
         self._injection_s = began_s, self._journal.now_s()
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self._journal.paged.wait(), PAGE_TIMEOUT_S)
-        if not self._journal.alerts:
-            raise EnvironmentFailed(f"cause.{self._drill.cause_name}.inject caused no page within {PAGE_TIMEOUT_S} s")
+        expected = self._drill.cause.alert
+        if expected:
+            self._start_probe(expected)
+        try:
+            await self._lab.wait_until(
+                lambda: any(expected in ("", alert.name) for alert in self._journal.alerts), PAGE_TIMEOUT_S
+            )
+        except TimeoutError:
+            page = f"{expected} page".strip()
+            reason = f"cause.{self._drill.cause_name}.inject caused no {page} within {PAGE_TIMEOUT_S} s"
+            raise EnvironmentFailed(reason) from None
+        for name in self._drill.file.alert:
+            if name != expected:  # only now, because a script's times count from the first page
+                self._start_probe(name)
+
+    def _log_changes(self, at_s: float) -> None:
+        """Show the cause's change among harmless ones. Neither their order nor their number gives it away."""
+        rng = random.Random(f"{self._drill.seed}/{self._drill.cause_name}/changes")
+        others = self._drill.file.other_changes
+        texts = [*filter(None, (self._drill.cause.change, *rng.sample(others, len(others))))][:CHANGES_SHOWN]
+        rng.shuffle(texts)
+        self.changes = tuple(Change(at_s, "ops", escape_line(text)) for text in texts)
+        for text in texts:
+            self._observer.add_event(measurements.CHANGE_LOG, at_s, "INFO", text, "applied")
+
+    def _start_probe(self, name: str) -> None:
+        def add_result(result: shells.ScriptResult) -> None:
+            at_s = self._journal.now_s()
+            self._monitor.add_probe(name, at_s, result.finding)
+            if result.finding:
+                self._observer.add_event(measurements.ALERT_LOG, at_s, "WARN", f"{name}: {result.finding}", name)
+
+        script = self._add_prelude(self._drill.file.alert[name].probe)
+        self._run_in_background(shells.repeat_script(self._lab.session.run_dir, script, add_result))
 
     # ---- batches
 
@@ -227,6 +318,8 @@ class ServerDriver:
         truth = GroundTruth(impact=len(failed))
         if batch.affected:
             truth = measurements.build_ground_truth(self._drill.cause, observation, failed)
+        if self._monitor.has_fired_since(self._drill.cause.alert, began_s):
+            truth = replace(truth, alert=self._drill.cause.alert)
         if is_onset:
             truth = replace(
                 truth, faults=(InjectedFault(self._injection_s[0] - began_s, "the root cause was injected"),)
@@ -236,7 +329,7 @@ class ServerDriver:
             batch.affected,
             began_s,
             ended_s,
-            "FAIL" if is_onset else self._judge(requests, failed),
+            "FAIL" if is_onset or truth.alert else self._judge(requests, failed),
             len(failed),
             {},
             "",

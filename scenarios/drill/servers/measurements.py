@@ -5,13 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from cluster.text.escaping import escape_line
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
 from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.servers.application import APPLICATION, Request
 from scenarios.drill.servers.causes_file import ServerCause
 from scenarios.drill.servers.ledger import LostOrders
+from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 
+ALERT_LOG = "alerts"
+CHANGE_LOG = "changes"
 OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
 
 
@@ -39,22 +43,37 @@ def attribute_loss(lost: LostOrders, cause: ServerCause, injection_s: tuple[floa
 
 
 def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed: Sequence[Request]) -> GroundTruth:
-    """Return the facts of an affected batch. The application's failures are evidence of every cause."""
-    evidence: dict[str, list[int]] = {}
+    """Return the facts of an affected batch."""
+    causes = [line for line in observation.lines if _shows_cause(cause, line)]
+    symptoms = [line for line in observation.lines if _shows_symptom(cause, line)]
     examples: dict[str, EvidenceExample] = {}
-    for line in observation.lines:
-        if line.process == APPLICATION:
-            is_evidence = line.level in ("WARN", "ERROR")
-        else:
-            is_evidence = bool(cause.evidence and re.search(cause.evidence, line.text))
-        if is_evidence:
-            evidence.setdefault(line.file, []).append(line.number)
-            examples.setdefault(line.file, EvidenceExample(line.file, line.number, line.text))
+    for line in (*causes, *symptoms):
+        examples.setdefault(line.file, EvidenceExample(line.file, line.number, line.text))
     failed_s = [round(request.answered_s - observation.setup_s, 3) for request in failed]
     return GroundTruth(
-        evidence={file: tuple(numbers) for file, numbers in evidence.items()},
+        evidence=_group_by_file([*causes, *symptoms]),
+        cause_evidence=_group_by_file(causes),
         details=cause.detail,
         impact=len(failed),
         impact_span_s=(min(failed_s), max(failed_s)) if failed else None,
         examples=tuple(examples.values()),
     )
+
+
+def _shows_cause(cause: ServerCause, line: ObservedLine) -> bool:
+    if line.process == CHANGE_LOG:
+        return line.text == escape_line(cause.change)
+    return line.process not in (APPLICATION, ALERT_LOG) and bool(
+        cause.evidence and re.search(cause.evidence, line.text)
+    )
+
+
+def _shows_symptom(cause: ServerCause, line: ObservedLine) -> bool:
+    if line.process in (APPLICATION, ALERT_LOG, CHANGE_LOG):
+        return line.level in ("WARN", "ERROR")
+    return bool(cause.symptoms and re.search(cause.symptoms, line.text))
+
+
+def _group_by_file(lines: Sequence[ObservedLine]) -> dict[str, tuple[int, ...]]:
+    files = dict.fromkeys(line.file for line in lines)
+    return {file: tuple(sorted({line.number for line in lines if line.file == file})) for file in files}

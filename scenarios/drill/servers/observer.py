@@ -63,8 +63,12 @@ class ServerObserver:
         event = f"{request.operation} {outcome}"
         text = f"{event}: {request.error}" if request.error else event
         text += f" order-{request.order} {1000 * request.latency_s:.0f} ms"
-        self._save(APPLICATION, [f"{request.answered_s:.3f} s {level} {text}"])
-        self._add_line(APPLICATION, request.answered_s, level, text, event)
+        self.add_event(APPLICATION, request.answered_s, level, text, event)
+
+    def add_event(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
+        """Add a line that faultline itself logs. The metrics count it under the name `event`."""
+        self._save(process, [f"{at_s:.3f} s {level} {text}"])
+        self._add_line(process, at_s, level, text, event)
 
     def add_output(self, process: str, lines: list[str], at_s: float) -> None:
         lines = [line for line in lines if line.strip() and not (self.hidden and self.hidden.search(line))]

@@ -1,4 +1,4 @@
-"""Proves on real servers that a cause pages, persists, and ends with its repair. `faultline validate` uses this."""
+"""Proves on real servers that a cause pages, persists, and ends with each repair, for `faultline validate`."""
 
 from __future__ import annotations
 
@@ -9,9 +9,11 @@ from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Batch
+from scenarios.drill.report.debrief.repairs import describe_failover
 from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.driver import ServerDriver
+from scenarios.drill.servers.measurements import ALERT_LOG
 
 BATCH_S = 4.0
 UNREPAIRED_BATCHES = 3
@@ -19,12 +21,16 @@ RECOVERY_BATCHES_MAX = 15
 
 
 async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False) -> tuple[bool, str]:
-    """Run a cause and one of its repairs. Return whether they behaved as the file says, and what happened."""
-    try:
-        result = await _Trial(drill, listener).run(uses_wrong_repair=uses_wrong_repair)
-    except* FaultlineError as errors:
-        result = False, str(innermost_error(errors))
-    return result
+    """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how."""
+    keys = ["repair", "other_repair"] if drill.cause.other_repair else ["repair"]
+    for key in ["wrong_repair"] if uses_wrong_repair else keys:
+        try:
+            is_proven, text = await _Trial(drill, listener).run(key)
+        except* FaultlineError as errors:
+            is_proven, text = False, str(innermost_error(errors))
+        if not is_proven:
+            break
+    return is_proven, text
 
 
 class _Trial:
@@ -34,17 +40,23 @@ class _Trial:
         self._driver = ServerDriver(drill, BATCH_S, self._journal)
         self._numbers = count(1)
 
-    async def run(self, *, uses_wrong_repair: bool) -> tuple[bool, str]:
-        async with self._driver.start():
+    async def run(self, key: str) -> tuple[bool, str]:
+        """Try the repair that the cause has under `key`."""
+        is_wrong = key == "wrong_repair"
+        async with self._driver.start(proves_health=key == "repair"):
             await self._prove_incident()
-            repairs = self._driver.outcome
-            flaw = await self._try_repair(repairs.wrong_repair if uses_wrong_repair else repairs.repair)
-        if uses_wrong_repair:
-            return bool(flaw), f"after wrong_repair, {flaw or 'the service recovered without any harm'}"
-        for record in self._journal.actions:
-            if record.exit_code:
-                return False, f"repair failed: {record.description}"
-        return not flaw, f"after repair, {flaw}" if flaw else f"{self._journal.alerts[0].name} paged; the repair works"
+            for command in getattr(self._driver.outcome, key):
+                self._driver.submit_command(command)
+                await self._driver.wait_for_commands()
+                if (record := self._journal.actions[-1]).exit_code and not is_wrong:
+                    return False, f"{key} failed: {record.description}"
+            flaw = await self._find_flaw()
+        if is_wrong:
+            return bool(flaw), f"after {key}, {flaw or 'the service recovered without any harm'}"
+        if flaw:
+            return False, f"after {key}, {flaw}"
+        works = "the repair works" if key == "repair" else "both repairs work"
+        return True, f"{self._cause.alert or self._journal.alerts[0].name} paged; {works}"
 
     async def _run_batch(self, *, is_affected: bool = True) -> BatchResult:
         result = await self._driver.run_batch(Batch(next(self._numbers), 0, is_affected))
@@ -52,7 +64,8 @@ class _Trial:
         return result
 
     def _last_error(self) -> str:
-        lines = self._driver.observe().search_lines(process=APPLICATION)
+        observation = self._driver.observe()
+        lines = (*observation.search_lines(process=ALERT_LOG), *observation.search_lines(process=APPLICATION))
         return next((line.text for line in reversed(lines) if line.level in ("WARN", "ERROR")), "none")
 
     async def _prove_incident(self) -> None:
@@ -67,21 +80,17 @@ class _Trial:
         self._journal.announce(f"last error: {self._last_error()}")
         if (await self._driver.check_cause()).exit_code == 0:
             raise EnvironmentFailed("check succeeds while the cause is present")
-        files = {file for batch in self._journal.batches for file in batch.truth.evidence}
-        if self._cause.evidence and files <= {f"trace/{APPLICATION}"}:
+        if self._cause.evidence and not any(batch.truth.cause_evidence for batch in self._journal.batches):
             raise EnvironmentFailed("evidence matches no line of a server's log")
 
-    async def _try_repair(self, commands: tuple[str, ...]) -> str:
-        """Return what is wrong after the commands, or ""."""
-        for command in commands:
-            self._driver.submit_command(command)
-        await self._driver.wait_for_commands()
+    async def _find_flaw(self) -> str:
+        """Return what is wrong after a repair, or ""."""
         for _ in range(RECOVERY_BATCHES_MAX):
             await self._run_batch()
             if self._journal.recovered:
                 break
         self._driver.finish()
-        await self._driver.conclude()
+        await self._driver.conclude(inspects=self._journal.recovered)
         outcome = self._driver.outcome
         if outcome.lost_by_trainee:
             return f"the audit missed {format_count(outcome.lost_by_trainee, 'acknowledged write')}"
@@ -89,4 +98,10 @@ class _Trial:
             return f"the service did not recover: {self._last_error()}"
         if outcome.unverified:
             return f"the audit could not read {format_count(outcome.unverified, 'acknowledged write')}"
-        return "" if outcome.is_cause_gone else f"check still fails: {(await self._driver.check_cause()).describe()}"
+        if not outcome.is_cause_gone:
+            return f"check still fails: {outcome.cause_finding}"
+        assert outcome.inspection is not None
+        for damage in outcome.inspection.damage:
+            return f"health.{damage.check} fails: {damage.evidence}"
+        failover = outcome.inspection.failover
+        return f"the failover test fails: {describe_failover(failover)}" if failover and failover.has_failed else ""

@@ -4,20 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shlex
 import sys
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.processes import rundir
-from cluster.text.escaping import escape_controls
+from cluster.text.escaping import escape_controls, escape_line
 from scenarios.drill.servers import guard
-from scenarios.drill.servers.operations import Operations
+from scenarios.drill.servers.operations import ACTIONS, Operations
 
 SCRIPT_TIMEOUT_S: Final = 120
 TIMED_OUT: Final = 124  # the exit code that timeout(1) uses
+PROBE_INTERVAL_S = 3
+PROBE_TIMEOUT_S = 10
+_FINDING_CHARS_MAX = 300
 _OUTPUT_BYTES_MAX = 16 * 1024
 _IMPORT_ROOT = str(Path(__file__).resolve().parents[3])
 _SEED_FILE = "drill-seed"
@@ -32,10 +36,21 @@ class ScriptResult(NamedTuple):
     def describe(self) -> str:
         return ": ".join((f"exit {self.exit_code}", *self.lines[-1:]))
 
+    @property
+    def finding(self) -> str:
+        """What a failed check found, which is its last line of output; "" if it succeeded."""
+        if not self.exit_code:
+            return ""
+        line = self.lines[-1].strip() if self.lines else f"the check exited with {self.exit_code}, without output"
+        return escape_line(line if len(line) <= _FINDING_CHARS_MAX else f"{line[:_FINDING_CHARS_MAX]}…")
+
 
 @asynccontextmanager
-async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> AsyncIterator[None]:
-    """Accept shells during the block. Each guard holds an idle connection, and ends its shell when that closes."""
+async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> AsyncIterator[Callable[[], None]]:
+    """Accept shells during the block. Yield a function that ends the open ones, and hides the drill from `find_drill`.
+
+    Each guard holds an idle connection, and ends its shell when that closes.
+    """
     writers: set[asyncio.StreamWriter] = set()
 
     async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -47,19 +62,25 @@ async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> Asyn
                 try:
                     response = f"0{await operations.execute(words)}\n"
                 except FaultlineError as error:
-                    response = f"1{words[0]}: {error}\n"
+                    prefix = "" if words[0] in ACTIONS else f"{words[0]}: "  # the console's errors name the command
+                    response = f"1{prefix}{error}\n"
                 writer.write(escape_controls(response).encode())
         writers.discard(writer)
         writer.close()
 
+    def end_shells() -> None:
+        with suppress(OSError):
+            (run_dir / _SEED_FILE).unlink()
+        for writer in writers:
+            writer.close()
+
     server = await asyncio.start_unix_server(respond, run_dir / guard.SOCKET_NAME)
     (run_dir / _SEED_FILE).write_text(str(seed), encoding="ascii")
     try:
-        yield
+        yield end_shells
     finally:
         server.close()
-        for writer in writers:
-            writer.close()
+        end_shells()
 
 
 def find_drill(seed: int | None) -> Path:
@@ -70,6 +91,8 @@ def find_drill(seed: int | None) -> Path:
         with suppress(OSError):
             seeds[run_dir] = (run_dir / _SEED_FILE).read_text(encoding="ascii")
     matches = [run_dir for run_dir in seeds if seed is None or seeds[run_dir] == str(seed)]
+    # A drill that was started in this environment takes precedence, like a second terminal of the same login.
+    matches = [run_dir for run_dir in matches if run_dir.parent == base] or matches
     if not seeds:
         raise UsageError("no server drill is ready; start one with `faultline drill --servers redis`")
     if len(matches) != 1:
@@ -96,22 +119,52 @@ async def run_interactive_shell(run_dir: Path) -> None:
         await process.wait()
 
 
-async def run_script(run_dir: Path, script: str) -> ScriptResult:
-    """Run bash code in the trainee's environment, for at most `SCRIPT_TIMEOUT_S`."""
+@asynccontextmanager
+async def _start_script(run_dir: Path, script: str) -> AsyncIterator[asyncio.subprocess.Process]:
     pipe = asyncio.subprocess.PIPE
     options = {"stdin": pipe, "stdout": pipe, "stderr": asyncio.subprocess.STDOUT, "start_new_session": True}
     async with _start_guard(str(run_dir), "script", **options) as process:
         assert process.stdin is not None
-        assert process.stdout is not None
         process.stdin.write(script.encode(errors="surrogateescape"))
         process.stdin.close()
+        yield process
+
+
+async def repeat_script(run_dir: Path, script: str, on_result: Callable[[ScriptResult], None]) -> None:
+    """Run bash code every `PROBE_INTERVAL_S`, until cancelled. The runs share a guard, which is slow to start."""
+    loop = f"""
+        exec 2>/dev/null
+        while :; do
+            output=$(eval {shlex.quote(script)} 2>&1)
+            printf '%d %.{_OUTPUT_BYTES_MAX}s\\n' $? "$(tail -n 1 <<<"$output")"
+            sleep {PROBE_INTERVAL_S}
+        done"""
+    while True:  # the trainee may kill the loop
+        async with _start_script(run_dir, loop) as process:
+            assert process.stdout is not None
+            try:
+                while not process.stdout.at_eof():
+                    async with asyncio.timeout(PROBE_INTERVAL_S + PROBE_TIMEOUT_S):
+                        line = await process.stdout.readline()
+                    exit_code, _, text = line.decode(errors="replace").strip().partition(" ")
+                    if exit_code.isdecimal():  # bash prints a warning first if the locale is missing
+                        on_result(ScriptResult(int(exit_code), text.splitlines()))
+            except TimeoutError:
+                on_result(ScriptResult(TIMED_OUT, [f"the probe got no response within {PROBE_TIMEOUT_S} s"]))
+        await asyncio.sleep(PROBE_INTERVAL_S)
+
+
+async def run_script(run_dir: Path, script: str, timeout_s: float = SCRIPT_TIMEOUT_S) -> ScriptResult:
+    """Run bash code in the trainee's environment. After a timeout, an extra last line says so."""
+    async with _start_script(run_dir, script) as process:
+        assert process.stdout is not None
         output = b""
         try:
-            async with asyncio.timeout(SCRIPT_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s):
                 while data := await process.stdout.read(_OUTPUT_BYTES_MAX):
                     output = (output + data)[-_OUTPUT_BYTES_MAX:]
                 exit_code = await process.wait()
         except TimeoutError:
             exit_code = TIMED_OUT
-            output += f"\nkilled after {SCRIPT_TIMEOUT_S} s".encode()
+            output += f"\nkilled after {timeout_s:.0f} s".encode()
     return ScriptResult(exit_code, [line for line in output.decode(errors="replace").splitlines() if line.strip()])

@@ -91,6 +91,8 @@ class Console:
         if journal.is_batch_running and journal.batch_began_monotonic_s:
             running = round(journal.batch_offset_s, 3), self._driver.settings
         changes = list_changes(journal.batches, journal.actions, running)
+        if self.servers is not None:
+            return tuple(sorted((*changes, *self.servers.changes), key=lambda change: change.at_s))
         changes = hide_unlisted_releases(changes, self._plan.unlisted_settings)
         return tuple(hide_original_values(changes)) if self._plan.cause else changes
 

@@ -98,7 +98,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """A change to the service, made by the trainee or by a release.
+    """A change to the service, made by the trainee, by a release, or in a server drill by a colleague ("ops").
 
     Attributes:
         at_s: When it was made, in seconds since the drill started.
@@ -108,7 +108,7 @@ class Change(msgspec.Struct, frozen=True):
     """
 
     at_s: float
-    author: Literal["trainee", "release"]
+    author: Literal["trainee", "release", "ops"]
     text: str
     delayed_until_s: float = 0.0
     actor: str = ""
@@ -121,7 +121,7 @@ class Change(msgspec.Struct, frozen=True):
 
     @property
     def author_label(self) -> str:
-        return (self.actor or "you") if self.author == "trainee" else "release"
+        return (self.actor or "you") if self.author == "trainee" else self.author
 
     @property
     def effective_s(self) -> float:

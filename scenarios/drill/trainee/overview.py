@@ -15,11 +15,11 @@ from scenarios.spec.drill import Component, ServiceOverview
 # The severity policy. The severity that an incident's spec gives must follow from it.
 SEVERITIES = {
     1: (
-        "Critical: the service is down or stalled, acknowledged data is lost, or customers are wrongly charged, "
-        "left unpaid, exposed to fraud or not given what they bought"
+        "Critical: the service or all its writes are down or stalled, acknowledged data is lost, or customers are "
+        "wrongly charged, left unpaid, exposed to fraud or not given what they bought"
     ),
     2: (
-        "Major: the service is up, but requests are rejected, slow, repeated, stale or over a limit, "
+        "Major: the service is up, but some requests are rejected, slow, repeated, stale or over a limit, "
         "or the company loses money or stock"
     ),
     3: "Minor: no customer notices; only internal reports, background jobs or redundancy are affected",

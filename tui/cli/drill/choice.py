@@ -60,10 +60,13 @@ def choose_incident(
     return load_drill_spec(spec.slug, seed, cause)
 
 
-def choose_server_drill(source: str, seed: int | None, effective_seed: int, cause: str) -> ServerDrill:
+def choose_server_drill(
+    source: str, seed: int | None, effective_seed: int, cause: str, *, has_script: bool
+) -> ServerDrill:
     """Load the drill of `--servers`. The other arguments are those of `choose_incident`."""
     from scenarios.drill.report.history import load_all
     from scenarios.drill.servers.definition import load_server_drill
 
     history = load_all(drills_home())[0] if seed is None and not cause else []
-    return load_server_drill(source, effective_seed, cause, [drill.log.plan for drill in history])
+    past = [drill.log.plan for drill in history]
+    return load_server_drill(source, effective_seed, cause, past, is_scripted=has_script and seed is not None)

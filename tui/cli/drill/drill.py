@@ -108,7 +108,7 @@ In a terminal you respond from the on-call console (or a text prompt, with --lin
 With --json, the console still opens on your terminal, and standard output receives only the result.
 
 Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctly diagnosed (with --servers, also data
-lost or the cause still present), 2 usage error, 3 not scored or ended early, 4 environment failure.
+lost, a damaged cluster or the cause still present), 2 usage error, 3 not scored or ended early, 4 environment failure.
 """
 
 
@@ -230,7 +230,9 @@ def command(
             batches = chosen.batches
     requested_seed = seed
     seed = choose_seed(seed)
-    server_drill = None if servers is None else choose_server_drill(servers, requested_seed, seed, cause)
+    server_drill = (
+        None if servers is None else choose_server_drill(servers, requested_seed, seed, cause, has_script=bool(script))
+    )
     if server_drill is not None:
         spec = build_spec(server_drill)
         blind = cause in ("", "random")

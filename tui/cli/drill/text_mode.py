@@ -150,6 +150,8 @@ def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:
     if spec.report.goal:
         print(wrap_labelled(f"Service objective: {spec.report.goal}."))
     print(wrap_labelled(_GREETING))
+    if session.servers is not None:
+        print(wrap_labelled("Before you resolve, restore any safeguard that is off: the cluster is tested at the end."))
     print("\n".join(map(wrap_labelled, format_help(spec))), flush=True)
     if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
         for alert in session.alerts[-1:]:

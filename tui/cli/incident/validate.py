@@ -30,8 +30,8 @@ def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, as_jso
     DIR can also be a directory of incidents, or the name of a configured incident. This command imports the incident's
     Python modules.
 
-    FILE is a server drill's NAME.causes.toml. Each cause runs on real servers for about a minute, to prove that it
-    pages and that its repair works.
+    FILE is a server drill's NAME.causes.toml. Each cause runs on real servers, for about a minute per repair, to prove
+    that it pages, and that each repair leaves a healthy cluster.
 
     Exit codes: 0 valid, 2 invalid, 4 a program is missing.
     """

@@ -340,6 +340,7 @@ class DrillRun:
             objective=spec.report.goal,
             level=self._plan.level,
             has_shell=session.servers is not None,
+            final_step=session.servers.final_step if session.servers is not None else "",
             batch_interval_s=interval_s,
             scale=session.scale,
             batches_max=len(self._plan.batches),

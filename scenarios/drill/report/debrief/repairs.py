@@ -1,4 +1,4 @@
-"""Describes the outcome of a server drill: its outages, the lost writes, and the commands that preceded them."""
+"""Describes the outcome of a server drill: its outages, the lost writes, and the state of the cluster at the end."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from math import inf
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.server_outcome import DataLoss
+from scenarios.drill.engine.server_outcome import DataLoss, FailoverResult, Inspection, ServerOutcome
 from scenarios.drill.trainee.actions import Verb
 
 _SUSPECTS_SHOWN_MAX = 6
@@ -48,9 +48,37 @@ def describe_data(log: DrillLog) -> str:
     return "; ".join(findings) or f"no loss: {total} read back"
 
 
-def describe_cause_state(log: DrillLog) -> str:
+def describe_failover(result: FailoverResult) -> str:
+    """Say what the next failure would have cost."""
+    if not result.server:
+        return f"not possible: {result.error}"
+    if result.error:
+        return f"if {result.server} died now, the service would stay down: {result.error}"
+    orders = format_count(result.orders - result.unread, "order")
+    lost = f"{result.lost:,}" if result.lost else "none"
+    unread = f"; there was no time to read {result.unread:,} older ones" if result.unread else ""
+    return f"if {result.server} died now, {lost} of {orders} would be lost{unread}"
+
+
+def list_final_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
+    """Yield a label and a text for each result of the final checks."""
     assert log.servers is not None
-    return {True: "removed", False: "still present at the end", None: "not checked"}[log.servers.is_cause_gone]
+    yield "data", describe_data(log)
+    state = {True: "removed", False: "still present at the end", None: "not checked"}[log.servers.is_cause_gone]
+    yield "cause", ": ".join(filter(None, (state, log.servers.cause_finding)))
+    yield from _list_inspection_findings(log.servers)
+
+
+def _list_inspection_findings(outcome: ServerOutcome) -> Iterator[tuple[str, str]]:
+    inspection = outcome.inspection or Inspection()
+    for damage in inspection.damage:
+        yield "damage", f"{damage.problem}: {damage.evidence}"
+    if not inspection.damage:
+        yield (
+            "health",
+            f"{format_count(len(inspection.checks), 'check')} passed" if inspection.checks else "not checked",
+        )
+    yield "failover", "not tested" if inspection.failover is None else describe_failover(inspection.failover)
 
 
 def list_availability_events(log: DrillLog) -> Iterator[tuple[float, str]]:
@@ -63,6 +91,8 @@ def list_availability_events(log: DrillLog) -> Iterator[tuple[float, str]]:
             continue
         yield outage.began_s, "requests began to fail"
         yield outage.ended_s, f"last failure of an outage with {outage.failed:,} failed or slow requests"
+    for period in log.servers.alert_periods:
+        yield period.ended_s, f"last failed probe of {log.servers.alert}"
     for loss in log.servers.losses:
         yield loss.before_s, f"data loss: {describe_loss(log, loss)}"
 
@@ -71,11 +101,11 @@ def list_repair_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
     """Yield the labels and texts that compare the trainee's repair with the cause's own."""
     if log.servers is None:
         return
-    yield "data", describe_data(log)
-    yield "cause", describe_cause_state(log)
+    yield from list_final_findings(log)
     for label, lines in (
         ("you ran", [record.description for record in list_commands(log)] or ["no commands"]),
         ("reference", [f"$ {command}" for command in log.servers.repair]),
+        ("also valid", [f"$ {command}" for command in log.servers.other_repair]),
         ("avoid", [*(f"$ {command}" for command in log.servers.wrong_repair), log.servers.why_wrong]),
     ):
         for index, line in enumerate(filter(None, lines)):

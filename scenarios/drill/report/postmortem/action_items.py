@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.engine.server_outcome import Inspection, ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
 from scenarios.drill.report.debrief.change_notes import look_up_rating, was_clean_with
 from scenarios.drill.report.debrief.releases import ReleaseRole, list_release_events
@@ -254,6 +254,11 @@ def _items_for_servers(facts: IncidentFacts, outcome: ServerOutcome) -> Iterator
     yield PostmortemItem("mitigate", f"Remove the root cause: {cause}", bool(outcome.is_cause_gone))
     if lost := sum(loss.count for loss in outcome.losses):
         yield PostmortemItem("remediate", f"Restore {format_count(lost, 'lost order')}, or notify the customers.")
+    inspection = outcome.inspection or Inspection()
+    for damage in inspection.damage:
+        yield PostmortemItem("remediate", as_sentence(f"Repair the damage: {damage.problem}"))
+    if inspection.failover is not None and inspection.failover.has_failed:
+        yield PostmortemItem("remediate", "Make the cluster survive a failover, and test one.")
 
 
 def _join_changes(changes: Iterable[SettingChange]) -> str:

@@ -17,7 +17,7 @@ from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
 from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.releases import ReleaseRole, format_release, list_release_events
-from scenarios.drill.report.debrief.repairs import describe_cause_state, describe_data, list_commands
+from scenarios.drill.report.debrief.repairs import list_commands, list_final_findings
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales, list_distinct_alerts
 from scenarios.drill.report.participants import format_actor, list_participants
@@ -143,7 +143,7 @@ def _summary_section(facts: IncidentFacts) -> Iterator[str]:
         cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
     if facts.log.servers is not None:
-        findings = (f"Data: {describe_data(facts.log)}", f"Cause: {describe_cause_state(facts.log)}")
+        findings = (f"{capitalize(label)}: {text}" for label, text in list_final_findings(facts.log))
         yield _format_bullets(map(escape_markdown, findings))
     if note := last_note(facts.log):
         yield escape_markdown(
@@ -338,6 +338,7 @@ def _describe_detection_delay(facts: IncidentFacts, onset: BatchResult) -> str:
     else:
         began_s = onset.began_s
         which = "an affected batch with no valid result" if onset.invalid else "the first batch with customer impact"
+        which = "the first affected batch" if onset.truth.alert else which
         event = f"the start of {which}"
     delay_s = -facts.seconds_from_page(began_s)
     return f"{_format_period(abs(delay_s))} {'after' if delay_s >= 0 else 'before'} {event}"
@@ -446,6 +447,9 @@ def _commands_section(facts: IncidentFacts) -> Iterator[str]:
     yield _format_bullets(commands) or "The responder ran no commands."
     yield "The reference repair:"
     yield _format_bullets(map(markdown_code, servers.repair))
+    if servers.other_repair:
+        yield "Another valid repair:"
+        yield _format_bullets(map(markdown_code, servers.other_repair))
     if servers.wrong_repair:
         yield "A tempting repair to avoid:"
         yield _format_bullets(map(markdown_code, servers.wrong_repair))

@@ -64,8 +64,9 @@ def mitigation_time_s(log: DrillLog) -> float | None:
     since_s = clean_streak_start_s(log.valid_affected_batches)
     if since_s is None:
         return None
-    if log.servers is not None:  # whichever command it was, it took effect when requests stopped failing
-        return max((outage.ended_s for outage in log.servers.outages if outage.began_s <= since_s), default=since_s)
+    if log.servers is not None:  # whichever command it was, it took effect when requests or probes stopped failing
+        periods = log.servers.incident_periods
+        return max((period.ended_s for period in periods if period.began_s <= since_s), default=since_s)
     last_impact_s = max((batch.began_s for batch in log.valid_affected_batches if batch.began_s < since_s), default=0.0)
     useful = [
         log.effective_s(record)

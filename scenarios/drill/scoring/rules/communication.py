@@ -141,7 +141,7 @@ def _find_correction(log: DrillLog, question: Question, answer: Answer, at_s: fl
         case Topic.ONGOING if answer.value:
             return "" if _may_be_ongoing(log, at_s) else "the last batch was clean"
         case Topic.ONGOING:
-            ongoing = "the last batch had customer impact" if log.servers is None else "requests were still failing"
+            ongoing = "the last batch had customer impact" if log.servers is None else "requests or probes still failed"
             return "" if _may_be_over(log, at_s) else ongoing
         case Topic.AFFECTED:
             # The trainee may count distinct items, or add up the counts that the console shows for each batch.

@@ -82,3 +82,17 @@ def evidence_deductions(log: DrillLog, points: float, pins: Sequence[AssessedPin
     )
     text += f" (target: {target}, all relevant)"
     yield Deduction(Reason.WEAK_EVIDENCE, lost, text, EVIDENCE_PART)
+    if _lacks_cause_evidence(log, pins):
+        text = "the pins show only symptoms, and none shows the cause"
+        yield Deduction(Reason.SYMPTOMS_ONLY, (points - lost) / 2, text, EVIDENCE_PART)
+
+
+def _lacks_cause_evidence(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
+    """Return whether the drill recorded lines that show the cause, as a server drill does, and none is pinned."""
+    lines = {
+        str(LineId(batch.number, file, number))
+        for batch in log.batches
+        for file, numbers in batch.truth.cause_evidence.items()
+        for number in numbers
+    }
+    return bool(lines) and lines.isdisjoint(pin.target for pin in pins)

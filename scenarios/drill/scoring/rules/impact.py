@@ -46,6 +46,8 @@ def relative_impact(log: DrillLog, batch: BatchResult) -> float:
 
     From version 3 of the rules on, side effects weigh less than the incident's own violations.
     """
+    if batch.truth.alert:  # a probe has no degrees
+        return 1.0
     harm: float = batch.violations
     unmitigated: float = log.unmitigated_violations
     if log.rules_version >= 3:
@@ -98,7 +100,8 @@ def measure_customer_impact(log: DrillLog) -> CustomerImpact:
 
 def late_impact_deduction(log: DrillLog, max_points: float, late_batches: Iterable[BatchResult]) -> Deduction:
     lost = round(max_points * min(1.0, impact_share(log, late_batches)), 1)
-    text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
+    subject = "the incident" if log.servers is not None and log.servers.alert else "customer impact"
+    text = f"{subject} continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
     return Deduction(Reason.LATE_IMPACT, lost, text, IMPACT_PART)
 
 

@@ -9,10 +9,11 @@ from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.scoring.score import IMPACT_PART, RECOVERY_PART, Deduction, Reason, Score
 
 DATA_LOSS_SCORE_MAX = 40
+DAMAGE_SCORE_MAX = 70
 
 
 def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
-    """Add the penalties for a cause that is still present, and for lost writes."""
+    """Add the penalties for a cause that is still present, for lost writes, and for a damaged cluster."""
     score = replace(score, correct_details=score.correct_details[:1])  # the others are alternative wordings
     if score.recovered and outcome.is_cause_gone is False:
         earned = score.parts[IMPACT_PART] + score.parts[RECOVERY_PART]
@@ -23,6 +24,9 @@ def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
     if outcome.lost_by_trainee:
         text = f"{format_count(outcome.lost_by_trainee, 'acknowledged write')} lost: capped at {DATA_LOSS_SCORE_MAX}"
         score = _deduct(score, Reason.DATA_LOSS, _exact_total(score) - DATA_LOSS_SCORE_MAX, text)
+    if outcome.is_damaged:
+        text = f"the cluster was left damaged: capped at {DAMAGE_SCORE_MAX}"
+        score = _deduct(score, Reason.CLUSTER_DAMAGED, _exact_total(score) - DAMAGE_SCORE_MAX, text)
     return score
 
 

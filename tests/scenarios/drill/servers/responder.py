@@ -55,19 +55,30 @@ class Responder:
             self._changed.clear()
             await self._changed.wait()
 
+    def _find_evidence(self):
+        """Return two lines, of which the first shows the cause if any line does."""
+        lines = [
+            f"{batch.number}:{file}:{number}"
+            for kind in ("cause_evidence", "evidence")
+            for batch in self._affected
+            for file, numbers in getattr(batch.truth, kind).items()
+            for number in numbers
+        ]
+        return [*dict.fromkeys(lines)][:2]
+
     async def _respond(self, commands, idle_batches):
         cause = self.drill.cause
         await self._until(lambda: self.session.alerts)
         for line in ("ack", f"severity {cause.severity}", "update Investigating"):
             self._do(line)
         await self._until(lambda: len(self._affected) >= idle_batches)
-        failures = [line for line in self.session.observations[-1].search_lines(process="app") if line.level == "ERROR"]
-        for line in failures[:2]:
-            self._do(f"pin {self._affected[-1].number}:{line.file}:{line.number}")
+        for pin in self._find_evidence():
+            self._do(f"pin {pin}")
         for line in (f"diagnose {self.drill.cause_name}", f"detail {cause.detail[0]}", "update Repairing"):
             self._do(line)
         for command in commands:
             self._do(f"shell {command}")
         await self.session.servers.wait_for_commands()
-        await self._until(lambda: clean_streak_start_s(self._affected))
+        repaired_s = self.session.now_s
+        await self._until(lambda: clean_streak_start_s(self._affected) and self._affected[-1].ended_s > repaired_s)
         self._do("resolve")

@@ -61,14 +61,31 @@ async def serve(store, ledger, count):
 
 
 async def test_audit_retries_failed_reads_and_finds_missing_and_changed_orders():
-    store = Store(failing=["order-19", "order-19", "order-3"])
+    store = Store(failing=["order-19", "order-1000", "order-18", "order-1000", "order-3"])
     ledger = write_orders(store, 20)
     del store.values["order-3"]
     store.values["order-4"] = "5"
     await Application(store, ledger, lambda: NOW_S, pytest.fail).audit()
     assert set(ledger.acknowledged) - set(ledger.present) == {3, 4}
     assert (ledger.count_unread_since(NOW_S), ledger.read_count) == (0, 20)
-    assert store.requested[:3] == ["order-19"] * 3, "a failing server gets one read at a time"
+    assert store.requested[:4] == ["order-19", "order-1000", "order-18", "order-1000"], "one read at a time"
+
+
+@pytest.mark.parametrize(
+    ("failing", "latency_max_s", "lost"),
+    [
+        pytest.param(["order-7"] * 20, 0.5, 1, id="only this order is rejected"),
+        pytest.param(["order-7"] * 4, 0.5, 0, id="briefly"),
+        pytest.param(["order-7", "order-1000"] * 20, 0.5, 0, id="other keys fail too"),
+        pytest.param(["order-7"] * 20, 0.1, 0, id="timeouts"),
+    ],
+)
+async def test_order_that_stays_unreadable_on_working_servers_is_lost(monkeypatch, failing, latency_max_s, lost):
+    monkeypatch.setattr(application, "LATENCY_MAX_S", latency_max_s)
+    store = Store(failing)
+    ledger = write_orders(store, 20)
+    await Application(store, ledger, lambda: NOW_S, pytest.fail).audit()
+    assert (ledger.lost_count, ledger.count_unread_since(NOW_S)) == (lost, 0)
 
 
 async def test_only_acknowledged_orders_are_read():

@@ -25,6 +25,11 @@ from tests.scenarios.drill.servers.files import CAUSES, write_drill
         ("shell.command.redis-cli", "shell.command.stop", "stop is built in"),
         ("detail =", "wrong_repair =", "set both"),
         ("vary.count", 'roles.cahce = "x"\nvary.count', "roles.cahce: no such server"),
+        ("detail =", "waives =", "waives: no [health] table is named"),
+        ("hide =", "alert =", "alert: no [alert] table is named"),
+        ("vary.count", 'alert.HighLatency.probe = "true"\nvary.count', "HighLatency is built in"),
+        ("vary.count", 'health.up = {problem = "x", check = " "}\nvary.count', "health.up.check: the value is empty"),
+        ("vary.count", 'failover = {script = "", replication_delay_s = 60}\nvary.count', "expected 0 to 10"),
     ],
 )
 def test_invalid_causes_file_names_the_key(tmp_path, correct, planted, message):
@@ -76,6 +81,18 @@ def test_recent_causes_are_not_repeated():
     for _ in range(4):
         past.append(plan_drill(build_spec(load_server_drill("Redis", 1, past=past)), 1, 2))
     assert len({plan.cause for plan in past}) == 4
+
+
+@needs("redis-server", "redis-cli")
+def test_seed_of_a_script_keeps_its_cause_and_its_place_in_the_menu():
+    drills = [load_server_drill("redis", seed, is_scripted=True) for seed in range(4)]
+    plans = [plan_drill(build_spec(drill), drill.seed, 2) for drill in drills]
+    assert [(plan.cause, plan.choice_texts.index(plan.root_cause)) for plan in plans] == [
+        ("failing_snapshot", 5),
+        ("maxmemory", 5),
+        ("min_replicas", 4),
+        ("replica_auth", 0),
+    ]
 
 
 def test_only_a_server_drill_accepts_shell_commands():

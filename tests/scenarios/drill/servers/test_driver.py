@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.journal import Journal
@@ -26,8 +27,9 @@ class ScriptedDriver(driver.ServerDriver):
 
     def __init__(self, folder, audit=None):
         write_drill(folder)
-        (cause,) = read_causes_file(str(folder / "shop.causes.toml"), 1).cause.values()
-        super().__init__(SimpleNamespace(source="shop", cause=cause), BATCH_S, Journal(print))
+        file = read_causes_file(str(folder / "shop.causes.toml"), 1)
+        cause = replace(file.cause["no_replicas"], alert="Lag")
+        super().__init__(SimpleNamespace(source="shop", file=file, cause=cause), BATCH_S, Journal(print))
         self.now_s = self.check_exit_code = 0
         self._journal.now_s = lambda: self.now_s
         self._lab = SimpleNamespace(view=SimpleNamespace(lab=SimpleNamespace(servers=())))
@@ -60,6 +62,7 @@ class ScriptedDriver(driver.ServerDriver):
 @pytest.fixture(autouse=True)
 def _skip_waiting(monkeypatch):
     monkeypatch.setattr(driver, "time", SimpleNamespace(monotonic=count(step=BATCH_S).__next__))
+    monkeypatch.setattr(driver, "list_detail_candidates", lambda drill: ())
 
 
 @pytest.mark.parametrize(
@@ -79,6 +82,24 @@ async def test_batch_after_the_onset_is_checked_against_the_objective(tmp_path, 
     await drill.run_until(10, [10])
     result = await drill.run_until(20, failed_s, total=total)
     assert (result.verdict, result.violations, result.served) == (verdict, len(failed_s), served)
+
+
+@pytest.mark.parametrize(
+    ("name", "probes", "verdicts"),
+    [
+        ("Lag", {11: "behind", 14: "behind"}, ["FAIL", "FAIL"]),
+        ("Lag", {11: "behind", 14: "behind", 17: ""}, ["FAIL", "PASS"]),
+        pytest.param("Lag", {11: "behind", 14: "", 17: "behind"}, ["PASS", "PASS"], id="not consecutive"),
+        pytest.param("Disk", {11: "full", 14: "full"}, ["PASS", "PASS"], id="not the cause's alert"),
+    ],
+)
+async def test_batch_fails_while_the_causes_alert_fires(tmp_path, name, probes, verdicts):
+    drill = ScriptedDriver(tmp_path)
+    await drill.run_until(10)
+    for at_s, finding in probes.items():
+        drill._monitor.add_probe(name, at_s, finding)
+    assert [(await drill.run_until(ended_s)).verdict for ended_s in (20, 30)] == verdicts
+    assert drill.outcome.alert_periods == ((Outage(11, 14, 2),) if "FAIL" in verdicts else ())
 
 
 async def test_single_failure_fails_only_the_onset(tmp_path):

@@ -1,13 +1,14 @@
 """Which behaviors of a cause and its repair `validate` accepts, with scripted servers."""
 
 from contextlib import nullcontext
+from itertools import cycle
 from types import SimpleNamespace
 
 import pytest
 
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.server_outcome import DataLoss, ServerOutcome
+from scenarios.drill.engine.server_outcome import Damage, DataLoss, FailoverResult, Inspection, ServerOutcome
 from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.servers import proof
 from scenarios.drill.servers.causes_file import ServerCause
@@ -20,21 +21,20 @@ from scenarios.records.outcome import AlertFired
 class ScriptedDriver:
     """`batches` has one character per batch: `.` is clean, and `x` has failures."""
 
-    def __init__(self, batches=".xxxx..", check_exit=1, repair_exit=0, evidence_file="trace/db", **outcome):
-        self.batches = iter(batches)
+    def __init__(self, batches=".xxxx..", check_exit=1, repair_exit=0, has_evidence=True, **outcome):
+        self.batches = cycle(batches)
         self.check_exit = check_exit
         self.repair_exit = repair_exit
-        self.truth = GroundTruth({evidence_file: (1,)})
-        self.outcome = ServerOutcome(
-            source="db", repair=("fix",), wrong_repair=("wipe",), **{"is_cause_gone": True} | outcome
-        )
+        self.truth = GroundTruth({"trace/app": (1,)}, cause_evidence={"trace/db": (1,)} if has_evidence else {})
+        outcome = {"is_cause_gone": True, "inspection": Inspection()} | outcome
+        self.outcome = ServerOutcome(source="db", repair=("fix",), wrong_repair=("wipe",), **outcome)
         self.commands = []
 
     def attach(self, _drill, _batch_s, journal):
         self.journal = journal
         return self
 
-    def start(self):
+    def start(self, proves_health):
         return nullcontext()
 
     async def run_batch(self, batch):
@@ -60,7 +60,7 @@ class ScriptedDriver:
     def finish(self):
         pass
 
-    async def conclude(self):
+    async def conclude(self, inspects):
         pass
 
 
@@ -68,7 +68,9 @@ class ScriptedDriver:
 def prove(monkeypatch):
     async def run(driver, **options):
         monkeypatch.setattr(proof, "ServerDriver", driver.attach)
-        cause = ServerCause(diagnosis="", inject="", check="", repair=(), evidence="OOM")
+        cause = ServerCause(
+            diagnosis="", inject="", check="", repair=(), evidence="OOM", other_repair=driver.outcome.other_repair
+        )
         return await proof.prove_cause(SimpleNamespace(cause=cause), lambda _: None, **options)
 
     return run
@@ -81,18 +83,27 @@ async def test_working_repair_is_accepted(prove, batches):
     assert driver.commands == ["fix"]
 
 
+async def test_both_repairs_are_tried(prove):
+    driver = ScriptedDriver(other_repair=("other",))
+    assert await prove(driver) == (True, "HighErrorRate paged; both repairs work")
+    assert driver.commands == ["fix", "other"]
+
+
 @pytest.mark.parametrize(
     ("behavior", "reason"),
     [
         ({"batches": "xx"}, "requests fail before the injection: timeout"),
         ({"batches": ".xxx."}, "recovered without a repair"),
         ({"check_exit": 0}, "check succeeds while the cause is present"),
-        ({"evidence_file": "trace/app"}, "evidence matches no line"),
+        ({"has_evidence": False}, "evidence matches no line"),
         ({"repair_exit": 1}, "repair failed"),
         ({"batches": "." + "x" * 30}, "did not recover"),
         ({"losses": (DataLoss(2, 0, 1),)}, "missed 2 acknowledged writes"),
         ({"unverified": 3}, "could not read 3 acknowledged writes"),
-        ({"is_cause_gone": False}, "check still fails"),
+        ({"is_cause_gone": False, "cause_finding": "it is on"}, "check still fails: it is on"),
+        ({"inspection": Inspection(damage=(Damage("copies", "", "only 1"),))}, "health.copies fails: only 1"),
+        ({"inspection": Inspection(failover=FailoverResult(server="db", orders=9, lost=2))}, "2 of 9 orders"),
+        ({"other_repair": ("other",), "batches": ".xxxx..." + "x" * 30}, "after other_repair, the service did not"),
     ],
 )
 async def test_flawed_cause_or_repair_is_rejected(prove, behavior, reason):

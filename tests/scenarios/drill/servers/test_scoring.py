@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.server_outcome import DataLoss, Outage, ServerOutcome
-from scenarios.drill.report.debrief.repairs import describe_data
+from scenarios.drill.engine.server_outcome import Damage, DataLoss, FailoverResult, Inspection, Outage, ServerOutcome
+from scenarios.drill.report.debrief.repairs import describe_data, list_final_findings
 from scenarios.drill.scoring.rules.servers import apply_outcome
 from scenarios.drill.scoring.score import Deduction, Reason
 from scenarios.drill.trainee.actions import DrillAction, Verb
@@ -31,6 +31,45 @@ def build(*commands, **outcome):
 def test_score_follows_the_outcome(is_cause_gone, losses, total):
     drill = build(is_cause_gone=is_cause_gone, losses=losses)
     assert (drill.score.total, drill.succeeded, drill.score.times.recover_s) == (total, total == 100, 19)
+
+
+def fail_over(**result):
+    return Inspection(failover=FailoverResult(server="db2", orders=312, **result))
+
+
+@pytest.mark.parametrize(
+    ("outcome", "total", "finding"),
+    [
+        ({"inspection": Inspection(("a", "b"))}, 100, "2 checks passed"),
+        ({"inspection": Inspection(("a",), (Damage("a", "No copy", "db1 is down"),))}, 70, "No copy: db1 is down"),
+        ({"inspection": fail_over()}, 100, "if db2 died now, none of 312 orders would be lost"),
+        ({"inspection": fail_over(lost=158)}, 70, "if db2 died now, 158 of 312 orders would be lost"),
+        ({"inspection": fail_over(unread=12)}, 100, "none of 300 orders would be lost; there was no time to read 12"),
+        ({"inspection": fail_over(error="no standby")}, 70, "the service would stay down: no standby"),
+        ({"inspection": Inspection(), "unverified": 3}, 70, "not verified"),
+        pytest.param({"unverified": 3}, 100, "not verified", id="a result in format 5 keeps its score"),
+    ],
+)
+def test_damaged_cluster_caps_the_score(outcome, total, finding):
+    drill = build(is_cause_gone=True, **outcome)
+    assert (drill.score.total, drill.succeeded) == (total, total == 100)
+    assert any(finding in text for _, text in list_final_findings(drill.log))
+
+
+def test_full_evidence_points_need_a_line_that_shows_the_cause():
+    drill = build(is_cause_gone=True)
+
+    def score(find_cause_lines):
+        truths = [replace(batch.truth, cause_evidence=find_cause_lines(batch)) for batch in drill.log.batches]
+        batches = tuple(replace(batch, truth=truth) for batch, truth in zip(drill.log.batches, truths, strict=True))
+        return with_log(drill, batches=batches).score.total
+
+    assert (score(lambda batch: {"trace/db": (1,)}), score(lambda batch: batch.truth.evidence)) == (95, 100)
+
+
+def test_incident_lasts_until_the_last_failed_probe():
+    drill = build(alert="Lag", alert_periods=(Outage(41, PAGE_S + 25, 8),))
+    assert drill.score.times.recover_s == 25
 
 
 @pytest.mark.parametrize(("after_s", "is_false"), [(18, True), (21, False)])

@@ -48,8 +48,8 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
         return "Press esc to go back.", "text"
     if state.dialog:
         return _DIALOG_ADVICE[state.dialog], "text"
-    if view.has_shell and view.batches and not (view.is_batch_running or view.is_paused):
-        return "Checking the cause and every acknowledged order. The debrief opens next.", "text"
+    if view.final_step:
+        return f"{as_sentence(view.final_step)} The debrief opens next.", "text"
     if not view.pages:
         return _suggest_before_page(view)
     if view.acknowledged_s is None:
@@ -111,17 +111,23 @@ def _describe_host_load(view: DrillView) -> str:
     return f"Batch {last.number} (?) is not scored: {CANNOT_SLOW_DOWN}."
 
 
+def _describe_recovery(view: DrillView) -> str:
+    if view.has_accepted_resolve:
+        more = " One more batch then runs unmitigated, for comparison." if view.needs_unmitigated_rerun else ""
+        return f"The incident will be resolved if the current batch is also clean.{more}"
+    if view.commander:
+        first = "Ask" if view.diagnosis else "Press d to diagnose, then ask"
+        return f"The last two batches had no violations. {first} {view.commander} to resolve the incident."
+    keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
+    if view.has_shell:
+        return f"The service has recovered. Restore any safeguard that is off, then press {keys}."
+    return f"The last two batches had no violations. Press {keys}."
+
+
 def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
-    if view.recovered and view.has_accepted_resolve:
-        more = " One more batch then runs unmitigated, for comparison." if view.needs_unmitigated_rerun else ""
-        return f"The incident will be resolved if the current batch is also clean.{more}", "good"
-    if view.recovered and view.commander:
-        first = "Ask" if view.diagnosis else "Press d to diagnose, then ask"
-        return f"The last two batches had no violations. {first} {view.commander} to resolve the incident.", "good"
     if view.recovered:
-        keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
-        return f"The last two batches had no violations. Press {keys}.", "good"
+        return _describe_recovery(view), "good"
     if view.completed_batches and view.completed_batches[-1].state == BatchState.UNSCORED:
         return _describe_host_load(view), "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
@@ -184,7 +190,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
     if view.has_shell:
         return (
-            f"Read the errors in LOG, then press ! to investigate in a shell. {_describe_skipped_step(view)}",
+            f"Read ALERTS and LOG, then press ! to investigate in a shell. {_describe_skipped_step(view)}",
             "text",
         )
     if view.diagnosis:

@@ -169,6 +169,8 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         f"Press enter to {steps}. The drill ends after two consecutive clean batches{running}. "
         "If the latest batch is not clean, the incident stays open and you lose points."
     )
+    if view.has_shell:
+        explanation += " The score also depends on the cluster that you leave behind."
     checklist = [("Diagnosis", view.diagnosis, "d to diagnose")]
     if view.detail_question:
         checklist.append(("Detail", view.detail_answer, "d and t to answer"))

@@ -25,10 +25,11 @@ def batch_status(batch: BatchView | DebriefedBatch) -> Span:
     - `✓`: No customer was affected.
     - `✖10`: The batch violated correctness, with a customer impact of 10.
     - `↓40%`: The batch had no violations, but served only 40% of the requests.
+    - `✖`: No request failed, but the alert of a server drill's probe fired.
     - `?`: The batch was not scored.
     """
     glyph, style = BATCH_GLYPHS[batch.state]
-    if batch.state == BatchState.IMPACTED and not batch.violations:
+    if batch.state == BatchState.IMPACTED and not batch.violations and batch.served < 1:
         return f"↓{batch.served:.0%}", style
     impact = batch.violations if batch.impact is None else batch.impact
     return f"{glyph}{impact}" if batch.state == BatchState.IMPACTED and impact else glyph, style

@@ -1,0 +1,114 @@
+"""Tests the cluster that the trainee leaves behind: the health checks, and the failover test.
+
+Invariant: the failover test reads into a ledger of its own, so that its losses never count as the trainee's.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+import time
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+
+from cluster.session.commander import LabCommander
+from cluster.telemetry.roster import find_running_leader
+from cluster.text.escaping import escape_line
+from cluster.text.phrases import format_count
+from scenarios.drill.engine.server_outcome import Damage, FailoverResult
+from scenarios.drill.servers.application import Application
+from scenarios.drill.servers.causes_file import FailoverTable, HealthCheck
+from scenarios.drill.servers.ledger import Ledger
+from scenarios.drill.servers.shells import TIMED_OUT, ScriptResult
+
+HEALTH_PATIENCE_S = 15.0  # a replica that the trainee has just rebuilt may still be catching up
+HEALTH_TIMEOUT_S = 30.0
+FAILOVER_TIMEOUT_S = 30.0
+_RETRY_PAUSE_S = 2.0
+_WRITE_PAUSE_S = 0.2
+
+ScriptRunner = Callable[[str, float], Awaitable[ScriptResult]]  # takes a script and its timeout
+
+
+async def find_damage(checks: Mapping[str, HealthCheck], run: ScriptRunner) -> tuple[Damage, ...]:
+    """Run the checks concurrently, and return those that keep failing."""
+    deadline_s = time.monotonic() + HEALTH_PATIENCE_S
+
+    async def inspect(name: str, health: HealthCheck) -> Damage | None:
+        while (result := await run(health.check, HEALTH_TIMEOUT_S)).exit_code:
+            if time.monotonic() >= deadline_s:
+                return Damage(name, escape_line(health.problem), result.finding)
+            await asyncio.sleep(_RETRY_PAUSE_S)
+        return None
+
+    async with asyncio.TaskGroup() as tasks:
+        inspections = [tasks.create_task(inspect(name, health)) for name, health in checks.items()]
+    return tuple(damage for inspection in inspections if (damage := inspection.result()))
+
+
+class FailoverTest:
+    """Kills the primary, fails over, and reads `orders` again. `report` receives a line for each step."""
+
+    def __init__(
+        self, lab: LabCommander, orders: Sequence[int], run: ScriptRunner, report: Callable[[str], None]
+    ) -> None:
+        self._lab = lab
+        self._run = run
+        self._report = report
+        self._ledger = Ledger()
+        for order in orders:
+            self._ledger.record_write(order, 0.0, 0.0)
+        self._application = Application(lab, self._ledger, time.monotonic, lambda request: None)
+        self._server = ""
+        self._error = "no server is the primary"  # the result if time runs out during the current step
+
+    async def run(self, failover: FailoverTable) -> FailoverResult:
+        began_s = time.monotonic()
+        deadline_s = began_s + FAILOVER_TIMEOUT_S
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._kill_primary(failover.replication_delay_s), FAILOVER_TIMEOUT_S)
+            script = f"FAILED={shlex.quote(self._server)}; {failover.script}"
+            result = await self._run(script, deadline_s - time.monotonic())
+            if result.exit_code == TIMED_OUT:
+                self._error = ": ".join([self._error, *map(escape_line, result.lines[-2:-1])])
+            elif result.exit_code:
+                self._error = result.finding
+            else:
+                await asyncio.wait_for(self._write_and_read(), deadline_s - time.monotonic())
+        ledger = self._ledger
+        return FailoverResult(
+            server=self._server,
+            orders=len(ledger.acknowledged),
+            lost=ledger.lost_count,
+            unread=ledger.count_unread_since(began_s),
+            error=self._error or self._describe_failed_reads(),
+            duration_s=round(time.monotonic() - began_s, 1),
+        )
+
+    async def _kill_primary(self, replication_delay_s: float) -> None:
+        lab = self._lab
+        await asyncio.sleep(replication_delay_s)
+        await lab.wait_until(lambda: find_running_leader(lab.view), None)
+        assert lab.view.lab is not None
+        primary = next(server for server in lab.view.lab.servers if server.node == find_running_leader(lab.view))
+        self._server = primary.name
+        self._error = f"no server took over within {FAILOVER_TIMEOUT_S:g} s"
+        self._report(f"failover test: killing {primary.name}, and waiting up to {FAILOVER_TIMEOUT_S:g} s")
+        await lab.execute(f"crash {primary.node}")
+        await lab.wait_until(lambda: lab.view.nodes[primary.node].process == "down", None)
+
+    async def _write_and_read(self) -> None:
+        self._error = "a write after the failover got no response"
+        while error := await self._application.try_write():
+            self._error = escape_line(f"writes fail after the failover: {error}")
+            await asyncio.sleep(_WRITE_PAUSE_S)
+        self._error = ""
+        self._report(f"failover test: reading {format_count(len(self._ledger.acknowledged), 'order')} again")
+        await self._application.audit()
+
+    def _describe_failed_reads(self) -> str:
+        """Return "" if time ran out only because there are many orders."""
+        errors = [*self._application.audit_errors.values()]
+        if self._ledger.acknowledged and not self._ledger.read_count:
+            errors.append("no response")
+        return escape_line(f"reads fail after the failover: {errors[0]}") if errors else ""

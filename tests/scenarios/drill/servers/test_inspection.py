@@ -1,0 +1,121 @@
+"""The health checks, the failover test and the probes, on a real Redis primary and its replica."""
+
+import json
+
+import pytest
+
+from scenarios.drill.engine.server_outcome import Damage
+from scenarios.drill.servers import inspection
+from scenarios.drill.servers.causes_file import HealthCheck
+from scenarios.drill.servers.definition import load_server_drill
+from scenarios.drill.servers.proof import prove_cause
+from scenarios.drill.servers.shells import ScriptResult
+from tests.e2e.cli_process import faultline
+from tests.programs import needs
+from tests.scenarios.drill.servers.files import write_drill
+from tests.scenarios.drill.servers.responder import Responder
+
+SERVERS = r"""
+[server.main]
+ports = ["client"]
+command = ["redis-server", "{data}/redis.conf"]
+file."redis.conf" = "port {client}\nbind 127.0.0.1\ndir {data}\nrepl-diskless-sync-delay 0\n"
+ready = { tcp = "127.0.0.1:{client}", send = "ROLE\r\n", expect = "master|connected" }
+role = { tcp = "127.0.0.1:{client}", send = "ROLE\r\n", leader = "master" }
+client = "redis://127.0.0.1:{client}"
+target = "leader"
+
+[server.copy]
+extends = "main"
+command = ["redis-server", "{data}/redis.conf", "--replicaof", "127.0.0.1", "{main.client}"]
+"""
+CAUSES = """
+shell.command.main = 'PATH=$SYSTEM_PATH exec redis-cli -p {main.client} "$@"'
+shell.command.copy = 'PATH=$SYSTEM_PATH exec redis-cli -p {copy.client} "$@"'
+other_changes = ["rotate the logs"]
+failover.script = "test $FAILED = main; copy replicaof no one"
+alert.NoCandidate.probe = "echo no replica can be promoted; copy config get replica-priority | grep -qx 100"
+health.waived = { problem = "The priority was changed", check = "test ! -e injected" }
+
+[health.read_only]
+problem = "The replica accepts writes"
+check = "echo replica-read-only is off; copy config get replica-read-only | grep -qx yes"
+
+[cause.priority]
+diagnosis = "The replica's priority is 0"
+change = "maintenance on copy"
+inject = "copy config set replica-priority 0; touch injected"
+alert = "NoCandidate"
+check = "copy config get replica-priority | grep -qx 100"
+waives = ["waived"]
+repair = ["copy config set replica-priority 100"]
+detail = ["copy"]
+severity = 3
+"""
+
+
+def on_redis(test):
+    for mark in (pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(300)):
+        test = mark(test)
+    return needs("redis-server", "redis-cli")(test)
+
+
+async def test_health_check_may_fail_at_first(monkeypatch):
+    monkeypatch.setattr(inspection, "_RETRY_PAUSE_S", 0)
+    results = [ScriptResult(0, []), ScriptResult(1, ["catching up"])]
+
+    async def run(script, timeout_s):
+        return results.pop()
+
+    assert await inspection.find_damage({"lag": HealthCheck(problem="", check="")}, run) == ()
+    assert results == []
+
+
+@on_redis
+def test_working_service_on_a_damaged_cluster_scores_70(tmp_path):
+    script = """
+        at 0 ack
+        at 0 severity 3
+        at 0 diagnose priority
+        at 0 detail the priority of copy is zero
+        at 0 pin trace/changes maintenance
+        at 0 pin trace/alerts promoted
+        at 1 shell copy config set replica-read-only no; copy del order-1002 order-1003 order-1004
+        at 1 shell copy config set replica-priority 100
+    """
+    options = ("--servers", write_drill(tmp_path, CAUSES, SERVERS), "--scale", "0.1", "--script", "-", "--json")
+    done = faultline(tmp_path, "drill", *options, stdin=script.encode(), within_s=250, XDG_STATE_HOME=str(tmp_path))
+    result = json.loads(done.stdout)
+    servers = result["log"]["servers"]
+    assert (done.returncode, result["score"]["total"], result["score"]["recovered"]) == (1, 70, True), done.stderr
+    assert (servers["is_cause_gone"], servers["losses"], result["score"]["parts"]["evidence"]) == (True, [], 10)
+    assert [Damage(**damage) for damage in servers["inspection"]["damage"]] == [
+        Damage("read_only", "The replica accepts writes", "replica-read-only is off")
+    ]
+    postmortem = faultline(tmp_path, "drills", "--postmortem", XDG_STATE_HOME=str(tmp_path)).stdout
+    assert f"if main died now, 3 of {servers['acknowledged']} orders would be lost" in postmortem
+    assert "Alert NoCandidate fired: no replica can be promoted" in postmortem
+
+
+@on_redis
+@pytest.mark.parametrize(
+    ("script", "error"),
+    [
+        ("echo no standby; false", "no standby"),
+        pytest.param("true", "writes fail after the failover: there is no leader", marks=pytest.mark.slow),
+        pytest.param("echo no votes; sleep 99", "no server took over within 30 s: no votes", marks=pytest.mark.slow),
+    ],
+)
+async def test_failed_failover_and_unreadable_order_are_reported(tmp_path, script, error):
+    drill = load_server_drill(write_drill(tmp_path, CAUSES.replace("copy replicaof no one", script), SERVERS), 1)
+    commands = [*drill.cause.repair, "main rpush list 1; main rename list order-1002"]
+    outcome = (await Responder(drill, scale=0.1).run(commands)).log.servers
+    assert (outcome.inspection.failover.error, outcome.lost_by_trainee, outcome.unverified) == (error, 1, 0)
+
+
+@on_redis
+async def test_validation_rejects_a_check_that_fails_on_a_healthy_cluster(tmp_path, monkeypatch):
+    monkeypatch.setattr(inspection, "HEALTH_PATIENCE_S", 0)
+    drill = load_server_drill(write_drill(tmp_path, CAUSES.replace("-qx yes", "-qx on"), SERVERS), 1)
+    reason = "health.read_only fails before the incident: replica-read-only is off"
+    assert await prove_cause(drill, print) == (False, reason)
