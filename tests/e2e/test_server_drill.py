@@ -39,6 +39,8 @@ def test_commands_in_bash_and_zsh_reach_the_result(runtime):
         for command in ("", *in_bash, ""):
             console.type_line(command)
         console.until("42th")
+        console.type_line("""ack; update "We're on it; more soon"; resolve""")
+        console.until("recorded ack", "recorded update", "\nresolve: rejected")
         console.type_line("redis-cli")
         console.until(r":\d+>")
         console.type_line("strlen nothing")
@@ -52,12 +54,26 @@ def test_commands_in_bash_and_zsh_reach_the_result(runtime):
         for command in in_zsh:
             second.type_line(command)
         console.until(r"ping \(exit 0\)")
+        second.type_line("severity 9; severity 2")
+        second.until("\nseverity: expected 1", "recorded severity 2")
+        console.until("SEV2")
+        second.type_line("redis-cli")
+        second.until(r":\d+>")
+        second.type_line("dbsize")
+        console.until("dbsize")
         console.press("q", "q")
         console.wait_for_exit()
         assert "The drill has ended." in second.wait_for_exit()
     actions = json.loads((runtime / "result.json").read_text())["log"]["deeds"]
-    logged = [(action["deed"]["what"], action["exit_code"]) for action in actions]
-    assert logged == [*in_bash.items(), ("redis-cli ▸ strlen nothing", 0), *in_zsh.items()]
+    logged = [
+        (action["deed"]["what"], action.get("exit_code")) for action in actions if action["deed"]["verb"] == "shell"
+    ]
+    assert logged[:-2] == [*in_bash.items(), ("redis-cli", 0), ("redis-cli ▸ strlen nothing", None), *in_zsh.items()]
+    assert [command for command, _ in logged[-2:]] == ["redis-cli", "redis-cli ▸ dbsize"]
+    others = [
+        (action["deed"]["verb"], action["deed"]["what"]) for action in actions if action["deed"]["verb"] != "shell"
+    ]
+    assert others == [("take", ""), ("update", "We're on it; more soon"), ("over", ""), ("severity", "2")]
     assert os.listdir(runtime / "faultline") == []
 
 

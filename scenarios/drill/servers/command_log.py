@@ -129,9 +129,9 @@ class CommandLog:
             self._commands_with_queries.add(index)
             if _shorten(query) not in command:  # psql also logs the argument of -c
                 statements.append(query.replace("\n", " "))
-        if statements:
-            action = DrillAction(Verb.SHELL.value, _shorten(" ▸ ".join((command, *statements))))
-            self._journal.add_action(ActionRecord(since_s, action, ended_s=self._journal.now_s()))
+        if typed := _join_input(statements):
+            action = DrillAction(Verb.SHELL.value, _shorten(f"{command} ▸ {typed}"))
+            self._journal.add_action(ActionRecord(since_s, action, "entered", ended_s=self._journal.now_s()))
             self._on_end()
 
     def _read_queries(self, shell: str) -> list[str]:
@@ -158,7 +158,7 @@ class CommandLog:
         added = [re.sub(r"\\040|\x01|\\\^A", " ", line).replace("\\134", "\\") for line in added]
         if index in self._commands_with_queries:  # psql's log lacks only the backslash commands
             added = [line for line in added if line.lstrip().startswith("\\")]
-        return " ▸ ".join(line for line in added if line not in _LEAVING)
+        return _join_input(added)
 
     def _read_history(self, path: Path) -> list[str]:
         """Return the new lines of a history file."""
@@ -170,6 +170,10 @@ class CommandLog:
             known = known[1:]
         self._histories[path] = lines
         return lines[len(known) :]
+
+
+def _join_input(lines: list[str]) -> str:
+    return " ▸ ".join(line for line in map(str.strip, lines) if line not in _LEAVING)
 
 
 def _read_from(path: Path, offset: int) -> bytes:

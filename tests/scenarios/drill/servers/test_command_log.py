@@ -60,9 +60,9 @@ def test_rewritten_history_gives_each_statement_once(tmp_path):
         shell.write(f"{PID}.history", history, "w")
     assert shell.end() == [
         (0, 7, "$ redis-cli (exit 0)"),
-        (1, 2, "$ redis-cli ▸ ping"),
-        (4, 5, "$ redis-cli ▸ del a"),
-        (5, 6, "$ redis-cli ▸ ping"),
+        (1, 2, "$ redis-cli ▸ ping (entered)"),
+        (4, 5, "$ redis-cli ▸ del a (entered)"),
+        (5, 6, "$ redis-cli ▸ ping (entered)"),
     ]
 
 
@@ -74,7 +74,7 @@ def test_psql_statement_is_dated_and_backslash_command_is_marked(tmp_path, edge)
     shell.write("home/.psql_history", "truncate\x01orders;\n\\dt\n\\q\n")
     assert shell.end() == [
         (0, 5, "$ psql ▸ \\dt (exit 0; input undated, within 5 s of the client's start)"),
-        (2, 3, "$ psql ▸ truncate orders;"),
+        (2, 3, "$ psql ▸ truncate orders; (entered)"),
     ]
 
 
