@@ -47,7 +47,8 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
     with closing(Terminal(places[1], 120, 36)) as found:
         found.start("drills", **state)
         found.until("was disconnected")
-        found.start("drill", "--join", *lines, **state)
+        # Without a seed, it would accept an invitation from another test.
+        found.start("drill", "--join", "--seed", "7", *lines, **state)
         if lines:
             found.until(f"(?m)^  {re.findall(FIRST_RESULT, before)[0]}", "batch 2: ", within_s=BATCHES_DEADLINE_S)
             found.press("C-c")

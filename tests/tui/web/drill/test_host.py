@@ -165,7 +165,11 @@ async def test_metrics_are_exported_before_and_after_the_start(tmp_path: Path) -
 @pytest.mark.processes
 @pytest.mark.exhaustive
 async def test_interrupted_drill_resumes_with_its_team_and_new_links(tmp_path: Path) -> None:
-    async with run_host(tmp_path, SPEC.slug, "--responders", "Ann,Bob") as first, connect(first.links["Bob"]) as bob:
+    seed = ("--seed", "7")  # without it, --join would accept an invitation from another test
+    async with (
+        run_host(tmp_path, SPEC.slug, *seed, "--responders", "Ann,Bob") as first,
+        connect(first.links["Bob"]) as bob,
+    ):
         await bob.wait_for_text("WELCOME")
         first.type("start")
         await bob.wait_for_text("METRICS")
@@ -179,7 +183,7 @@ async def test_interrupted_drill_resumes_with_its_team_and_new_links(tmp_path: P
     stored = read_all_files(tmp_path)
     assert b"before the interruption" in stored
     assert not any(urlsplit(url).fragment.encode() in stored for url in first.links.values())
-    async with run_host(tmp_path, "--join") as second, connect(second.links["Ann"]) as ann:
+    async with run_host(tmp_path, "--join", *seed) as second, connect(second.links["Ann"]) as ann:
         await ann.send("text", text="S")
         await ann.wait_for_text("Bob note")
         second.process.kill()
