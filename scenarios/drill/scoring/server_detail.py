@@ -4,7 +4,7 @@ Each candidate in the answer is replaced with an upper-case *mark*, and the patt
 detail "billing", "Billing on db1, not reports" becomes "SERVER on CONTEXT , not WRONG".
 
 - SERVER: an accepted server or job. DETAIL: any other accepted detail.
-- PEER: another server of an accepted server's group. WRONG: another job, or the detail of another cause.
+- PEER: another server or job of the same kind as an accepted one. WRONG: any other job, or another cause's detail.
 - CONTEXT: a server or a setting that does not compete with the accepted details.
 """
 
@@ -92,7 +92,7 @@ def _assign_marks(details: Sequence[str], candidates: Sequence[Sequence[str]]) -
     if accepted & _ROLES:
         marks |= dict.fromkeys(_ROLES & all_details, "PEER")
     if all_details & servers:  # otherwise the question never asks for a server or a job
-        marks |= dict.fromkeys(jobs, "WRONG")
+        marks |= dict.fromkeys(jobs, "PEER" if jobs & accepted else "WRONG")
     for detail in details:
         name = _normalize(detail)
         marks[name] = "SERVER" if servers & accepted & {name, *_split(detail)} else "DETAIL"
