@@ -1,7 +1,7 @@
 """Checks the answer to a server drill's detail question, which may be a sentence.
 
 Each candidate in the answer is replaced with an upper-case *mark*, and the patterns then read the marked text. For the
-detail "billing", "Billing on db1, not reports" becomes "SERVER on CONTEXT , not WRONG".
+detail "billing", "Billing on db1, not reports" becomes "SERVER on CONTEXT , not PEER".
 
 - SERVER: an accepted server or job. DETAIL: any other accepted detail.
 - PEER: another server or job of the same kind as an accepted one. WRONG: any other job, or another cause's detail.
