@@ -53,11 +53,11 @@ def matches_server_detail(
     text = _RULED_OUT.sub("-", _mark_candidates(answer, _assign_marks(details, candidates)))
     lists = [run for run in _LIST.findall(_NEW_CLAUSE.sub("- ", text)) if re.search(_RIGHT, run)]
     listed = " ".join(lists).split()
-    if "PEER" in listed or listed.count("WRONG") > 1:
+    if "PEER" in listed or "WRONG" in listed:
         return False
     if matches_detail(answer, details, question):
         return True
-    if "WRONG" in listed or any(run.count("CONTEXT") > 1 for run in lists):
+    if any(run.count("CONTEXT") > 1 for run in lists):
         return False
     if _HEDGE.search(text) or _lists_unknown_words(text):
         return False

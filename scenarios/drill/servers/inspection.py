@@ -24,6 +24,7 @@ from scenarios.drill.servers.shells import TIMED_OUT, ScriptResult
 HEALTH_PATIENCE_S = 15.0  # a replica that the trainee has just rebuilt may still be catching up
 HEALTH_TIMEOUT_S = 30.0
 FAILOVER_TIMEOUT_S = 30.0
+_CLEANUP_S = 1.0  # to kill a script that has timed out
 _RETRY_PAUSE_S = 2.0
 _WRITE_PAUSE_S = 0.2
 
@@ -64,9 +65,9 @@ class FailoverTest:
 
     async def run(self, failover: FailoverTable) -> FailoverResult:
         began_s = time.monotonic()
-        deadline_s = began_s + FAILOVER_TIMEOUT_S
+        deadline_s = began_s + FAILOVER_TIMEOUT_S - _CLEANUP_S
         with suppress(TimeoutError):
-            await asyncio.wait_for(self._kill_primary(failover.replication_delay_s), FAILOVER_TIMEOUT_S)
+            await asyncio.wait_for(self._kill_primary(failover.replication_delay_s), deadline_s - began_s)
             script = f"FAILED={shlex.quote(self._server)}; {failover.script}"
             result = await self._run(script, deadline_s - time.monotonic())
             if result.exit_code == TIMED_OUT:
@@ -92,7 +93,7 @@ class FailoverTest:
         assert lab.view.lab is not None
         primary = next(server for server in lab.view.lab.servers if server.node == find_running_leader(lab.view))
         self._server = primary.name
-        self._error = f"no server took over within {FAILOVER_TIMEOUT_S:g} s"
+        self._error = "no server took over in time"
         self._report(f"failover test: killing {primary.name}, and waiting up to {FAILOVER_TIMEOUT_S:g} s")
         await lab.execute(f"crash {primary.node}")
         await lab.wait_until(lambda: lab.view.nodes[primary.node].process == "down", None)

@@ -47,8 +47,9 @@ class _Trial:
             await self._prove_incident()
             for command in getattr(self._driver.outcome, key):
                 self._driver.submit_command(command)
-                await self._driver.wait_for_commands()
-                if (record := self._journal.actions[-1]).exit_code and not is_wrong:
+            await self._driver.wait_for_commands()
+            for record in self._journal.actions:
+                if record.exit_code and not is_wrong:
                     return False, f"{key} failed: {record.description}"
             flaw = await self._find_flaw()
         if is_wrong:

@@ -49,7 +49,7 @@ def test_correct_answer_in_ordinary_words_is_accepted(details, answers):
         (JOB, ["it isn't billing", "I don't think it's billing", "billing is fine", "billing, maybe reports"]),
         (JOB, ["billing reports", "the billing job and the reports job", "billing is broken, reports is broken"]),
         (SERVER, ["db11", "db1 or 2", "db1/db2", "db1 billing reports", "db2 lost its data, db1 was stopped"]),
-        (("db1", "db2"), ["db1, db2, billing, reports"]),
+        (("db1", "db2"), ["db1, db2, billing, reports", "db1 or billing"]),
         (("billing", "purge.lua"), ["purge.lua in reports"]),
         (PRIMARY, ["min-replicas-to-write on db2", "primary or replica", "db2's redis.conf"]),
         (TAG, ["the noloadbalance tag", "nofailover pause", "nofailover on db2 or ttl"]),

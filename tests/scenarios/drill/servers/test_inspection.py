@@ -103,7 +103,7 @@ def test_working_service_on_a_damaged_cluster_scores_70(tmp_path):
     [
         ("echo no standby; false", "no standby"),
         pytest.param("true", "writes fail after the failover: there is no leader", marks=pytest.mark.slow),
-        pytest.param("echo no votes; sleep 99", "no server took over within 30 s: no votes", marks=pytest.mark.slow),
+        pytest.param("echo no votes; sleep 99", "no server took over in time: no votes", marks=pytest.mark.slow),
     ],
 )
 async def test_failed_failover_and_unreadable_order_are_reported(tmp_path, script, error):

@@ -1,10 +1,13 @@
 """The shipped causes, on their real servers."""
 
+import os
+import tomllib
 from pathlib import Path
 
 import pytest
 
 import cluster
+from cluster.processes.valkey import find_embedded_valkey
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.causes_file import read_causes_file
 from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
@@ -26,7 +29,7 @@ def read_shipped(system, seed=0):
     return read_causes_file(str(Path(cluster.__file__).parent / "examples" / f"{system}-drill.causes.toml"), seed)
 
 
-def list_runs(*seeds):
+def list_runs(*seeds, systems=SYSTEMS):
     """List every cause with each seed. Only the first cause of a system, with seed 2, is not slow."""
     return [
         pytest.param(
@@ -36,7 +39,7 @@ def list_runs(*seeds):
             marks=[needs(*PROGRAMS[system]), pytest.mark.exhaustive if (index, seed) == (0, 2) else pytest.mark.slow],
         )
         for seed in seeds
-        for system in SYSTEMS
+        for system in systems
         for index, name in enumerate(read_shipped(system).cause)
     ]
 
@@ -44,9 +47,11 @@ def list_runs(*seeds):
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_each_cause_is_complete_and_varies_by_seed(system):
     files = [read_shipped(system, seed) for seed in range(8)]
-    assert len(files[0].cause) >= 4
+    assert len(files[0].cause) >= 5
+    assert all((files[0].health, files[0].failover, any(cause.severity > 1 for cause in files[0].cause.values())))
     for name, cause in files[0].cause.items():
         assert all((cause.wrong_repair, cause.detail, cause.hints, cause.lesson, cause.action_items)), name
+        assert cause.other_repair not in ((), cause.repair), name
         assert len({file.cause[name] for file in files}) > 1, name
         assert len({file.cause[name].diagnosis for file in files}) == 1, name
 
@@ -63,6 +68,7 @@ async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
     assert [record.description for record in saved.log.actions if record.exit_code] == []
     assert saved.succeeded, saved.log.servers
     assert saved.log.servers.unverified == 0
+    assert saved.log.servers.inspection.failover.unread == 0
     assert saved.score.total >= 90, saved.score.deductions
     assert Reason.WRONG_ANSWER not in [deduction.code for deduction in saved.score.deductions]
 
@@ -73,6 +79,52 @@ async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
 async def test_wrong_repair_fails(system, cause, seed):
     has_failed, text = await prove_cause(load_server_drill(system, seed, cause), print, uses_wrong_repair=True)
     assert has_failed, text
+
+
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("system", "cause", "seed"), list_runs(5))
+async def test_validation_proves_both_repairs(system, cause, seed):
+    is_proven, text = await prove_cause(load_server_drill(system, seed, cause), print)
+    assert is_proven, text
+
+
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(("system", "cause", "seed"), list_runs(2, systems=["redis"]))
+async def test_redis_cause_works_on_the_bundled_valkey(system, cause, seed, tmp_path, monkeypatch):
+    (tmp_path / "redis-server").symlink_to(find_embedded_valkey())
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    drill = load_server_drill(system, seed, cause)
+    saved = await Responder(drill).run(["grep -q Valkey logs/db1.log", *drill.cause.repair])
+    assert [record.description for record in saved.log.actions if record.exit_code] == []
+    assert saved.succeeded, saved.log.servers
+
+
+def read_damage(system):
+    return tomllib.loads((Path(__file__).parent / "damage" / f"{system}.toml").read_text())
+
+
+@pytest.mark.parametrize("system", SYSTEMS)
+def test_each_health_check_has_planted_damage(system):
+    caught = {name for damage in read_damage(system).values() for name in damage["findings"]}
+    assert caught == read_shipped(system).health.keys()
+
+
+@pytest.mark.slow
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize(
+    ("system", "name"),
+    [pytest.param(system, name, marks=needs(*PROGRAMS[system])) for system in SYSTEMS for name in read_damage(system)],
+)
+async def test_health_checks_find_planted_damage(system, name):
+    damage = read_damage(system)[name]
+    drill = load_server_drill(system, 1, damage.get("cause") or next(iter(read_shipped(system).cause)))
+    saved = await Responder(drill).run([*drill.cause.repair, *damage["commands"]])
+    assert {found.check for found in saved.log.servers.inspection.damage} == {*damage["findings"]}
+    assert (saved.score.recovered, saved.succeeded) == (True, False)
+    assert saved.score.total <= 70
 
 
 @pytest.mark.slow
