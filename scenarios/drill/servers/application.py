@@ -144,6 +144,7 @@ class Application:
 
     async def _verify(self, order: int) -> None:
         """Read an order. It is lost if the servers keep rejecting that read, while they serve reads of another key."""
+        began_s = self._clock()
         for _ in range(_UNREADABLE_READS_MIN):
             request, _ = await self._send("read", order)
             if not request.error:
@@ -153,5 +154,5 @@ class Application:
             if not was_rejected or not (await self._lab.execute(f"get order-{_TEST_ORDER}")).ok:
                 return
         else:
-            self._ledger.record_read(order, request.sent_s, request.answered_s, is_present=False)
+            self._ledger.record_read(order, began_s, self._clock(), is_present=False)
         self.audit_errors.pop(order, None)

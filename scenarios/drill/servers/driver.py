@@ -51,6 +51,7 @@ WARMUP_TIMEOUT_S = 60
 PAGE_TIMEOUT_S = 60
 LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
 AUDIT_PATIENCE_S = 5.0  # the final audit ends after this long without progress
+RECOVERED_AUDIT_PATIENCE_S = 20.0  # a stall of the host must not cost a good repair its score
 OUTPUT_LINES_MAX = 20
 CHANGES_SHOWN = 3
 
@@ -193,10 +194,11 @@ class ServerDriver:
     async def _run_final_audit(self) -> None:
         self._audited_s = self._journal.now_s()
         audit = self._run_in_background(self._application.audit())
+        patience_s = RECOVERED_AUDIT_PATIENCE_S if self._journal.recovered else AUDIT_PATIENCE_S
         progress = -1
         while not audit.done() and progress != self._ledger.read_count:
             progress = self._ledger.read_count
-            await asyncio.wait([audit], timeout=AUDIT_PATIENCE_S)
+            await asyncio.wait([audit], timeout=patience_s)
         audit.cancel()
 
     async def _inspect(self) -> Inspection:

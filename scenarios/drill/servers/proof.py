@@ -22,15 +22,18 @@ RECOVERY_BATCHES_MAX = 15
 
 async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False) -> tuple[bool, str]:
     """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how."""
-    keys = ["repair", "other_repair"] if drill.cause.other_repair else ["repair"]
-    for key in ["wrong_repair"] if uses_wrong_repair else keys:
-        try:
-            is_proven, text = await _Trial(drill, listener).run(key)
-        except* FaultlineError as errors:
-            is_proven, text = False, str(innermost_error(errors))
-        if not is_proven:
-            break
+    is_proven, text = await _run_trial(drill, listener, "wrong_repair" if uses_wrong_repair else "repair")
+    if is_proven and drill.cause.other_repair and not uses_wrong_repair:
+        return await _run_trial(drill, listener, "other_repair")
     return is_proven, text
+
+
+async def _run_trial(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool, str]:
+    try:
+        result = await _Trial(drill, listener).run(key)
+    except* FaultlineError as errors:
+        result = False, str(innermost_error(errors))
+    return result
 
 
 class _Trial:
