@@ -15,7 +15,7 @@ class DataLoss(msgspec.Struct, frozen=True):
 
 
 class Outage(msgspec.Struct, frozen=True):
-    """A period from one failed request or probe to another, without a long pause in the failures."""
+    """A period from one failed request to another without a long pause, or from a probe's failure to its success."""
 
     began_s: float
     ended_s: float

@@ -42,13 +42,15 @@ class ServerAlertMonitor:
             earlier = failures.pop() if was_failing else Outage(at_s, at_s, 0)
             failures.append(Outage(earlier.began_s, at_s, earlier.failed + 1))
             self._findings[name] = finding
+        elif was_failing:  # the repair came after the last failure
+            failures[-1] = Outage(failures[-1].began_s, at_s, failures[-1].failed)
 
     def list_periods(self, name: str) -> tuple[Outage, ...]:
         """Return the series of probe failures that made an alert fire."""
         return tuple(period for period in self._probe_failures.get(name, ()) if period.failed >= PROBE_FAILURES_MIN)
 
     def has_fired_since(self, name: str, at_s: float) -> bool:
-        """Return whether a probe's alert is firing, or has a failure at or after `at_s`."""
+        """Return whether a probe's alert is firing, or cleared at or after `at_s`."""
         return self._is_probe_firing(name) or any(period.ended_s >= at_s for period in self.list_periods(name))
 
     def _is_probe_firing(self, name: str) -> bool:

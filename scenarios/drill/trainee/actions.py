@@ -281,6 +281,8 @@ def _parse_pin(argument: str, spec: IncidentSpec) -> str:
         return str(line_id)
     file, _, phrase = " ".join(argument.split()).partition(" ")
     file = file.removesuffix(".jsonl")
+    if spec.scenario.family == SERVER_FAMILY and "/" not in file:  # LOG and the shell show only the name
+        file = f"trace/{file.lower().removesuffix('.log')}"
     if not re.fullmatch(_LOG_FILE, file):
         raise UsageError(
             f"expected a log file such as history/w1 and a phrase, or a line such as 4:history/w1:12, not {argument!r}"
@@ -430,7 +432,7 @@ def select_choice(
     found = f"matches {count} root causes" if count else "matches no root cause"
     if scripted and not count:  # the console shows no ids, and an id could hint at the answer
         found += did_you_mean(phrase, [choice.id for choice in choices])
-    options = "; ".join(choice.text for choice in choices)
+    options = "; ".join(choice.text for choice in by_text or choices)
     raise UsageError(f"diagnose: {argument!r} {found} (choose from: {options})")
 
 

@@ -306,6 +306,9 @@ class DrillController(Controller):
     def _roll_back(self) -> None:
         """Roll back the selected release. If the list of changes is not focused, only focus it."""
         view = self._console.view
+        if view.has_shell:
+            self._dashboard.show_toast("press ! to undo a change in the shell")
+            return
         if self._store.ui.pane == CHANGES_PANE and view.changes:
             change = view.changes[changes.selected_index(view, self._store.ui)]
             if change.author == "release":

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_focused, is_searching_all_batches
-from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.modes.drill.state import CONSOLE_SCREEN, DEBRIEF_PANES, DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import UiState
 
@@ -21,27 +21,30 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
     state = ui.mode_state(DrillState)
     screen = CONSOLE_SCREEN if drill.in_progress else "debrief"
     if screen != ui.screen:
-        ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
+        has_findings = drill.debrief is not None and drill.debrief.servers is not None
+        pane = 1 + DEBRIEF_PANES.index("mitigations") if has_findings else 1
+        ui = replace(ui, screen=screen, pane=pane, zoom=False, scroll=0, filter="", prompt=None)
         state = DrillState()
     known = {batch.number for batch in drill.batches}
+    is_ending = drill.is_rerunning_unmitigated or bool(drill.final_step)
     is_disabled = {  # by action name in `keys.ACTIONS`
         "acknowledge": not drill.pages or drill.acknowledged_s is not None,
-        "resolve": not drill.pages or drill.is_rerunning_unmitigated,
-        "hint": not drill.pages or not drill.has_hints or drill.is_rerunning_unmitigated,
-        "severity": not drill.pages or drill.is_rerunning_unmitigated,
-        "status-update": not drill.pages or drill.is_rerunning_unmitigated,
+        "resolve": not drill.pages or is_ending,
+        "hint": not drill.pages or not drill.has_hints or is_ending,
+        "severity": not drill.pages or is_ending,
+        "status-update": not drill.pages or is_ending,
         "write-detail": not drill.detail_question,
         "list-pins": not drill.pins,
         "unpin": not drill.pins,
-        "diagnose": not drill.root_causes or drill.is_rerunning_unmitigated,
-        "mitigate": not drill.settings or drill.is_rerunning_unmitigated,
-        "open-shell": not drill.has_shell or not known,
+        "diagnose": not drill.root_causes or is_ending,
+        "mitigate": not drill.settings or is_ending,
+        "open-shell": not drill.has_shell or not known or is_ending,
         "search": not known,
         "pin-line": not known,
         "follow": not known,
-        "restart-process": not known or drill.is_rerunning_unmitigated,
-        "roll-back": not drill.release_ids or drill.is_rerunning_unmitigated,
-        "answer": not drill.open_questions or drill.is_rerunning_unmitigated,
+        "restart-process": not known or is_ending,
+        "roll-back": not drill.release_ids or is_ending,
+        "answer": not drill.open_questions or is_ending,
         "previous-batch": len(known) < 2,
         "post-mortem": drill.debrief is None,
     }

@@ -89,10 +89,11 @@ def list_availability_events(log: DrillLog) -> Iterator[tuple[float, str]]:
         if outage.failed == 1:
             yield outage.began_s, "one request failed or was slow"
             continue
-        yield outage.began_s, "requests began to fail"
-        yield outage.ended_s, f"last failure of an outage with {outage.failed:,} failed or slow requests"
+        yield outage.began_s, "requests began to fail or to be slow"
+        yield outage.ended_s, f"the last of {outage.failed:,} failed or slow requests"
     for period in log.servers.alert_periods:
-        yield period.ended_s, f"last failed probe of {log.servers.alert}"
+        if any(batch.began_s > period.ended_s and not batch.truth.alert for batch in log.batches):
+            yield period.ended_s, f"{log.servers.alert} cleared"
     for loss in log.servers.losses:
         yield loss.before_s, f"data loss: {describe_loss(log, loss)}"
 

@@ -99,7 +99,7 @@ async def test_batch_fails_while_the_causes_alert_fires(tmp_path, name, probes, 
     for at_s, finding in probes.items():
         drill._monitor.add_probe(name, at_s, finding)
     assert [(await drill.run_until(ended_s)).verdict for ended_s in (20, 30)] == verdicts
-    assert drill.outcome.alert_periods == ((Outage(11, 14, 2),) if "FAIL" in verdicts else ())
+    assert drill.outcome.alert_periods == ((Outage(11, max(probes), 2),) if "FAIL" in verdicts else ())
 
 
 async def test_single_failure_fails_only_the_onset(tmp_path):

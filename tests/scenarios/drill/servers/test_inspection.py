@@ -78,7 +78,7 @@ def test_working_service_on_a_damaged_cluster_scores_70(tmp_path):
         at 0 severity 3
         at 0 diagnose priority
         at 0 detail the priority of copy is zero
-        at 0 pin trace/changes maintenance
+        at 0 pin changes maintenance
         at 0 pin trace/alerts promoted
         at 1 shell copy config set replica-read-only no; copy del order-1002 order-1003 order-1004
         at 1 shell copy config set replica-priority 100

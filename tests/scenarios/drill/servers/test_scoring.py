@@ -67,7 +67,7 @@ def test_full_evidence_points_need_a_line_that_shows_the_cause():
     assert (score(lambda batch: {"trace/db": (1,)}), score(lambda batch: batch.truth.evidence)) == (95, 100)
 
 
-def test_incident_lasts_until_the_last_failed_probe():
+def test_incident_lasts_until_its_alert_clears():
     drill = build(alert="Lag", alert_periods=(Outage(41, PAGE_S + 25, 8),))
     assert drill.score.times.recover_s == 25
 

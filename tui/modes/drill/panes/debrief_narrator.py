@@ -38,10 +38,10 @@ def describe_outcome(debrief: Debrief) -> tuple[str, str]:
         return "This drill was not scored.", "warn"
     if debrief.servers is not None and (lost := debrief.servers.lost_by_trainee):
         return f"Your response lost {format_count(lost, 'acknowledged write')}.", "bad"
+    if debrief.servers is not None and debrief.recovered and debrief.servers.is_damaged:
+        return "Service recovered, but the cluster is damaged: see MITIGATIONS (z zooms).", "warn"
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_cause_gone is False:
         return "Service recovered, but the cause is still present.", "warn"
-    if debrief.servers is not None and debrief.recovered and debrief.servers.is_damaged:
-        return "Service recovered, but the cluster was left damaged.", "warn"
     if debrief.recovered and debrief.is_diagnosis_correct:
         return "Service recovered, root cause identified.", "good"
     if debrief.recovered and not debrief.diagnosis:

@@ -28,12 +28,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ", lines_max=REASON_LINES_MAX
         )
     name_cells = max(len(part.name) for part in debrief.parts) + 1
-    for part in debrief.parts:
-        lines += _part_rows(part, name_cells, width, ascii=ui.ascii)
+    parts = [row for part in debrief.parts for row in _part_rows(part, name_cells, width, ascii=ui.ascii)]
+    penalties: list[Row] = []
     if debrief.penalties:
         total = sum(penalty.points for penalty in debrief.penalties)
-        lines.append(((f" {'penalties':<{name_cells}}", "text"), (f"{-total:>4g}", "bad")))
-        lines += _deduction_rows(debrief.penalties, width)
+        penalties.append(((f" {'penalties':<{name_cells}}", "text"), (f"{-total:>4g}", "bad")))
+        penalties += _deduction_rows(debrief.penalties, width)
+    # In a server drill, a cap can decide the total although every part has full points.
+    lines += [*parts, *penalties] if debrief.servers is None else [*penalties, *parts]
     return fit(visible_rows(ui, "score", lines, height), width, height, ascii=ui.ascii)
 
 
