@@ -26,7 +26,7 @@ COMMAND_CHARS_MAX = 2_000
 _EVENT_CHARS_MAX = 150
 _RECORD = re.compile(r"(begin|end) ([0-9]{1,9}) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
 # Shell words that neither run another command nor redirect output.
-_PLAIN_ARGUMENTS = r"""(?: (?:[^;&|<>()`'"\\\n]|\\.|'[^']*'|"(?:(?!\$\()[^"`\\]|\\.)*")*+)?"""
+_PLAIN_ARGUMENTS = r"""(?: (?>[^;&|<>()`'"\\\n]|\\.|'[^']*'|"(?:(?!\$\()[^"`\\]|\\.)*")*+)?"""
 _PSQL_QUERY = re.compile(rb"^[/*]\*+ QUERY \*+/?\n(.*?)\n[/*]\*{20,}/?\n", re.DOTALL | re.MULTILINE)
 _QUERY_BYTES_MAX = 64 * 1024
 _LIBEDIT_HEADER = "_HiStOrY_V2_\n"

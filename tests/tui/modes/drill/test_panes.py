@@ -311,10 +311,8 @@ def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
 def test_server_drill_timeline_shows_the_end_of_the_impact(last_impacted, expected) -> None:
     view = debriefed()
     healthy = replace(view.debrief.batches[0], faults=(), action_letters="")
-    shown = [
-        replace(healthy, number=number, state=BatchState.IMPACTED if 4 <= number <= last_impacted else healthy.state)
-        for number in range(1, 41)
-    ]
+    impacted = replace(healthy, state=BatchState.IMPACTED, violations=1000, impact=1000)
+    shown = [replace(impacted if 4 <= number <= last_impacted else healthy, number=number) for number in range(1, 41)]
     debrief = replace(view.debrief, batches=tuple(shown), servers=object())
     heading = joined_text(timeline.rows(replace(view, debrief=debrief), ui_state(), 60, 20)[:1])
     assert heading.partition(")")[2].split() == expected.split()

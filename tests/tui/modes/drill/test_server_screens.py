@@ -1,0 +1,28 @@
+"""The console and the debrief at the end of a server drill."""
+
+from msgspec.structs import replace
+
+from scenarios.drill.engine.server_outcome import Damage, Inspection, ServerOutcome
+from tests.tui.builders import ui_state
+from tests.tui.drill_views import RECOVERED, debriefed
+from tui.modes.drill.panes.console_narrator import suggest_next_step
+from tui.modes.drill.panes.debrief_narrator import describe_outcome
+from tui.modes.drill.reducer import sync_with_drill
+from tui.modes.drill.state import CONSOLE_SCREEN, DEBRIEF_PANES, DrillState
+
+CONSOLE = ui_state(screen=CONSOLE_SCREEN)
+
+
+def test_console_shows_the_progress_of_the_final_checks():
+    view = replace(RECOVERED, has_shell=True, final_step="failover test: killing db2")
+    ui = sync_with_drill(CONSOLE, view)
+    assert suggest_next_step(view, ui)[0].startswith("Failover test: killing db2.")
+    assert {"open-shell", "resolve"} <= {*ui.mode_state(DrillState).disabled_actions}
+
+
+def test_debrief_opens_on_the_damage():
+    inspection = Inspection(damage=(Damage("standby", "No standby", "db1 is down"),))
+    view = debriefed()
+    debrief = replace(view.debrief, servers=ServerOutcome(source="postgres", is_cause_gone=True, inspection=inspection))
+    assert DEBRIEF_PANES[sync_with_drill(CONSOLE, replace(view, debrief=debrief)).pane - 1] == "mitigations"
+    assert "the cluster is damaged" in describe_outcome(debrief)[0]
