@@ -135,3 +135,14 @@ async def test_restarting_all_members_only_mitigates_the_loss_of_a_members_data(
     saved = await Responder(load_server_drill("etcd", 1, "lost_data_dir")).run(["restart all"])
     assert saved.score.recovered
     assert saved.log.servers.is_cause_gone is False
+
+
+@pytest.mark.slow
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@needs(*PROGRAMS["postgres"])
+async def test_standby_with_a_vacuum_in_its_backlog_is_promoted_in_time():
+    responder = Responder(load_server_drill("postgres", 1, "paused_replay"), batches=6)
+    saved = await responder.run(["psql -c 'UPDATE orders SET value = value' -c 'VACUUM orders'"])
+    assert saved.log.servers.is_cause_gone is False
+    assert not saved.log.servers.inspection.failover.has_failed
