@@ -97,7 +97,7 @@ def checkpointing(
             write(path, build_checkpoint())
 
     write_checkpoint()
-    session.listeners.append(write_checkpoint)
+    session.listeners.insert(0, write_checkpoint)  # an event that the trainee has seen must survive a crash
     try:
         yield path
     except KeyboardInterrupt:
