@@ -32,6 +32,7 @@ command = ["redis-server", "{data}/redis.conf", "--replicaof", "127.0.0.1", "{ma
 CAUSES = """
 shell.command.main = 'PATH=$SYSTEM_PATH exec redis-cli -p {main.client} "$@"'
 shell.command.copy = 'PATH=$SYSTEM_PATH exec redis-cli -p {copy.client} "$@"'
+shell.command.acknowledged = "grep -E -m $1 'write (ok|slow)' logs/app.log | grep -o 'order-[0-9]*'"
 other_changes = ["rotate the logs"]
 failover.script = "test $FAILED = main; copy replicaof no one"
 alert.NoCandidate.probe = "echo no replica can be promoted; copy config get replica-priority | grep -qx 100"
@@ -80,7 +81,7 @@ def test_working_service_on_a_damaged_cluster_scores_70(tmp_path):
         at 0 detail the priority of copy is zero
         at 0 pin changes maintenance
         at 0 pin trace/alerts promoted
-        at 1 shell copy config set replica-read-only no; copy del order-1002 order-1003 order-1004
+        at 1 shell copy config set replica-read-only no; copy del $(acknowledged 3)
         at 1 shell copy config set replica-priority 100
     """
     options = ("--servers", write_drill(tmp_path, CAUSES, SERVERS), "--scale", "0.1", "--script", "-", "--json")
@@ -108,7 +109,7 @@ def test_working_service_on_a_damaged_cluster_scores_70(tmp_path):
 )
 async def test_failed_failover_and_unreadable_order_are_reported(tmp_path, script, error):
     drill = load_server_drill(write_drill(tmp_path, CAUSES.replace("copy replicaof no one", script), SERVERS), 1)
-    commands = [*drill.cause.repair, "main rpush list 1; main rename list order-1002"]
+    commands = [*drill.cause.repair, "main rpush list 1; main rename list $(acknowledged 1)"]
     outcome = (await Responder(drill, scale=0.1).run(commands)).log.servers
     assert (outcome.inspection.failover.error, outcome.lost_by_trainee, outcome.unverified) == (error, 1, 0)
 
