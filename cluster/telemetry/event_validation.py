@@ -18,7 +18,7 @@ from msgspec.structs import astuple
 
 from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role, is_node_id
 from cluster.telemetry import events as e
-from cluster.telemetry import traffic
+from cluster.telemetry import reported_state, traffic
 from cluster.telemetry.events import MembershipReported
 from cluster.telemetry.fold import PROCESS_STATES
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
@@ -90,6 +90,10 @@ def _is_within_bounds(event: e.Event) -> bool:
             )
         case traffic.StderrLogged(lines=lines):
             return all(len(line.text) <= traffic.STDERR_CHARS_MAX for line in lines)
+        case reported_state.StateReported(fields=fields, log=log):
+            texts = (*fields, *fields.values(), *(log.entries if log else ()))
+            is_log_possible = log is None or (0 < log.first_index <= log.last_index + 1 and len(log.runs) <= NODES_MAX)
+            return is_log_possible and all(len(text) <= reported_state.SHOWN_VALUE_CHARS_MAX for text in texts)
         case traffic.TrafficCounted(nodes=nodes, links=links, types=types):
             return len(nodes) <= NODES_MAX and len(links) <= traffic.LINKS_MAX and len(types) <= traffic.TYPES_MAX
     for value in astuple(event):
@@ -178,6 +182,8 @@ def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:
             | e.NodeReady(node=node)
             | e.RoleReported(node=node)
             | e.NodeForgotten(node=node)
+            | reported_state.StateReported(node=node)
+            | reported_state.StateViolated(node=node)
         ):
             return (node,)
     return ()

@@ -20,7 +20,7 @@ from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import NodeId, Role
-from cluster.telemetry import events, rumours, traffic
+from cluster.telemetry import events, reported_state, rumours, traffic
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -620,6 +620,8 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     traffic.StdinWritten: _ignore_event,
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,
+    reported_state.StateReported: _on_traffic_event,
+    reported_state.StateViolated: _on_traffic_event,
     traffic.PhaseChanged: _on_phase_changed,
     traffic.MessagesManipulated: _on_messages_manipulated,
 }

@@ -1,6 +1,6 @@
 """The events of a lab of user-supplied nodes, such as "a partition dropped n1's message to n2".
 
-These nodes, which `faultline own` runs, emit no telemetry. The events come from the router.
+The events come from the router. `reported_state` has those about the state that a node reports itself.
 
 Text from a node is untrusted, and must be escaped for display. Recordings decode these events by position, so append
 new fields and give them defaults.
@@ -13,6 +13,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.reported_state import StateReported, StateViolated
 
 # The values of `LabOpened.kind`.
 KIND_BUILT_IN: Final = "built-in"
@@ -326,4 +327,6 @@ TrafficEvent = (
     | MessagesManipulated
     | InterceptionChanged
     | RunChecked
+    | StateReported
+    | StateViolated
 )

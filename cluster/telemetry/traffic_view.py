@@ -10,6 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.reported_state import ReportedState, StateReported, StateViolated
 from cluster.telemetry.traffic import (
     HELD_MAX,
     INTERVENTIONS_MAX,
@@ -32,6 +33,8 @@ from cluster.telemetry.traffic import (
     TrafficEvent,
 )
 
+_STATE_VIOLATIONS_MAX = 32
+
 
 class TrafficView(msgspec.Struct, frozen=True):
     """The observed state of a lab of user-supplied nodes. Sequences are oldest first.
@@ -47,6 +50,8 @@ class TrafficView(msgspec.Struct, frozen=True):
         interception: The rules that currently intercept messages.
         result: The summary of the final checks, or None until they have run.
         is_usage_error: Whether `failure` is a usage error (exit code 2) rather than an environment failure.
+        states: The state of each node that has reported any.
+        state_violations: The proof of each violated check of those states.
     """
 
     phase: str = PHASE_STARTING
@@ -62,6 +67,8 @@ class TrafficView(msgspec.Struct, frozen=True):
     interception: InterceptionChanged = InterceptionChanged(0)
     result: RunChecked | None = None
     is_usage_error: bool = False
+    states: dict[NodeId, ReportedState] = {}
+    state_violations: tuple[StateViolated, ...] = ()
 
 
 def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
@@ -81,6 +88,11 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
             return replace(traffic, interception=event)
         case RunChecked():
             return replace(traffic, result=event)
+        case StateReported():
+            state = traffic.states.get(event.node, ReportedState()).updated(event)
+            return replace(traffic, states={**traffic.states, event.node: state})
+        case StateViolated():
+            return replace(traffic, state_violations=(*traffic.state_violations, event)[:_STATE_VIOLATIONS_MAX])
         case StdinWritten():
             return traffic
 
