@@ -159,9 +159,8 @@ def _leader_term_events(turns: list[Turn], slices: list[_SliceBounds], trace: Ru
 
 def _term_as_leader(trace: RunTrace, turn: Turn) -> int:
     """Return the term that the node leads after `turn`, or 0 if it is not the leader."""
-    term = trace.value(turn.node, "term", turn.step) if trace.value(turn.node, "role", turn.step) == "leader" else 0
-    assert isinstance(term, int)
-    return term
+    is_leader = trace.value(turn.node, "role", turn.step) == "leader"
+    return trace.int_value(turn.node, "term", turn.step) if is_leader else 0
 
 
 def _arrow_events(trace: RunTrace, turns: list[Turn], slices: list[_SliceBounds]) -> Iterator[ChromeEvent]:

@@ -27,7 +27,6 @@ from cluster.causes.diagram_rows import (
     is_first_start,
 )
 from cluster.causes.folding import FoldBuilder
-from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
@@ -213,6 +212,7 @@ class Diagram:
         changes_role = turn.change("role") is not None and turn.input_kind not in (START, TRACE_STARTED)
         if (
             changes_role
+            or (turn.is_observed and self._has_visible_effect(turn))
             or turn.truncated_range is not None
             or turn.input_kind == RESUMED
             or self.trace.protocols.describe_events(turn)
@@ -228,7 +228,7 @@ class Diagram:
         is_late = kind.awaited_by not in ("", role_before)  # such as a vote after the election was decided
         is_notable = isinstance(turn.input, Delivered) and turn.input.is_notable
         is_collapsible = (
-            (protocols.is_collapsible(sent) or is_late) and not is_notable and not _has_visible_effect(protocols, turn)
+            (protocols.is_collapsible(sent) or is_late) and not is_notable and not self._has_visible_effect(turn)
         )
         content = protocols.grouping_key(sent)
         key: _RowKey
@@ -256,13 +256,23 @@ class Diagram:
         return receiver_index == row.index and self._row_of.get(sent.sender, -1) < row.index
 
     def _extend_row(self, row: _OpenRow, turn: Turn) -> None:
-        row.is_collapsible = row.is_collapsible and not _has_visible_effect(self.trace.protocols, turn)
+        row.is_collapsible = row.is_collapsible and not self._has_visible_effect(turn)
         row.add_step(turn.step)
         # Suppose that row A has a vote for n1 at step 10, and row B another message at step 11. The deciding vote, at
         # step 12, joins row A, which then shows n1 as leader. Row B must too, or n1 would seem to lose the role again.
         if turn.change("role") is not None:
             for newer in self._rows[row.index + 1 - self._older_count :]:
                 newer.set_lifeline_step(turn.node, turn.step)
+
+    def _has_visible_effect(self, turn: Turn) -> bool:
+        """Check whether the node truncated its log, changed a notable field, reported an event or broke a check."""
+        protocols = self.trace.protocols
+        return (
+            not protocols.notable_fields.isdisjoint([changed.field for changed in turn.changed])
+            or turn.truncated_range is not None
+            or bool(protocols.describe_events(turn))
+            or (turn.is_observed and bool(self.trace.events_at(turn.step)))
+        )
 
     def _joinable_row(self, key: _RowKey, at_us: Micros) -> _OpenRow | None:
         row = self._joinable.get(key)
@@ -303,9 +313,3 @@ class Diagram:
         row.events.append(external_event)
         if isinstance(external_event.event, ProcessChanged):
             self._row_of[external_event.event.node] = row.index
-
-
-def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
-    """Check whether the node truncated its log, changed a notable field such as its role, or reported an event."""
-    changes_notable_field = not protocols.notable_fields.isdisjoint([changed.field for changed in turn.changed])
-    return changes_notable_field or turn.truncated_range is not None or bool(protocols.describe_events(turn))

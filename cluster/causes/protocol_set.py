@@ -24,7 +24,8 @@ class ProtocolSet:
     Declarations such as `message_kinds` and `state_fields` are the union of those of all explainers.
 
     Attributes:
-        has_user_nodes: Whether the nodes are user-supplied programs, with arbitrary JSON messages and unknown state.
+        has_user_nodes: Whether the nodes are user-supplied programs, with arbitrary JSON messages.
+        reported_fields: The lower-case names of the state fields that user-supplied nodes have reported so far.
         causal_chain_turns_max: How many turns the `why` command follows backwards, or 0 for no limit.
         explainer_by_listing: For each NAME in the command `show NODE NAME`, such as "log", the explainer that answers.
         background_kinds: The message kinds, such as gossip, that exports and lists of sent messages omit.
@@ -32,6 +33,7 @@ class ProtocolSet:
     """
 
     has_user_nodes = False
+    reported_fields: frozenset[str] = frozenset()
     causal_chain_turns_max = 0
 
     def __init__(self, *explainers: Explainer) -> None:

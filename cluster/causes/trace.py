@@ -363,8 +363,9 @@ class RunTrace:
         return self._value_set_by(self._recorded_change_before(turn, field), field)
 
     def int_value(self, node: NodeId, field: str, step: int) -> int:
-        """Return the value of a numeric field as of the end of `step`."""
-        return int(self.value(node, field, step) or 0)
+        """Return the value of a numeric field as of the end of `step`, or 0 if it is unknown."""
+        value = self.value(node, field, step)
+        return value if isinstance(value, int) else 0
 
     def changes_on_all_nodes(self, field: str) -> list[Turn]:
         """Return the turns of all nodes that changed `field`, in no particular order."""

@@ -3,21 +3,28 @@
 Built-in nodes report their own turns, but user-supplied nodes do not. Their turns are built from the observations of
 the router.
 
-The router cannot see what triggered a turn, so an observation takes its place as the turn's input. There are three
-kinds (`ObservedInput`): `Delivered`, `Emitted` and `RoleInferred`. For example, a request to n1 and its response become
-two turns: `Delivered` when the router delivers the request, and `Emitted` when n1 sends the response. The response's
-`MessageRecord.cause` links the two.
+The router cannot see what triggered a turn, so an observation takes its place as the turn's input. There are four
+kinds (`ObservedInput`). For example, a request to n1 and its response become two turns: `Delivered` when the router
+delivers the request, and `Emitted` when n1 sends the response. The response's `MessageRecord.cause` links the two.
+
+If the node reports its state, a turn that changes the state has a `StateChanged` among its reports.
 """
 
 from __future__ import annotations
 
 import re
 from functools import lru_cache
+from typing import Final
 
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
+from cluster.telemetry.reported_state import ReportedLog, ReportedState
 from cluster.telemetry.traffic import MessageRecord
+from cluster.text.plaintext import mask_controls
+
+UNKNOWN: Final = "unknown"  # the value of a field that a node has not reported
+FieldValue = int | str | None
 
 _HEADER_FIELDS = ("type", "msg_id", "in_reply_to")
 # Matches message IDs, to exclude them from searches. They are small integers, which would match by accident.
@@ -107,4 +114,50 @@ class RoleInferred(msgspec.Struct, frozen=True, gc=False):
     evidence: str
 
 
-ObservedInput = Delivered | Emitted | RoleInferred
+class StateObserved(msgspec.Struct, frozen=True, gc=False):
+    """The node reported a change of its state that cannot be attributed to the delivery of a message."""
+
+
+ObservedInput = Delivered | Emitted | RoleInferred | StateObserved
+
+
+class StateChanged(msgspec.Struct, frozen=True, gc=False):
+    """A node's reported state before and after a turn."""
+
+    before: ReportedState
+    after: ReportedState
+
+    @property
+    def changes(self) -> dict[str, tuple[FieldValue, FieldValue]]:
+        """The old and new values of the changed fields, by lower-case name. The log appears as `last_index`."""
+        before, after = self.before, self.after
+        changes = {
+            name.lower(): (read_field(before, name), read_field(after, name))
+            for name in after.fields | before.fields
+            if before.fields.get(name) != after.fields.get(name)
+        }
+        old_index, new_index = (UNKNOWN if log is None else log.last_index for log in (before.log, after.log))
+        if old_index != new_index:
+            changes["last_index"] = (old_index, new_index)
+        return changes
+
+    @property
+    def changed_log(self) -> ReportedLog | None:
+        return None if self.after.log is self.before.log else self.after.log
+
+    @property
+    def deleted_range(self) -> tuple[int, int] | None:
+        """The first and last index of the log entries that were deleted or replaced, if any."""
+        log = self.changed_log
+        return (log.changed_index, log.changed_index + log.deleted_count - 1) if log and log.deleted_count else None
+
+
+def read_field(state: ReportedState, name: str) -> FieldValue:
+    """Return an integer, a string or null as such, and any other value as JSON text. Text is safe to display."""
+    text = state.fields.get(name, UNKNOWN)
+    value = state.value(name)
+    if text == "null":
+        return None
+    if type(value) is int:
+        return value
+    return mask_controls(value if isinstance(value, str) and value else text)

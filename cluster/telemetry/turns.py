@@ -25,10 +25,10 @@ from cluster.core.raft.ready import RaftEvent, RoleChanged, Truncated
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.gossip_trace import GossipTraceReport
-from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage
+from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage, StateChanged
 
 Value = int | str | None
-TraceReport = RaftEvent | GossipTraceReport  # an event that a node emits during a turn
+TraceReport = RaftEvent | GossipTraceReport | StateChanged  # an event that a node emits during a turn
 
 # The node fields whose changes a turn records, with their values before the first turn. Times, such as
 # `election_due_us`, are on the clock that all nodes share, without the node's injected clock skew.

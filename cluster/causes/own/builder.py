@@ -3,7 +3,7 @@
 There are two sources: lab events, such as faults, and the message log of the router.
 
 A step at which a node or a client acts is a `Turn`. For example, a logged message from n1 to n2 becomes two turns: n1
-sends it, and n2 receives it.
+sends it, and n2 receives it. In a simulated run, the second turn includes the change of state that n2 reported.
 
 Invariant: in the trace, every message is sent before it is delivered or lost.
 """
@@ -11,19 +11,20 @@ Invariant: in the trace, every message is sent before it is delivered or lost.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.causes.message_kinds import MessageKind
 from cluster.causes.own.explainer import ObservedProtocols
+from cluster.causes.own.states import find_state_change, state_at
 from cluster.causes.participants import OTHER_PARTICIPANTS
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
-from cluster.core.raft.ready import Tick
+from cluster.core.raft.ready import Tick, Truncated
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry import input_kinds, turns
+from cluster.telemetry import input_kinds
 from cluster.telemetry.events import (
     CheckStatusChanged,
     FaultBegan,
@@ -32,16 +33,27 @@ from cluster.telemetry.events import (
     ProcessChanged,
     RoleReported,
 )
-from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage, RoleInferred
+from cluster.telemetry.observed import (
+    UNKNOWN,
+    Delivered,
+    Emitted,
+    ObservedInput,
+    ObservedMessage,
+    RoleInferred,
+    StateChanged,
+    StateObserved,
+)
+from cluster.telemetry.reported_state import ReportedState, StateReported
 from cluster.telemetry.traffic import ALL_CLIENTS, MESSAGE_DELIVERED, MESSAGE_DROPPED, TYPES_MAX, MessageRecord
-from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, TraceReport, Turn, Value
 from cluster.text.plaintext import mask_controls
 
-LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
+LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported | StateReported
 
 # Values of `Turn.input_kind`. A turn that receives a message uses the message's type instead.
 SEND_TURN_KIND: Final = "(send)"  # the turn sends messages
 ROLE_TURN_KIND: Final = "(role)"  # the turn changes a node's role
+STATE_TURN_KIND: Final = "(state)"  # the turn changes a node's reported state, for an unknown reason
 # Placeholders for the type of a message.
 NO_TYPE: Final = "(no type)"  # for a message without a type
 OTHER_TYPES: Final = "(other)"  # for each new type after the limit on distinct types is reached
@@ -60,6 +72,7 @@ _RESERVED_KINDS: Final = (
     input_kinds.REQUEST,
     SEND_TURN_KIND,
     ROLE_TURN_KIND,
+    STATE_TURN_KIND,
 )
 # Maps the router's `MessageRecord.reason` to the trace's `LostMessage.cause`.
 _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "throttle": "throttle", "down": "down", "manual": "dropped"}
@@ -81,7 +94,10 @@ class TraceBuilder:
         self._recent: dict[tuple[str, bool], deque[Micros]] = {}  # send times, by type and whether lost
         self._faults: dict[int, FaultBegan] = {}
         self._processes: dict[NodeId, str] = {}
+        self._up_since_us: dict[NodeId, Micros | None] = {}
+        self._restarting: set[NodeId] = set()  # the nodes whose next process has no `START` turn yet
         self._is_frozen = False
+        self._evidence = self.protocols.explainer.evidence
 
     def _next_step(self, host_us: Micros) -> tuple[int, Micros]:
         return self.times.add_step(host_us - self._opened_host_us)
@@ -93,11 +109,20 @@ class TraceBuilder:
         input_kind: str,
         input: ObservedInput | Tick,
         received_message_id: int = 0,
-        changed: tuple[FieldChange, ...] = (),
+        inferred: Mapping[str, Value] = {},
+        state: StateChanged | None = None,
     ) -> None:
-        """Add a turn that sends nothing. `changed` lists its changes to the node's state."""
+        """Add a turn that sends nothing. It sets the `inferred` fields, and changes the node's reported `state`."""
         step, at_us = self._next_step(host_us)
-        self.trace.add(Turn(step, at_us, node, input_kind, received_message_id or -step, input, changed, (), (), ()))
+        values = dict(inferred)
+        reports: tuple[TraceReport, ...] = ()
+        if state is not None:
+            values |= {field: after for field, (_, after) in state.changes.items()}
+            self.protocols.add_reported_fields(state.after)
+            reports = (state,) if state.deleted_range is None else (state, Truncated(*state.deleted_range, 0))
+        changed = tuple(FieldChange(name, self.trace.value(node, name, step), value) for name, value in values.items())
+        trigger = received_message_id or -step
+        self.trace.add(Turn(step, at_us, node, input_kind, trigger, input, changed, (), (), reports))
 
     # ---- messages -----------------------------------------------------------------------------------------------
 
@@ -127,8 +152,11 @@ class TraceBuilder:
             Turn(step, at_us, sender, SEND_TURN_KIND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ())
         )
 
-    def add_message_update(self, record: MessageRecord) -> None:
-        """Add what is new about a message: an edit of its body by the user, its delivery or its loss."""
+    def add_message_update(self, record: MessageRecord, report: StateReported | None = None) -> None:
+        """Add what is new about a message: an edit of its body by the user, its delivery or its loss.
+
+        `report` is the receiver's change of state, if it belongs to the delivery.
+        """
         traced = self.trace.find_message(record.id)
         if traced is None:
             # The router logged only the delivery or the loss, so add the turn that sent the message first.
@@ -138,16 +166,17 @@ class TraceBuilder:
         elif isinstance(traced.sent.message, ObservedMessage) and traced.sent.message.record.body != record.body:
             self._add_send_turn(record.changed_us, [ObservedMessage(record)], is_edit=True)
         if record.state == MESSAGE_DELIVERED:
-            self._add_delivery(record)
+            self._add_delivery(record, report)
         elif record.state == MESSAGE_DROPPED:
             self._add_loss(record)
 
-    def _add_delivery(self, record: MessageRecord) -> None:
+    def _add_delivery(self, record: MessageRecord, report: StateReported | None) -> None:
         traced = self.trace.find_message(record.id)
         assert traced is not None, "the message was sent first"
         sent = traced.sent
         delivered = Delivered(sent.sender, ObservedMessage(record), is_notable=record.is_manual or self._is_frozen)
-        self._add_turn(record.changed_us, sent.receiver, sent.kind, delivered, record.id)
+        state = None if report is None else self._prepare_state_change(report)
+        self._add_turn(record.changed_us, sent.receiver, sent.kind, delivered, record.id, state=state)
 
     def _add_loss(self, record: MessageRecord) -> None:
         cause = _LOSS_CAUSES.get(record.reason, "overflow")
@@ -193,17 +222,19 @@ class TraceBuilder:
         times.append(record.sent_us)
         return is_routine
 
-    # ---- faults, processes and roles ----------------------------------------------------------------------------
+    # ---- faults, processes and state ----------------------------------------------------------------------------
 
     def add_event(self, event: LabEvent) -> None:
         match event:
-            case ProcessChanged() | RoleReported() if event.node not in self._nodes:
+            case ProcessChanged() | RoleReported() | StateReported() if event.node not in self._nodes:
                 return
             case ProcessChanged():
                 self._add_process_change(event)
             case RoleReported():
-                changed = self._build_role_changes(event.node, event.role, event.term)
-                self._add_turn(event.at_us, event.node, ROLE_TURN_KIND, RoleInferred(event.reason), changed=changed)
+                self._add_inferred_role(event)
+            case StateReported():
+                state = self._prepare_state_change(event)
+                self._add_turn(event.at_us, event.node, self._infer_input_kind(event), StateObserved(), state=state)
             case FaultBegan():
                 is_new = event.id not in self._faults
                 self._faults[event.id] = event
@@ -215,7 +246,18 @@ class TraceBuilder:
             case FreezeChanged():
                 self._is_frozen = event.frozen
             case CheckStatusChanged():
-                self._add_lab_event_step(event)
+                self._add_violation(event)
+
+    def _add_violation(self, event: CheckStatusChanged) -> None:
+        """Add the violation of a state check to the step that caused it, and any other as a step of its own."""
+        step = self.times.last_step
+        proof = self._evidence.state_violations.get(event.check_name)
+        turn = next(iter(self.trace.turns_at(step)), None)
+        is_cause = proof and turn and find_state_change(turn) and (proof.node, proof.at_us) == (turn.node, turn.at_us)
+        if is_cause and not self.trace.events_at(step):  # `why STEP` explains one violation
+            self.trace.add(ExternalEvent(step, replace(event, at_us=self.times.time_of(step))))
+        else:
+            self._add_lab_event_step(event)
 
     def _add_lab_event_step(
         self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str = ""
@@ -233,15 +275,43 @@ class TraceBuilder:
         if event.state == "paused" and not self._find_fault_id("pause", event.node):
             return
         self._processes[event.node] = event.state
-        if previous == "down":
-            changed = self._build_role_changes(event.node, "follower", 0)
-            self._add_turn(event.at_us, event.node, input_kinds.START, Tick(), changed=changed)
+        self._up_since_us[event.node] = event.at_us if event.state == "up" else None
+        if event.state == "down":
+            self._restarting.add(event.node)
+        elif event.node in self._restarting:
+            self._add_restart(event.at_us, event.node)
         self._add_lab_event_step(event, previous)
 
-    def _build_role_changes(self, node: NodeId, role: str, term: int) -> tuple[FieldChange, ...]:
-        step = self.times.last_step
-        values: dict[str, turns.Value] = {"role": role, "term": term}
-        return tuple(FieldChange(field, self.trace.value(node, field, step), value) for field, value in values.items())
+    def _add_restart(self, host_us: Micros, node: NodeId) -> None:
+        self._restarting.discard(node)
+        state = StateChanged(self._current_state(node), ReportedState())
+        self._add_turn(host_us, node, input_kinds.START, Tick(), 0, {"role": UNKNOWN, "term": UNKNOWN}, state)
+
+    def _current_state(self, node: NodeId) -> ReportedState:
+        return state_at(self.trace, node, self.times.last_step)
+
+    def _prepare_state_change(self, event: StateReported) -> StateChanged:
+        """Return the change that `event` makes. A process can report before it is up, so first add its start."""
+        if event.node in self._restarting and event.epoch != self._current_state(event.node).epoch:
+            self._add_restart(event.at_us, event.node)
+        before = self._current_state(event.node)
+        return StateChanged(before, before.updated(event))
+
+    def _infer_input_kind(self, event: StateReported) -> str:
+        """Return the input of a turn without a message. In a simulated run, only a timer wakes a running node."""
+        if not self._evidence.is_simulated or self._evidence.unlogged_count:
+            return STATE_TURN_KIND
+        began_us = self._up_since_us.get(event.node)
+        return input_kinds.TIMER if began_us is not None and began_us < event.at_us else STATE_TURN_KIND
+
+    def _add_inferred_role(self, event: RoleReported) -> None:
+        reported = self._current_state(event.node).fields
+        if "role" in reported:
+            return
+        inferred: dict[str, Value] = {"role": event.role}
+        if "term" not in reported:  # only a leader's messages show its term
+            inferred["term"] = event.term if event.term and event.role == "leader" else UNKNOWN
+        self._add_turn(event.at_us, event.node, ROLE_TURN_KIND, RoleInferred(event.reason), inferred=inferred)
 
     def _find_fault_id(self, fault_kind: str, node: str) -> int:
         """Return the id of an active fault on a node, such as a "crash", or 0."""

@@ -6,7 +6,7 @@ A line about a node's action has two parts: what happened (an `Input`), and the 
     n1 sent append_entries to 2 nodes    (the input, a `RoleEvidence`)
     acts as leader of term 3             (the effects, a `Leadership`)
 
-These nodes do not report their state. The router infers causes and roles from the traffic.
+The router infers causes from the traffic, and roles too unless the nodes report their state.
 
 A field's `name=` is its key in JSON output.
 """
@@ -20,6 +20,7 @@ import msgspec
 from cluster.causes.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
 from cluster.causes.own.diagnosis import Cause, Diagnosis
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.observed import FieldValue
 from cluster.telemetry.traffic import Alteration
 
 # ---- parts of a line -------------------------------------------------------------------------------------------------
@@ -57,6 +58,26 @@ class RoleEvidence(Input, frozen=True):
     """The input of a line about a role change: what the router saw, such as "sent append_entries to 2 nodes"."""
 
     evidence: str
+
+
+class StateInput(Input, frozen=True):
+    """The input of a line about a change of state whose cause is unknown, as it is in a real-time run."""
+
+
+class StateEffects(Effects, frozen=True):
+    """The change of a node's reported state.
+
+    Attributes:
+        fields: The name, old value and new value of each changed field.
+        deleted, appended, compacted: The first and last index of the affected log entries.
+        restored: The last index of a log that was unknown before, as after a restart.
+    """
+
+    fields: tuple[tuple[str, FieldValue, FieldValue], ...] = ()
+    deleted: tuple[int, int] | None = None
+    appended: tuple[int, int] | None = None
+    compacted: tuple[int, int] | None = None
+    restored: int | None = None
 
 
 class Leadership(Effects, frozen=True):
@@ -98,11 +119,17 @@ class MessagesAltered(Claim, frozen=True):
 
 
 class NodeObserved(Claim, frozen=True):
-    """The state of a node's process, such as "up". `leadership` is set if the node acts as leader."""
+    """The state of a node's process, such as "up".
+
+    Attributes:
+        leadership: Set if the node's messages show that it acts as leader.
+        fields: The names and values of the fields that the node has reported.
+    """
 
     node: NodeId
     process_state: str = msgspec.field(name="process")
     leadership: Leadership | None
+    fields: tuple[tuple[str, FieldValue], ...] = ()
 
 
 # ---- lines that explain a violation ----------------------------------------------------------------------------------

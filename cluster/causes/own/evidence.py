@@ -12,6 +12,7 @@ from typing import Final
 
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.traffic import RunChecked, StderrLine
 
 STDERR_LINES_MAX: Final = 20_000  # per node
@@ -57,6 +58,7 @@ class Evidence:
         result: The result of the final checks, which has the witness. None until they have run.
         is_simulated: Whether the run was in virtual time, where a stderr line has the exact time of its turn.
         unlogged_count: The number of messages above the rate limit of the router's log.
+        state_violations: The first proof for each violated state check, with times that count from the trace's start.
     """
 
     stderr: StderrIndex = field(default_factory=StderrIndex)
@@ -65,3 +67,4 @@ class Evidence:
     is_simulated: bool = False
     unlogged_count: int = 0
     diagnosis: Diagnosis | None = None
+    state_violations: dict[str, StateViolated] = field(default_factory=dict)

@@ -1,9 +1,9 @@
 """Answers the debugger's commands, such as `why m7`, for user-supplied nodes.
 
-These nodes report nothing about themselves. They are *observed* by the router, which infers the cause of each message.
+These nodes report at most their state. They are *observed* by the router, which infers the cause of each message.
 For example, if n1 sends m7 just after receiving m5, then m5 caused m7. "Observed" in a class name refers to such nodes.
 
-A `Turn` is a step at which a node receives a message, sends messages or changes its role.
+A `Turn` is a step at which a node receives a message, sends messages or changes its role or state.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import Claim, InputHandled, MessageSummary
+from cluster.causes.claims import Claim, InputHandled, MessageSummary, TimerInput
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.causes.own.claims import (
@@ -22,12 +22,21 @@ from cluster.causes.own.claims import (
     NodeObserved,
     RoleEvidence,
     SendCause,
+    StateInput,
     StderrWritten,
     UserMessageSummary,
 )
 from cluster.causes.own.evidence import Evidence
 from cluster.causes.own.exchanges import build_stderr_claims, find_turn_stderr, is_truncated, record_of
 from cluster.causes.own.rendering import find_leadership_change
+from cluster.causes.own.states import (
+    StateTurns,
+    build_state_effects,
+    find_state_change,
+    list_fields,
+    list_log,
+    state_at,
+)
 from cluster.causes.own.violation import explain_observed_violation, explain_unknown_run
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType
@@ -36,8 +45,10 @@ from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId
-from cluster.telemetry.observed import Emitted, ObservedMessage, RoleInferred
-from cluster.telemetry.turns import LostMessage, SentMessage, Turn
+from cluster.telemetry.input_kinds import START, TIMER
+from cluster.telemetry.observed import UNKNOWN, Emitted, ObservedMessage, RoleInferred, StateChanged, StateObserved
+from cluster.telemetry.reported_state import ReportedState
+from cluster.telemetry.turns import LostMessage, SentMessage, TraceReport, Turn
 from cluster.text.plaintext import mask_controls
 
 SUMMARY_CHARS_MAX: Final = 120
@@ -66,13 +77,14 @@ def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
 
 
 class ObservedExplainer(Explainer):
-    """The debugger's plug-in for user-supplied nodes. It uses only their messages and their stderr output."""
+    """The debugger's plug-in for user-supplied nodes. It uses their messages, stderr output and reported state."""
 
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
-    # The inferred state of a node, with its initial values.
-    state_fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
-    listing_names = ("stderr",)
-    indexes = (MessagesByCause,)
+    # The router infers these fields. Others are added as the nodes report them.
+    state_fields = dict.fromkeys(("role", "term"), UNKNOWN)
+    notable_fields = ("role", "term", "voted_for")
+    listing_names = ("stderr", "log")
+    indexes = (MessagesByCause, StateTurns)
 
     def __init__(self) -> None:
         self.evidence = Evidence()
@@ -91,13 +103,17 @@ class ObservedExplainer(Explainer):
         return sent.message.body_without_ids
 
     def add_turn_details(self, claim: InputHandled, turn: Turn) -> InputHandled:
-        """Add the inferred cause of a send, or the evidence for a role change."""
+        """Add the change of state, the inferred cause of a send, or the evidence for a role change."""
+        if turn.input_kind != START and (change := find_state_change(turn)) is not None:
+            claim = replace(claim, effects=build_state_effects(change))
         match turn.input:
             case Emitted(message=ObservedMessage(record=record), is_edit=is_edit):
                 kind = "edit" if is_edit else record.cause_kind
                 return replace(claim, input=SendCause(record.id, mask_controls(record.sender), kind, record.cause))
             case RoleInferred(evidence=evidence):
                 return replace(claim, input=RoleEvidence(mask_controls(evidence)), effects=find_leadership_change(turn))
+            case StateObserved():
+                return replace(claim, input=TimerInput() if turn.input_kind == TIMER else StateInput())
         return claim
 
     def find_deciding_turn(self, trace: RunTrace, sent: SentMessage, sending_turn: Turn) -> Turn | None:
@@ -144,13 +160,18 @@ class ObservedExplainer(Explainer):
         return explain_observed_violation(trace, self.evidence, violation)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
-        """Describe the state of a node's process, and whether the node acts as leader."""
+        """Describe the state of a node's process, its reported fields, and whether it acts as leader."""
         if not is_node(node):
             return ()
         process = trace.process_state(node, step)
-        is_leader = process != "down" and _is_leader(trace, node, step)
+        state = state_at(trace, node, step)
+        is_leader = process != "down" and "role" not in state.fields and _is_leader(trace, node, step)
         leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
-        return (NodeObserved(step, node, process, leadership),)
+        return (NodeObserved(step, node, process, leadership, list_fields(state)),)
+
+    def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        state = state_at(trace, node, step)
+        return (StateChanged(state, state),)
 
     def list_output(self, trace: RunTrace, turn: Turn) -> Sequence[Claim]:
         lines = find_turn_stderr(trace, self.evidence.stderr, turn) if self.evidence.is_simulated else []
@@ -187,7 +208,9 @@ class ObservedExplainer(Explainer):
         return explain_unknown_run(trace, self.evidence, step)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
-        """List the last lines that `node` wrote to stderr up to the end of `step`, for `show NODE stderr`."""
+        """List the end of a node's log, or the last lines that it wrote to stderr up to the end of `step`."""
+        if name == "log":
+            return StateListing(list_log(trace, node, step))
         later = trace.turns_after(step)  # a step lasts until the next turn begins
         lines = self.evidence.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
         return StateListing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
@@ -222,6 +245,13 @@ class ObservedProtocols(ProtocolSet):
     def __init__(self) -> None:
         self.explainer = ObservedExplainer()
         super().__init__(self.explainer)
+
+    def add_reported_fields(self, state: ReportedState) -> None:
+        """Make the fields of `state` known to `show` and to searches."""
+        names = {name.lower() for name in state.fields} | ({"last_index"} if state.log else set())
+        if not names <= self.reported_fields:
+            self.reported_fields |= names
+            self.state_fields |= dict.fromkeys(sorted(names - self.explainer_by_listing.keys()), UNKNOWN)
 
     def is_collapsible(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
         """Check whether the sequence diagram may hide a message.

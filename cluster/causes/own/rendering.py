@@ -9,6 +9,7 @@ Importing this module registers the functions with `causes.rendering`.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 from cluster.causes.own.claims import (
@@ -29,6 +30,8 @@ from cluster.causes.own.claims import (
     NodeReceived,
     RoleEvidence,
     SendCause,
+    StateEffects,
+    StateInput,
     StderrWritten,
     UserMessageSummary,
     ValueNotReceived,
@@ -46,22 +49,62 @@ from cluster.causes.rendering import (
 from cluster.commands import display_command
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.observed import UNKNOWN, FieldValue
 from cluster.telemetry.traffic import Alteration
 from cluster.telemetry.turns import Turn
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
 
+_VALUE_CHARS_MAX: Final = 40  # `show NODE FIELD` prints the whole value
+
 
 def find_leadership_change(turn: Turn) -> Leadership | None:
-    """Return the node's new leadership status if a turn changed it, or else None."""
+    """Return the node's new leadership status if a turn changed its role, or else None."""
     role = turn.change("role")
+    if role is None:
+        return None
     term = turn.change("term")
-    return None if role is None or term is None else Leadership(role.after == "leader", int(term.after or 0))
+    known = () if term is None else (term.after,) if role.after == "leader" else (term.before,)
+    return Leadership(role.after == "leader", next((each for each in known if isinstance(each, int)), 0))
 
 
-def describe_leadership(turn: Turn) -> str:
-    """Describe a turn's change of leadership, such as "acts as leader of term 3"."""
-    return describe_effect_list(find_leadership_change(turn))
+def format_value(value: FieldValue) -> str:
+    text = "null" if value is None else str(value)
+    return text if len(text) <= _VALUE_CHARS_MAX else f"{text[: _VALUE_CHARS_MAX - 1]}…"
+
+
+def format_fields(fields: Iterable[tuple[str, FieldValue]]) -> str:
+    """Return `role leader, term 3`."""
+    return ", ".join(f"{name} {format_value(value)}" for name, value in fields)
+
+
+def format_field_change(name: str, before: FieldValue, after: FieldValue) -> str:
+    """Return `term 3 → 4`, or `term 4` if the old value is unknown."""
+    return f"{name} {'' if before == UNKNOWN else f'{format_value(before)} → '}{format_value(after)}"
+
+
+def list_log_phrases(effects: StateEffects) -> list[str]:
+    """Return phrases such as `deletes entries 7–8`."""
+    ranges = {"compacts": effects.compacted, "deletes": effects.deleted, "appends": effects.appended}
+    phrases = [
+        f"{verb} entry {span[0]}" if span[0] == span[1] else f"{verb} entries {span[0]}–{span[1]}"
+        for verb, span in ranges.items()
+        if span is not None
+    ]
+    if effects.restored is not None:
+        phrases.append(f"has a log up to entry {effects.restored}" if effects.restored else "has an empty log")
+    return phrases
+
+
+@list_effect_phrases.register
+def _render_state_effects(effects: StateEffects) -> list[str]:
+    fields = ", ".join(format_field_change(*change) for change in effects.fields)
+    return [*([f"sets {fields}"] if fields else []), *list_log_phrases(effects)]
+
+
+@format_input.register
+def _render_state_input(input: StateInput, node: NodeId) -> str:
+    return f"{node} reports its state"
 
 
 @format_message_details.register
@@ -132,10 +175,8 @@ def _render_messages_altered(claim: MessagesAltered) -> str:
 
 @render.register
 def _render_node_observed(claim: NodeObserved) -> str:
-    """Describe the state of a node's process, and whether the node acts as leader."""
-    return f"{claim.node}  {claim.process_state}" + (
-        f", {describe_effect_list(claim.leadership)}" if claim.leadership else ""
-    )
+    parts = (claim.process_state, describe_effect_list(claim.leadership), format_fields(claim.fields))
+    return f"{claim.node}  {', '.join(filter(None, parts))}"
 
 
 # ---- violations ------------------------------------------------------------------------------------------------------

@@ -24,7 +24,7 @@ from cluster.causes.participants import sort_participants
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import RecordedViolation, list_violations
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import traffic
 from cluster.telemetry.events import (
     CheckStatusChanged,
@@ -36,6 +36,7 @@ from cluster.telemetry.events import (
     ProcessChanged,
     RoleReported,
 )
+from cluster.telemetry.reported_state import StateReported, StateViolated
 from cluster.telemetry.traffic import MessageRecord
 
 STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and its delivery or loss
@@ -48,7 +49,7 @@ _LOG_INTERVAL_US: Final[Micros] = 100 * MS
 _AFTER_ALL_MESSAGES: Final = 1 << 62
 
 # The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders messages with
-# the same time.
+# the same time. In a simulated run, a node's reports take the ID of the message that it handled, and 2.
 _SortKey = tuple[Micros, int, int]
 # A queued entry: the sending of one or more messages (a list), a later state of one message, or a lab event.
 _QueueEntry = list[MessageRecord] | MessageRecord | LabEvent
@@ -80,6 +81,7 @@ class ObservedRun(LoggedRun):
         self._steps_max = steps_max
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
+        self._reports: list[tuple[NodeId, StateReported | CheckStatusChanged]] = []  # not in `_queue` yet
 
     @property
     def trace(self) -> RunTrace:
@@ -122,13 +124,38 @@ class ObservedRun(LoggedRun):
                     self._evidence.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
             case traffic.RunChecked():
                 self._evidence.result = event
+            case StateReported():
+                self._reports.append((event.node, event))
+            case StateViolated():
+                start_us = self.opened.at_us
+                facts = tuple(replace(fact, at_us=fact.at_us - start_us) for fact in event.facts)
+                proof = replace(event, at_us=event.at_us - start_us, facts=facts)
+                self._evidence.state_violations.setdefault(event.check_name, proof)
             case CheckStatusChanged(state="violated"):
-                self.violation = self.violation or RecordedViolation(event.check_name, event.evidence, event.at_us)
-                self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
+                self._queue_violation(event)
             case RoleReported():  # follows the messages from which it was inferred
                 self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
             case FaultBegan() | FaultEnded() | FreezeChanged() | ProcessChanged():
                 self._queue.append(((event.at_us, 0, 0), event))
+
+    def _queue_violation(self, event: CheckStatusChanged) -> None:
+        if self.violation is None or event.at_us < self.violation.at_us:
+            self.violation = RecordedViolation(event.check_name, event.evidence, event.at_us)
+        proof = self._evidence.state_violations.get(event.check_name)
+        if proof is not None and proof.at_us == self.to_trace_time(event.at_us):
+            self._reports.append((proof.node, event))
+        else:
+            self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
+
+    def _queue_reports(self) -> None:
+        """Queue each report after the last message that its node received at that time, and before those it sent."""
+        last_inputs: dict[tuple[str, Micros], int] = {}
+        for _, entry in self._queue if self._evidence.is_simulated and self._reports else ():
+            if isinstance(entry, MessageRecord) and entry.state == traffic.MESSAGE_DELIVERED:
+                turn = (entry.dest, entry.changed_us)
+                last_inputs[turn] = max(entry.id, last_inputs.get(turn, 0))
+        self._queue += [((each.at_us, last_inputs.get((node, each.at_us), 0), 2), each) for node, each in self._reports]
+        self._reports = []
 
     def _queue_messages(self, records: tuple[MessageRecord, ...]) -> None:
         broadcasts: dict[tuple[str, str, int, str], list[MessageRecord]] = {}
@@ -146,26 +173,33 @@ class ObservedRun(LoggedRun):
 
     def merge_until(self, until_us: Micros) -> None:
         """Add the queued events up to host time `until_us` to the trace, and trim the trace if it is full."""
+        self._queue_reports()
         self._queue.sort(key=itemgetter(0))
         count = bisect_right(self._queue, until_us, key=lambda entry: entry[0][0])
-        for _, entry in self._queue[:count]:
-            self._append(entry)
+        entries = self._queue[:count]
+        # The first report that follows a delivery becomes a part of that turn.
+        states = {key[1]: each for key, each in reversed(entries) if key[1] and isinstance(each, StateReported)}
+        merged = None
+        for _, entry in entries:
+            if isinstance(entry, MessageRecord):
+                state = states.pop(entry.id, None) if entry.state == traffic.MESSAGE_DELIVERED else None
+                merged = state or merged
+                self._append_update(entry, state)
+            elif isinstance(entry, list):
+                self._queued_ids.difference_update([record.id for record in entry])
+                self._builder.add_sent_messages(entry)
+            elif entry is not merged:
+                self._builder.add_event(entry)
         del self._queue[:count]
         if not self.over and self.steps_available - self.trace.first_step > self._steps_max:
             self._trim()
 
-    def _append(self, entry: _QueueEntry) -> None:
-        if isinstance(entry, list):
-            self._queued_ids.difference_update([record.id for record in entry])
-            self._builder.add_sent_messages(entry)
-        elif isinstance(entry, MessageRecord):
-            self._builder.add_message_update(entry)
-            if entry.state in (traffic.MESSAGE_HELD, traffic.MESSAGE_IN_FLIGHT):
-                self.undelivered[entry.id] = entry
-            else:
-                self.undelivered.pop(entry.id, None)
+    def _append_update(self, record: MessageRecord, state: StateReported | None) -> None:
+        self._builder.add_message_update(record, state)
+        if record.state in (traffic.MESSAGE_HELD, traffic.MESSAGE_IN_FLIGHT):
+            self.undelivered[record.id] = record
         else:
-            self._builder.add_event(entry)
+            self.undelivered.pop(record.id, None)
 
     def _trim(self) -> None:
         """Discard the older half of the trace."""

@@ -165,7 +165,7 @@ def test_freeze_is_not_drawn_as_a_pause_and_a_restart_ends_leadership():
         lab.add(e.ProcessChanged(lab.tick(), "n0", state, 1, 1, ""))
     run = lab.run()
     assert [each.event.state for each in run.trace.events if each.event.node == "n0"] == ["up", "down", "up"]
-    assert run.trace.value("n0", "role", run.steps_available) == "follower"
+    assert run.trace.value("n0", "role", run.steps_available) == "unknown"
 
 
 def test_long_chain_is_cut_off_and_a_circular_one_ends():

@@ -13,9 +13,10 @@ from functools import lru_cache
 from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram_rows import DiagramRow, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.own.rendering import describe_leadership
+from cluster.causes.own.rendering import find_leadership_change, format_field_change, list_log_phrases
+from cluster.causes.own.states import build_state_effects, find_state_change
 from cluster.causes.raft.summaries import build_raft_effects, carried_entry_range
-from cluster.causes.rendering import format_violation
+from cluster.causes.rendering import describe_effect_list, format_violation
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.causes.why import find_deciding_turn
@@ -167,11 +168,25 @@ def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
 def outcome_labels(turn: Turn) -> tuple[str, ...]:
     """Return the labels for what a message changed in its receiver, such as "leads term 2"."""
     if turn.is_observed:
-        return ()
+        return _user_node_change_labels(turn)
     role = build_raft_effects(turn).role
     if role is not None and role.after == "leader":
         return describe_effects(PROTOCOLS, turn), f"leads term {role.term}"
     return gossip_event_labels(turn) or (describe_effects(PROTOCOLS, turn),)
+
+
+def _user_node_change_labels(turn: Turn) -> tuple[str, ...]:
+    """Return the labels for a change of the role, term, vote or log, or else of any other reported field."""
+    change = find_state_change(turn)
+    if change is None:
+        return (describe_effect_list(find_leadership_change(turn)),)
+    effects = build_state_effects(change)
+    fields = {name: format_field_change(name, before, after) for name, before, after in effects.fields}
+    if (role := turn.change("role")) is not None:
+        fields["role"] = str(role.after)
+    notable = [fields.pop(name) for name in ("role", "term", "voted_for") if name in fields]
+    parts = [*notable, *list_log_phrases(effects), *fields.values()] or [""]
+    return tuple(", ".join(parts[:kept]) for kept in range(len(parts), 0, -1))
 
 
 def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
@@ -189,7 +204,7 @@ def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
 def state_change_labels(turn: Turn) -> tuple[str, ...]:
     """Return the labels for a state change that no message triggered. The longer label adds the reason, if known."""
     if turn.is_observed:
-        return (describe_leadership(turn),)
+        return _user_node_change_labels(turn)
     change = describe_effects(PROTOCOLS, turn)
     if not change:
         return gossip_event_labels(turn) or ("resumes",)

@@ -20,6 +20,7 @@ from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.log_cells import term_style
 
 LIFELINE_GLYPHS = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
+_STATE_BY_ROLE = {role: role for role in ("leader", "candidate", "learner", "observer")} | {"precandidate": "candidate"}
 COLUMN_GAP_MIN = 7  # cells between two lifelines
 _LEFT_MARGIN = 2  # before the first lifeline, in cells
 _RIGHT_MARGIN = 15  # after the last lifeline
@@ -143,19 +144,20 @@ def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     """Return a node's state and term as of the end of `step`."""
     if trace.protocols.has_user_nodes and not is_node(node):
         return NodeAtStep("observer", 0)  # the clients, or a service
-    term = int(trace.value(node, "term", step) or 0)
+    term = trace.int_value(node, "term", step)
     process = trace.process_state(node, step)
     if process != "up":
         return NodeAtStep({"down": "dead", "paused": "paused"}.get(process, "starting"), term)
     role = str(trace.value(node, "role", step))
     if role == "leader" and any(_term_as_leader(trace, other, step) > term for other in trace.nodes):
         return NodeAtStep("stale", term)
-    return NodeAtStep("candidate" if role == "precandidate" else role, term)
+    # A user-supplied node's role can be any word, or unknown.
+    return NodeAtStep(_STATE_BY_ROLE.get(role, "follower"), term)
 
 
 def _term_as_leader(trace: RunTrace, node: NodeId, step: int) -> int:
     """Return the term in which a node is leader, or 0."""
-    return int(trace.value(node, "term", step) or 0) if trace.value(node, "role", step) == "leader" else 0
+    return trace.int_value(node, "term", step) if trace.value(node, "role", step) == "leader" else 0
 
 
 def render_headings(
@@ -195,6 +197,5 @@ def _render_user_node_heading(
     if not is_node(name):
         text = name[: max(1, spacing - 1)]
         return min(x - len(text) // 2, width - len(text)), (text, "dim")
-    # The term of a user-supplied node is known only if the node is a leader.
-    term = f" t{state.term}" if state.term and state.state in ("leader", "stale") and spacing > len(name) + 6 else ""
+    term = f" t{state.term}" if state.term and spacing > len(name) + 6 else ""
     return max(0, x - len(name) - 1), (f"{name} {glyph[0]}{term}", glyph[1])
