@@ -157,6 +157,7 @@ class BaseLab:
         params: Values for the `[param]` table of the server file, as for `--param`.
         allow_external: Whether `servers` may have addresses other than loopback, as for `--allow-external`.
         allow_other_users: Whether every user of this machine may connect to the proxies of `servers`.
+        ordered: Whether each link between a program's nodes delivers its messages in order, as for `--ordered`.
 
     Raises:
         UsageError: An option is invalid, or does not apply to this kind of cluster.
@@ -192,9 +193,10 @@ class BaseLab:
         params: Mapping[str, object] | None = None,
         allow_external: bool = False,
         allow_other_users: bool = False,
+        ordered: bool = False,
     ) -> None:
         arguments = {name: value for name, value in locals().items() if name != "self"}
-        self._options = copy_as_json(arguments | {"strict": bool(strict)})
+        self._options = copy_as_json(arguments | {"strict": bool(strict), "ordered": bool(ordered)})
         self._cwd = os.getcwd()
         self._was_entered = False
         self._is_stopping = False

@@ -53,6 +53,7 @@ def simulate(
     consistency: str | None = None,
     rate: float | None = None,
     duration: float | None = None,
+    ordered: bool = False,
 ) -> SimulationReport:
     """Simulate one run per seed, and check its invariants. Raise `UsageError` for an invalid option.
 
@@ -75,9 +76,10 @@ def simulate(
         consistency: The consistency models for transactions, separated by commas.
         rate: The workload's operations per second. By default, each seed chooses a rate.
         duration: The simulated seconds for which the workload runs.
+        ordered: Whether each link delivers its messages in order, as for `--ordered`.
     """
     options = {name: value for name, value in locals().items() if name != "seeds"}  # the other arguments
-    options |= {"calm": bool(calm), "gossip": bool(gossip), "bugs": bugs or ()}
+    options |= {"calm": bool(calm), "gossip": bool(gossip), "ordered": bool(ordered), "bugs": bugs or ()}
     if not isinstance(seeds, range) or not seeds or seeds.step != 1 or seeds.start < 0:  # type: ignore[redundant-expr]
         raise UsageError(
             f"seeds must be a range of consecutive non-negative integers, such as range(100), not {seeds!r}"

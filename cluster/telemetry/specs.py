@@ -89,6 +89,7 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     allows_external: bool = False  # servers may listen on addresses other than loopback
     is_strict: bool = False  # a warning fails the run
     first_fault_max_us: Micros = 0  # the longest wait for the nemesis's first fault; 0: no limit
+    is_ordered: bool = False  # each link between nodes delivers its messages in order, and at most once
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -46,6 +46,7 @@ class LabOptions:
     leader_message: str | None
     consistency: str | None
     strict: bool | None
+    ordered: bool | None
     ready_timeout: float | None
     params: Mapping[str, str | int | float | bool] | None
     allow_external: bool | None
@@ -97,7 +98,7 @@ class LabOptions:
         from cluster.external.maelstrom.workloads import WORKLOADS
 
         self._reject_other_options(
-            "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict"
+            "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict", "ordered"
         )
         if self.nodes is not None and not 1 <= self.nodes <= NODES_MAX:
             raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
@@ -124,6 +125,7 @@ class LabOptions:
                 leader_type=leader_type,
                 leader_field=leader_field,
                 is_strict=bool(self.strict),
+                is_ordered=bool(self.ordered),
             ),
         )
 

@@ -54,6 +54,7 @@ class _Options:
     consistency: str | None
     rate: float | None
     duration: float | None
+    ordered: bool
 
     @property
     def fault_list(self) -> str | None:
@@ -70,7 +71,7 @@ def simulate(first: int, last: int, options: Mapping[str, object]) -> Simulation
 
 
 def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationReport:
-    reject_options(options, "the built-in cluster", "workload", "consistency", "rate", "duration")
+    reject_options(options, "the built-in cluster", "workload", "consistency", "rate", "duration", "ordered")
     template = build_template(
         nodes=options.nodes,
         steps=options.steps,
@@ -110,7 +111,7 @@ def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> S
     consistency = parse_consistency(options.consistency) if options.consistency else ()
     lines = [] if options.script is None else parse_commands(options.script, "script", nodes, workload)
     plan = build_plan(
-        UserNodeOptions(command=(), workload=workload, consistency=consistency),
+        UserNodeOptions(command=(), workload=workload, consistency=consistency, is_ordered=options.ordered),
         nodes,
         parse_clients("2n", len(nodes)),
         rate=options.rate,

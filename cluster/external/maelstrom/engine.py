@@ -47,6 +47,7 @@ from cluster.external.maelstrom.message import (
 )
 from cluster.external.maelstrom.network import Network
 from cluster.external.maelstrom.operator_requests import build_operation, build_response
+from cluster.external.maelstrom.ordering import check_ordered_command
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.maelstrom.services import create_services, is_rejection
 from cluster.external.maelstrom.statistics import TrafficSampler
@@ -89,6 +90,7 @@ class Engine:
             self._deliver_locally,
             options.latency_us,
             options.latency_distribution,
+            options.is_ordered,
         )
         self._destinations = self._nodes | self._services.keys()
         self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
@@ -321,6 +323,7 @@ class Engine:
                 self.outbox.send(Response(request_id, True, self._send_manually(command)))
             case _:
                 assert isinstance(command, user_nodes.Interception), "the supervisor runs all other commands"
+                check_ordered_command(command, self.network)
                 self.outbox.send(Response(request_id, True, self._interceptor.execute(command)))
 
     def _start_final_reads(self, on_done: Callable[[bool], None]) -> FinalReads:

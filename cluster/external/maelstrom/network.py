@@ -10,6 +10,8 @@ Invariants:
 - Faults affect only links between two nodes. A node cannot evade them by forging a message's `src` field.
 - A partition is checked when a message is sent, and again when it is delivered.
 - Without faults or jitter, each link is FIFO.
+- An *ordered* link is always FIFO, and never copies a message: a late message delays those behind it, as in TCP. It can
+  still lose messages. With `--ordered`, all links between nodes and services are ordered.
 """
 
 from __future__ import annotations
@@ -100,11 +102,13 @@ class Counters:
 class Link(Counters):
     """One direction between two endpoints. `held` lists a held message, then the messages waiting behind it."""
 
-    def __init__(self, source: Inbox, target: Inbox) -> None:
+    def __init__(self, source: Inbox, target: Inbox, is_ordered: bool) -> None:
         super().__init__()
         self.source = source
         self.target = target
         self.has_latency = ALL_CLIENTS not in (source.name, target.name)
+        self.is_ordered = is_ordered and self.has_latency
+        self.last_due_us: Micros = 0  # of the messages in flight, if the link is ordered
         self.fault: LinkFault | None = None
         self.last_drop_fault = 0
         self.effects = Counter[str]()
@@ -148,12 +152,14 @@ class Network:
         deliver_locally: Callable[[Message], None],
         latency_us: Micros = 0,
         latency_distribution: str = "constant",
+        is_ordered: bool = False,
     ) -> None:
         self._clock = clock
         self._rng = rng
         self._deliver_locally = deliver_locally
         self._latency_us = latency_us
         self._latency_distribution = latency_distribution
+        self.is_ordered = is_ordered
         self._faults: dict[tuple[str, str], LinkFault] = {}
         self._in_flight: list[tuple[Micros, int, Message]] = []
         self._last_id = 0
@@ -184,7 +190,8 @@ class Network:
         return self._last_id
 
     def set_plan(self, plan: FaultPlan) -> None:
-        self._faults = {(fault.source, fault.target): fault for fault in plan.links}
+        faults = [replace(fault, duplicate=0.0, reorder=0.0) for fault in plan.links] if self.is_ordered else plan.links
+        self._faults = {(fault.source, fault.target): fault for fault in faults}
         for ends, link in self.links.items():
             link.fault = self._faults.get(ends)
             if link.fault is None or not link.fault.bytes_per_s:
@@ -217,7 +224,7 @@ class Network:
         target = message.dest if message.dest in self.inboxes else ALL_CLIENTS
         link = self.links.get((source, target))
         if link is None:
-            link = self.links[source, target] = Link(self.inboxes[source], self.inboxes[target])
+            link = self.links[source, target] = Link(self.inboxes[source], self.inboxes[target], self.is_ordered)
             link.fault = self._faults.get((source, target))
         return link
 
@@ -261,7 +268,7 @@ class Network:
             self._send_with_fault(message, link, link.fault, added_us)
         elif self._latency_us and link.has_latency:
             self._schedule(message, link, self._sample_latency() + added_us)
-        elif self.is_frozen or added_us:
+        elif self.is_frozen or added_us or (link.is_ordered and link.in_flight):
             self._schedule(message, link, added_us)
         else:
             message.due_us = self._clock.lab_us
@@ -339,6 +346,9 @@ class Network:
 
     def _schedule(self, message: Message, link: Link, delay_us: Micros) -> None:
         message.due_us = self._clock.lab_us + delay_us
+        if link.is_ordered:
+            # Messages that are due at the same time are delivered in the order of their IDs.
+            message.due_us = link.last_due_us = max(message.due_us, link.last_due_us if link.in_flight else 0)
         self._put_in_flight(message, link)
 
     def _put_in_flight(self, message: Message, link: Link) -> None:
@@ -453,9 +463,19 @@ class Network:
     def next_in_flight(self, is_eligible: Callable[[Message], bool]) -> Message | None:
         """Return the eligible in-flight message that is due first, skipping links that have a held message."""
         in_order = (entry[2] for entry in sorted(self._in_flight))
-        return next(
-            (each for each in in_order if is_eligible(each) and not self._link_of(each).find_first_held(each)), None
-        )
+        unblocked = (each for each in in_order if is_eligible(each) and not self._link_of(each).find_first_held(each))
+        return next((each for each in unblocked if self.find_predecessor(each) is None), None)
+
+    def find_predecessor(self, message: Message) -> Message | None:
+        """Return the oldest undelivered message that `message` must not overtake, if its link is ordered."""
+        link = self._link_of(message)
+        if not link.is_ordered:
+            return None
+        first = min((message, *link.held, *self._list_in_flight(link)), key=lambda each: each.id)
+        return None if first is message else first
+
+    def _list_in_flight(self, link: Link) -> list[Message]:
+        return [message for _, _, message in sorted(self._in_flight) if self._link_of(message) is link]
 
     def withdraw(self, message: Message) -> None:
         """Take a held or in-flight message out of the network, for `deliver_now`, `drop_now` or `reschedule`."""
@@ -495,7 +515,16 @@ class Network:
         self._drop(message, self._link_of(message), "manual")
 
     def reschedule(self, message: Message, delay_us: Micros) -> None:
-        self._schedule(message, self._link_of(message), delay_us)
+        """Put a withdrawn message back in flight. On an ordered link, it must have no predecessor."""
+        link = self._link_of(message)
+        behind = self._list_in_flight(link) if link.is_ordered else []
+        if behind:
+            self._in_flight = [entry for entry in self._in_flight if self._link_of(entry[2]) is not link]
+            heapq.heapify(self._in_flight)
+            link.in_flight = 0
+        self._schedule(message, link, delay_us)
+        for later in behind:
+            self._schedule(later, link, later.due_us - self._clock.lab_us)
         if message.is_logged:
             self.log.update(message, MESSAGE_IN_FLIGHT)
 

@@ -17,6 +17,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.nemesis import Nemesis
+from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
 from cluster.external.sim.setup import PlannedOperation, ProgramSetup, check_setup
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import display_fault_kind
@@ -82,7 +83,7 @@ def build_plan(
         script: The result of `parse_commands`.
     """
     if faults is not None:
-        kinds = _parse_faults(faults)
+        kinds = _parse_faults(faults, options.is_ordered)
     else:
         # No node can respond while it is paused, so a pause would violate any availability requirement.
         kinds = tuple(
@@ -106,8 +107,10 @@ def _list_possible(kinds: Sequence[str], nodes: Sequence[NodeId]) -> list[str]:
     return [kind for kind in kinds if len(nodes) > 1 or kind in ("pause", "crash", "power")]
 
 
-def _parse_faults(text: str) -> tuple[str, ...]:
-    return FAULT_KINDS if text.strip().lower() == "all" else tuple(map(display_fault_kind, parse_fault_kinds(text)))
+def _parse_faults(text: str, is_ordered: bool) -> tuple[str, ...]:
+    if text.strip().lower() == "all":
+        return tuple(kind for kind in FAULT_KINDS if not (is_ordered and kind in UNORDERED_FAULTS))
+    return tuple(map(display_fault_kind, parse_fault_kinds(text)))
 
 
 def check_plan(plan: SweepPlan) -> None:
@@ -117,6 +120,8 @@ def check_plan(plan: SweepPlan) -> None:
         if kind not in _KNOWN_KINDS:
             hint = did_you_mean(kind, _KNOWN_KINDS) or f" (choose from {', '.join(_KNOWN_KINDS)})"
             raise UsageError(f"--faults: {kind[:40]!r} is not a fault for a program{hint}")
+    if plan.options.is_ordered:
+        check_ordered_verbs(plan.fault_kinds)
     rate = max(_RATES) if plan.rate is None else plan.rate
     if not 0 <= rate * plan.duration_us / SECOND <= OPERATIONS_MAX:
         raise UsageError(f"a simulated run can have at most {OPERATIONS_MAX:,} operations; lower --rate or --for")

@@ -15,6 +15,7 @@ from cluster.commands.verbs import display_command, user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
+from cluster.external.maelstrom.ordering import check_ordered_script
 from cluster.external.maelstrom.topology import TOPOLOGIES
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.sim.loops import LoopStop
@@ -110,7 +111,10 @@ def parse_commands(text: str, name: str, nodes: tuple[NodeId, ...], workload: st
 
 def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script") -> list[ScriptLine]:
     """Parse the setup's faults or its script."""
-    return parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload) if lines else []
+    parsed = parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload) if lines else []
+    if setup.options.is_ordered:
+        check_ordered_script(parsed)
+    return parsed
 
 
 def explain_unsupported(command: BaseCommand, workload: str) -> str:

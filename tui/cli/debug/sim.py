@@ -73,7 +73,7 @@ _PROGRAM_OPTIONS = {
     "latency_dist": "Latency distribution.  [default: constant with --latency; otherwise chosen by each seed]",
     "for_us": "Virtual time before the final reads and checks.  [default: 20s, or until 3s after the script ends]",
     **dict.fromkeys(("clients", "topology", "availability", "consistency", "key_count"), ""),
-    **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "strict"), ""),
+    **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "ordered", "strict"), ""),
 }
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _SEEDS_MAX = 100_000_000

@@ -29,6 +29,7 @@ _MESSAGE_NODE_OPTIONS = {
     "node_names": "set `count` in the server file",
     "latency": "use the latency command in a script or the dashboard",
     "latency_dist": "use the latency command in a script or the dashboard",
+    "ordered": "its servers use real connections",
     "leader": "add a role probe to the server file",
     "log_net_send": "faultline does not decode server traffic",
     "log_net_recv": "faultline does not decode server traffic",
@@ -147,4 +148,5 @@ def parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) ->
         nemesis_interval_us=interval_us,
         init_timeout_us=options["init_timeout"] or NODE_INIT_TIMEOUT_US,
         is_strict=options["strict"],
+        is_ordered=options["ordered"],
     )

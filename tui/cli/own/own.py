@@ -141,6 +141,11 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     help="Latency distribution.",
 )
 @click.option(
+    "--ordered",
+    is_flag=True,
+    help="Deliver each link's messages in order and at most once, as TCP does. Faults can still lose messages.",
+)
+@click.option(
     "--topology", type=click.Choice(TOPOLOGIES, case_sensitive=False), help="Broadcast topology.  [default: grid]"
 )
 @click.option("--availability", default="", metavar="total|RATIO", help="Fraction of operations that must succeed.")
@@ -282,10 +287,14 @@ def _has_terminal(script: str) -> bool:
 def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     if not path:
         return []
+    from cluster.external.maelstrom.ordering import check_ordered_script
     from cluster.external.server_spec import dialect_of
 
     name, text = read_script(path)
-    return parse_script_lines(text, name, spec.node_names, dialect_of(spec))
+    lines = parse_script_lines(text, name, spec.node_names, dialect_of(spec))
+    if spec.user_nodes is not None and spec.user_nodes.is_ordered:
+        check_ordered_script(lines)
+    return lines
 
 
 def _headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:

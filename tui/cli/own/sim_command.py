@@ -35,6 +35,6 @@ def _list_options(own: UserNodeOptions) -> list[str]:
         "--leader": f"{own.leader_type}.{own.leader_field}".removesuffix(".") if own.leader_type else "",
         "--faults": "partition,latency,loss,pause,crash" if "kill" in own.nemesis else "",
     }
-    return [word for option, value in values.items() if value for word in (option, value)] + [
-        "--strict"
-    ] * own.is_strict
+    flags = {"--ordered": own.is_ordered, "--strict": own.is_strict}
+    words = [word for option, value in values.items() if value for word in (option, value)]
+    return words + [flag for flag, is_set in flags.items() if is_set]
