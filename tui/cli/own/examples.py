@@ -43,6 +43,7 @@ EXAMPLES = (
     Example("buggy_broadcast.py", "Broadcast with the bug that the tutorial fixes", "-w broadcast --nemesis partition"),
     Example("counter.py", "A counter on the seq-kv service", "-w g-counter -n 3"),
     Example("raft.py", "Raft key-value store (inject a bug: -- --ack-bug)", "-w lin-kv --nemesis partition"),
+    Example("pysyncobj_kv.py", "Adapter for a real Raft library (needs PySyncObj)", "--ordered --nemesis partition"),
     Example("node.py", "Library for the Python nodes"),
     Example("echo.mjs", "The smallest node in JavaScript (needs Node.js)", "-w echo -n 1"),
     Example("broadcast.mjs", "Batched broadcast in JavaScript (needs Node.js)", "-w broadcast --nemesis partition"),
