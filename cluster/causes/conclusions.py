@@ -16,10 +16,13 @@ from cluster.text.phrases import join_words
 
 
 def conclude(trace: RunTrace, answer: Sequence[Claim], injected_bugs: Sequence[str] = ()) -> str:
-    """Return the conclusion of an answer, or "" for user-supplied nodes, whose causes are only inferred."""
-    if not answer or trace.protocols.has_user_nodes:
+    """Return the conclusion of an answer. For user-supplied nodes, most causes are only inferred, and it is ""."""
+    if not answer:
         return ""
     chain = [each for claim in answer for each in (claim.claims if isinstance(claim, claims.Omitted) else (claim,))]
+    if trace.protocols.has_user_nodes:
+        text = _ask_protocols(trace, chain)
+        return f"{text}." if text else ""
     if isinstance(chain[0], claims.InvariantViolated):
         return _conclude_violation(chain[0], [name for name in injected_bugs if name in INJECTED_BUGS])
     text = _ask_protocols(trace, chain) or _conclude_generic(chain)

@@ -14,14 +14,25 @@ from msgspec.structs import replace
 
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import ArgumentType, EventType
-from cluster.causes.patterns import MESSAGE, OPERATORS, ROLE_OR_LEADER_CHANGE, Condition, Pattern, Targets, event_types
+from cluster.causes.patterns import (
+    MESSAGE,
+    OPERATORS,
+    ROLE_OR_LEADER_CHANGE,
+    STATE_CHANGE,
+    Condition,
+    Pattern,
+    Targets,
+    event_types,
+)
 from cluster.causes.protocol_set import ProtocolSet
+from cluster.commands.state_conditions import FIELD_BY_KEYWORD, has_comparison, includes_field, parse_state_condition
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 
 NUMBER_PATTERN = re.compile(r"[0-9]{1,12}\Z")
 ROLES: Final = ("leader", "followers")
 _OPERATOR = re.compile(r"([!<>]=|[=<>])")
+_MESSAGE_KEYWORDS: Final = frozenset(("from", "to", "lost", "dropped", "with", "containing"))
 _BOOLEANS = {"yes": 1, "no": 0, "true": 1, "false": 0}
 
 
@@ -47,6 +58,10 @@ class WordReader:
     def column(self) -> int:
         """The column of the next word, or the one after the end of the line."""
         return self._words[0].column if self._words else len(self.text) + 1
+
+    @property
+    def remaining_words(self) -> list[str]:
+        return [word.key for word in self._words]
 
     def take(self, expected: str) -> Word:
         """Consume and return the next word. At the end of the line, raise an error that names `expected`."""
@@ -84,9 +99,12 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     - `NODE`, which matches any change of that node's role or leader
 
     If the nodes are the user's own programs, a message pattern can also contain text to find in the message's body.
-    `_read_user_message` parses that form. It gets every pattern that starts with neither a node nor an event.
+    `_read_user_message` parses that form. It gets every pattern that starts with neither a node, an event nor a
+    `StateCondition`, which has the same forms as an event.
     """
     start = line.column - 1
+    if protocols.has_user_nodes and _is_state_pattern(line.remaining_words, protocols):
+        return replace(_read_state_pattern(line, protocols), text=_pattern_text(line, start))
     if (
         protocols.has_user_nodes
         and line.next_word
@@ -127,6 +145,34 @@ def _is_event(word: str, protocols: ProtocolSet) -> bool:
     return word in (*event_names(protocols), *aliases) and word not in protocols.message_kinds
 
 
+def _is_state_pattern(words: list[str], protocols: ProtocolSet) -> bool:
+    """Check whether the words are a condition on a node's state, rather than a message type or text to find."""
+    at_node = bool(words) and is_node(words[0])
+    words = words[at_node:]
+    if not words or not _MESSAGE_KEYWORDS.isdisjoint(words):
+        return False
+    name = _OPERATOR.split(words[0])[0]
+    is_comparison = has_comparison(" ".join(words))
+    if _is_event(name, protocols) and not is_comparison:
+        return False
+    if at_node or is_comparison or "of" in words:
+        return bool(protocols.reported_fields) or name in protocols.state_fields
+    is_field = name == "role" or includes_field(protocols.reported_fields, name)
+    return is_field and name not in map(str.lower, protocols.message_kinds)
+
+
+def _read_state_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
+    nodes = (line.take("").key,) if is_node(line.next_word) else ()
+    column = line.column
+    words = []
+    while line.next_word not in ("", "of"):
+        words.append(line.take("").text)
+    condition = parse_state_condition(Word(" ".join(words), column))
+    condition.check_field(protocols.state_fields)
+    named = read_targets(line) if line.accept("of") else ()
+    return Pattern(text="", event=STATE_CHANGE, at_nodes=nodes or named, state_condition=condition)
+
+
 def _read_user_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
     """Parse `[TYPE] [TEXT…] [from NAMES] [to NAMES] [lost] [with FIELD > 1]`, in any order.
 
@@ -160,7 +206,9 @@ def event_names(protocols: ProtocolSet) -> tuple[str, ...]:
 
 def pattern_names(protocols: ProtocolSet) -> tuple[str, ...]:
     """Return the words with which a pattern can start, other than node names."""
-    return (*protocols.message_kinds, MESSAGE, *event_names(protocols))
+    keywords = [word for word, field in FIELD_BY_KEYWORD.items() if field in protocols.reported_fields]
+    state_names = sorted({*protocols.reported_fields, *keywords} - {*event_names(protocols)})
+    return (*protocols.message_kinds, MESSAGE, *event_names(protocols), *state_names)
 
 
 def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pattern | None:

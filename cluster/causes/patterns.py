@@ -21,16 +21,19 @@ from cluster.causes.pattern_events import ArgumentType, EventType
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
+from cluster.causes.turn_queries import reports_of
+from cluster.commands.state_conditions import StateCondition
 from cluster.commands.targets import is_client_name
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
-from cluster.telemetry.input_kinds import DISK, REQUEST, TIMER
-from cluster.telemetry.observed import ObservedMessage
+from cluster.telemetry.input_kinds import DISK, REQUEST, TIMER, TRACE_STARTED
+from cluster.telemetry.observed import ObservedMessage, StateChanged
 from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, Turn
 
 Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
 MESSAGE: Final = "message"  # the `Pattern.event` of a pattern that matches messages
 ROLE_OR_LEADER_CHANGE: Final = "becomes"  # the event in which a node changes its role or its leader
+STATE_CHANGE: Final = "state"  # the event in which a user-supplied node meets `Pattern.state_condition`
 PARTITION: Final = "partition"  # the argument in `fault partition`, which matches the faults that partition the network
 _PARTITION_KINDS: Final = ("cut", "isolate", "reject")
 OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
@@ -84,6 +87,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
     at_nodes: Targets = ()
     subjects: Targets = ()
     is_negated: bool = False
+    state_condition: StateCondition | None = None
 
     @property
     def nodes(self) -> Targets:
@@ -149,7 +153,8 @@ def find_matches(trace: RunTrace, pattern: Pattern, after_step: int) -> Iterator
             if record.step > after_step and _matches_external_event(trace, record, pattern)
         )
     else:
-        is_input = pattern.event != ROLE_OR_LEADER_CHANGE and event_types(trace.protocols)[pattern.event].is_input
+        event = event_types(trace.protocols).get(pattern.event)
+        is_input = event is not None and event.is_input
         for turn in trace.turns_after(after_step):
             if _matches_turn(trace, turn, pattern):
                 yield _build_turn_match(trace, turn, pattern, stop_before=is_input)
@@ -253,6 +258,11 @@ def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     """Check whether a turn contains the pattern's event, regardless of the node."""
     if pattern.event == ROLE_OR_LEADER_CHANGE:
         return turn.change("role") is not None or turn.change("leader") is not None
+    if pattern.state_condition is not None:
+        changes = {each.field: (each.before, each.after) for each in turn.changed}
+        for report in reports_of(turn, StateChanged):
+            changes |= report.actions
+        return turn.input_kind != TRACE_STARTED and pattern.state_condition.matches(changes)
     matches = event_types(protocols)[pattern.event].matches
     return matches is not None and matches(turn, pattern)
 

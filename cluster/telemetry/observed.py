@@ -14,17 +14,14 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
-from typing import Final
 
 import msgspec
 
+from cluster.commands.state_conditions import TRUNCATE, UNKNOWN, VOTE, FieldChanges, FieldValue
 from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.reported_state import ReportedLog, ReportedState
 from cluster.telemetry.traffic import MessageRecord
 from cluster.text.plaintext import mask_controls
-
-UNKNOWN: Final = "unknown"  # the value of a field that a node has not reported
-FieldValue = int | str | None
 
 _HEADER_FIELDS = ("type", "msg_id", "in_reply_to")
 # Matches message IDs, to exclude them from searches. They are small integers, which would match by accident.
@@ -128,7 +125,7 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
     after: ReportedState
 
     @property
-    def changes(self) -> dict[str, tuple[FieldValue, FieldValue]]:
+    def changes(self) -> FieldChanges:
         """The old and new values of the changed fields, by lower-case name. The log appears as `last_index`."""
         before, after = self.before, self.after
         changes = {
@@ -142,6 +139,18 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
         return changes
 
     @property
+    def actions(self) -> FieldChanges:
+        """A vote and a truncation of the log, in the form in which a `StateCondition` matches them."""
+        actions: dict[str, tuple[FieldValue, FieldValue]] = {}
+        candidate = self.after.value("voted_for")
+        # A vote that a process reports first has been read from disk. A node can vote alike in consecutive terms.
+        if candidate is not None and self.before.fields and not self.changes.keys().isdisjoint(("voted_for", "term")):
+            actions[VOTE] = (UNKNOWN, candidate)
+        if self.deleted_range is not None:
+            actions[TRUNCATE] = (UNKNOWN, self.deleted_range[0])
+        return actions
+
+    @property
     def changed_log(self) -> ReportedLog | None:
         return None if self.after.log is self.before.log else self.after.log
 
@@ -150,6 +159,11 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
         """The first and last index of the log entries that were deleted or replaced, if any."""
         log = self.changed_log
         return (log.changed_index, log.changed_index + log.deleted_count - 1) if log and log.deleted_count else None
+
+
+def list_field_names(state: ReportedState) -> set[str]:
+    """Return the names that `StateChanged.changes` uses for the fields of `state`."""
+    return {name.lower() for name in state.fields} | (set() if state.log is None else {"last_index"})
 
 
 def read_field(state: ReportedState, name: str) -> FieldValue:

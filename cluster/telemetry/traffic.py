@@ -264,11 +264,13 @@ class InterceptionChanged(msgspec.Struct, frozen=True, array_like=True, tag="int
     Attributes:
         rules: The text of each active `hold` (withhold messages) and `break` (stop at a message) command.
         stopped_at: The ID of the message at which the lab is stopped, or 0.
+        stopped_by: The change of state at which the lab is stopped, such as "n1 reported term = 4", or "".
     """
 
     at_us: Micros
     rules: tuple[str, ...] = ()
     stopped_at: int = 0
+    stopped_by: str = ""
 
 
 class CitedOperation(msgspec.Struct, frozen=True, array_like=True):

@@ -22,6 +22,7 @@ from cluster.causes.own.states import find_state_change, state_at
 from cluster.causes.participants import OTHER_PARTICIPANTS
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
+from cluster.commands.state_conditions import UNKNOWN
 from cluster.core.raft.ready import Tick, Truncated
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry import input_kinds
@@ -34,7 +35,6 @@ from cluster.telemetry.events import (
     RoleReported,
 )
 from cluster.telemetry.observed import (
-    UNKNOWN,
     Delivered,
     Emitted,
     ObservedInput,

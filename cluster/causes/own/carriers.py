@@ -2,6 +2,8 @@
 
 The format of a body is unknown, so it is searched as text. Values are small numbers, which also occur as terms, indexes
 and offsets. A value therefore does not count as the whole value of an unrelated field, as 29 is in `"start": 29`.
+
+A body can also hold a value in an encoding, such as base64 or an array of bytes, in which no search finds it.
 """
 
 from __future__ import annotations
@@ -19,6 +21,10 @@ from cluster.text.plaintext import mask_controls
 
 # The field of a request that holds the written value. The values of a counter are not unique, so it has no carriers.
 _VALUE_FIELD_BY_TYPE: Final = {"broadcast": "message", "add": "element", "write": "value", "cas": "to", "send": "msg"}
+_ENCODED_TEXT: Final = re.compile(r'"[\w+/=-]{16,}(?:"(?!\s*:)|$)|=="|\\u00')
+# A string that is neither a key, the body's type nor the name of a node or client, or the start of an array of numbers.
+_POSSIBLE_PAYLOAD: Final = re.compile(r'[:,\[]\s*"(?![nc]\d+")(?:[^"\\]|\\.)+(?:"(?!\s*:)|$)|\[\s*-?\d')
+_TYPE_FIELD: Final = re.compile(r'"type"\s*:\s*"[^"]*"')
 
 
 class Search(NamedTuple):
@@ -59,3 +65,9 @@ def find_carriers(messages: Sequence[TracedMessage], write: tuple[str, ...]) -> 
     for message in matches:
         (search.carriers if is_carrier(message) else search.doubtful).append(message)
     return search
+
+
+def may_hide_value(message: TracedMessage, *, is_sent_plainly: bool) -> bool:
+    """Return whether a body may contain an encoded value. If no message shows the value plainly, any payload may."""
+    body = _TYPE_FIELD.sub("", record_of(message.sent).body)
+    return (_ENCODED_TEXT if is_sent_plainly else _POSSIBLE_PAYLOAD).search(body) is not None

@@ -19,8 +19,8 @@ import msgspec
 
 from cluster.causes.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
 from cluster.causes.own.diagnosis import Cause, Diagnosis
+from cluster.commands.state_conditions import FieldValue
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.observed import FieldValue
 from cluster.telemetry.traffic import Alteration
 
 # ---- parts of a line -------------------------------------------------------------------------------------------------
@@ -132,6 +132,20 @@ class NodeObserved(Claim, frozen=True):
     fields: tuple[tuple[str, FieldValue], ...] = ()
 
 
+class LeaderSilent(Claim, frozen=True):
+    """When `node` began its campaign at this step, it had received nothing from `leader` for `silent_us`.
+
+    `cause`, `stopped_node` and `fault` are those of the `Blocker` that accounts for it. `cause` is "" if none does.
+    """
+
+    node: NodeId
+    leader: NodeId
+    silent_us: Micros
+    cause: str
+    stopped_node: NodeId
+    fault: int
+
+
 # ---- lines that explain a violation ----------------------------------------------------------------------------------
 
 
@@ -166,6 +180,12 @@ class OperationWitnessed(ProofItem, frozen=True, tag="witnessed"):
     @property
     def selected_message_id(self) -> int:
         return self.request_id
+
+
+class StateCited(ProofItem, frozen=True, tag="state_cited"):
+    """A fact in the proof of a state check's violation, which `node` reported at `at_us`."""
+
+    at_us: Micros
 
 
 class MessageCited(Claim, frozen=True):

@@ -9,7 +9,7 @@ A `Turn` is a step at which a node receives a message, sends messages or changes
 from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
-from itertools import takewhile
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -26,6 +26,7 @@ from cluster.causes.own.claims import (
     StderrWritten,
     UserMessageSummary,
 )
+from cluster.causes.own.elections import conclude_election, explain_election, is_election
 from cluster.causes.own.evidence import Evidence
 from cluster.causes.own.exchanges import build_stderr_claims, find_turn_stderr, is_truncated, record_of
 from cluster.causes.own.rendering import find_leadership_change
@@ -44,9 +45,17 @@ from cluster.causes.patterns import Pattern
 from cluster.causes.protocol_set import ProtocolSet
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
-from cluster.core.types import MS, Micros, NodeId
+from cluster.commands.state_conditions import UNKNOWN
+from cluster.core.types import NodeId
 from cluster.telemetry.input_kinds import START, TIMER
-from cluster.telemetry.observed import UNKNOWN, Emitted, ObservedMessage, RoleInferred, StateChanged, StateObserved
+from cluster.telemetry.observed import (
+    Emitted,
+    ObservedMessage,
+    RoleInferred,
+    StateChanged,
+    StateObserved,
+    list_field_names,
+)
 from cluster.telemetry.reported_state import ReportedState
 from cluster.telemetry.turns import LostMessage, SentMessage, TraceReport, Turn
 from cluster.text.plaintext import mask_controls
@@ -54,7 +63,6 @@ from cluster.text.plaintext import mask_controls
 SUMMARY_CHARS_MAX: Final = 120
 _STDERR_LINES_SHOWN: Final = 20
 _STDERR_LINES_PER_STEP: Final = 8
-_LEADER_BURST_US: Final[Micros] = 100 * MS  # the time allowed for a new leader to send a message to every peer
 # The values of `MessageRecord.cause_kind` for which the cause is a message that the sender received.
 # "request": the cause is the request being answered. "input": the cause is presumably the last message received.
 _CAUSED_BY_INPUT: Final = ("request", "input")
@@ -132,23 +140,12 @@ class ObservedExplainer(Explainer):
         )
 
     def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
-        """Return the causes of a turn.
+        if is_election(turn):
+            return Causes(explain_election(trace, turn, partial(_find_cause, trace)))
+        return Causes((), _find_cause(trace, turn)) if isinstance(turn.input, Emitted) else None
 
-        A send is explained by the message that caused it.
-
-        The router cannot see why a node became leader. This method therefore takes the node's first message as leader,
-        and returns what caused that message, such as a vote. If no cause is known, it returns the send itself.
-        """
-        if isinstance(turn.input, Emitted):
-            record = turn.input.message.record
-            if not record.cause:
-                return Causes(())
-            cause = trace.handling_turn if record.cause_kind in _CAUSED_BY_INPUT else trace.sending_turn
-            return Causes((), _cause_if_earlier(cause(record.cause), turn))
-        if isinstance(turn.input, RoleInferred) and turn.change("role") and _is_leader(trace, turn.node, turn.step):
-            output = _find_first_leader_output(trace, turn)
-            return Causes((), output and (self.find_deciding_turn(trace, output.sent[0], output) or output))
-        return None
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+        return conclude_election(trace, chain)
 
     def find_caused_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
         """Return the ids of the messages caused by the message that `turn` received."""
@@ -220,15 +217,13 @@ def _is_leader(trace: RunTrace, node: NodeId, step: int) -> bool:
     return trace.value(node, "role", step) == "leader"
 
 
-def _find_first_leader_output(trace: RunTrace, role_turn: Turn) -> Turn | None:
-    """Find the turn in which a node sent its first message as leader.
-
-    The router infers leadership from such messages, so it reports the new role slightly later, in `role_turn`.
-    """
-    recent = takewhile(lambda turn: role_turn.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(role_turn))
-    # The router inferred the role from the last type of message that the node sent. Find its earliest recent use.
-    outputs = [turn for turn in recent if turn.sent]
-    return next((turn for turn in reversed(outputs) if turn.sent[0].kind == outputs[0].sent[0].kind), None)
+def _find_cause(trace: RunTrace, turn: Turn) -> Turn | None:
+    """Return the turn that sent the message that `turn` receives, or that caused the message that it sends."""
+    if not isinstance(turn.input, Emitted):
+        return trace.cause_of(turn)
+    record = turn.input.message.record
+    cause = trace.handling_turn if record.cause_kind in _CAUSED_BY_INPUT else trace.sending_turn
+    return _cause_if_earlier(cause(record.cause), turn) if record.cause else None
 
 
 def _cause_if_earlier(cause: Turn | None, effect: Turn) -> Turn | None:
@@ -248,7 +243,7 @@ class ObservedProtocols(ProtocolSet):
 
     def add_reported_fields(self, state: ReportedState) -> None:
         """Make the fields of `state` known to `show` and to searches."""
-        names = {name.lower() for name in state.fields} | ({"last_index"} if state.log else set())
+        names = list_field_names(state)
         if not names <= self.reported_fields:
             self.reported_fields |= names
             self.state_fields |= dict.fromkeys(sorted(names - self.explainer_by_listing.keys()), UNKNOWN)

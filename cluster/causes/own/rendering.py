@@ -20,6 +20,7 @@ from cluster.causes.own.claims import (
     ExperimentsRun,
     FaultDropped,
     Leadership,
+    LeaderSilent,
     LogGap,
     MessageCited,
     MessageMissing,
@@ -47,9 +48,9 @@ from cluster.causes.rendering import (
     render,
 )
 from cluster.commands import display_command
-from cluster.core.types import NodeId
+from cluster.commands.state_conditions import UNKNOWN, FieldValue
+from cluster.core.types import MS, NodeId
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.observed import UNKNOWN, FieldValue
 from cluster.telemetry.traffic import Alteration
 from cluster.telemetry.turns import Turn
 from cluster.text.phrases import format_count, join_words
@@ -177,6 +178,11 @@ def _render_messages_altered(claim: MessagesAltered) -> str:
 def _render_node_observed(claim: NodeObserved) -> str:
     parts = (claim.process_state, describe_effect_list(claim.leadership), format_fields(claim.fields))
     return f"{claim.node}  {', '.join(filter(None, parts))}"
+
+
+@render.register
+def _render_leader_silent(claim: LeaderSilent) -> str:
+    return f"{claim.node} has received nothing from leader {claim.leader} for {claim.silent_us // MS:,} ms"
 
 
 # ---- violations ------------------------------------------------------------------------------------------------------

@@ -154,7 +154,10 @@ class ObservedRun(LoggedRun):
             if isinstance(entry, MessageRecord) and entry.state == traffic.MESSAGE_DELIVERED:
                 turn = (entry.dest, entry.changed_us)
                 last_inputs[turn] = max(entry.id, last_inputs.get(turn, 0))
-        self._queue += [((each.at_us, last_inputs.get((node, each.at_us), 0), 2), each) for node, each in self._reports]
+        # In real time, stderr is read separately, so a report only follows the messages up to its time.
+        default_id = 0 if self._evidence.is_simulated else _AFTER_ALL_MESSAGES - 1
+        for node, report in self._reports:
+            self._queue.append(((report.at_us, last_inputs.get((node, report.at_us), default_id), 2), report))
         self._reports = []
 
     def _queue_messages(self, records: tuple[MessageRecord, ...]) -> None:
@@ -178,7 +181,7 @@ class ObservedRun(LoggedRun):
         count = bisect_right(self._queue, until_us, key=lambda entry: entry[0][0])
         entries = self._queue[:count]
         # The first report that follows a delivery becomes a part of that turn.
-        states = {key[1]: each for key, each in reversed(entries) if key[1] and isinstance(each, StateReported)}
+        states = {key[1]: each for key, each in reversed(entries) if isinstance(each, StateReported)}
         merged = None
         for _, entry in entries:
             if isinstance(entry, MessageRecord):

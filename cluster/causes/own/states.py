@@ -11,8 +11,9 @@ from typing import Final
 
 from cluster.causes.own.claims import StateEffects
 from cluster.causes.trace import RunTrace
-from cluster.core.types import NodeId
-from cluster.telemetry.observed import FieldValue, StateChanged, read_field
+from cluster.commands.state_conditions import FieldValue
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.observed import StateChanged, read_field
 from cluster.telemetry.reported_state import ReportedState
 from cluster.telemetry.turns import Turn
 from cluster.text.plaintext import mask_controls
@@ -41,6 +42,13 @@ def state_at(trace: RunTrace, node: NodeId, step: int) -> ReportedState:
     position = bisect_right(turns, step, key=attrgetter("step"))
     change = find_state_change(turns[position - 1]) if position else None
     return ReportedState() if change is None else change.after
+
+
+def find_state_turn(trace: RunTrace, node: NodeId, at_us: Micros, until_step: int, delay_max_us: Micros) -> Turn | None:
+    """Return the turn that shows what a node reported at `at_us`. In real time, reports can be shown in batches."""
+    turns = trace.protocol_index(StateTurns).by_node.get(node, [])
+    nearby = (turn for turn in turns if turn.step <= until_step and 0 <= turn.at_us - at_us <= delay_max_us)
+    return min(nearby, key=lambda turn: (turn.at_us, -turn.step), default=None)
 
 
 def list_fields(state: ReportedState) -> tuple[tuple[str, FieldValue], ...]:

@@ -10,7 +10,12 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from cluster.causes.claim_builders import build_external_event_claim, build_turn_claim, group_losses
+from cluster.causes.claim_builders import (
+    build_external_event_claim,
+    build_turn_claim,
+    build_turn_or_gap_claim,
+    group_losses,
+)
 from cluster.causes.claims import Claim, Omitted, ProofItem, TrafficLost
 from cluster.causes.explainer import ViolationQuery
 from cluster.causes.own.claims import (
@@ -22,6 +27,7 @@ from cluster.causes.own.claims import (
     LogGap,
     MessageRole,
     MessagesAltered,
+    StateCited,
 )
 from cluster.causes.own.diagnosis import HANG, VACUOUS
 from cluster.causes.own.evidence import Evidence
@@ -37,17 +43,20 @@ from cluster.causes.own.exchanges import (
     record_of,
 )
 from cluster.causes.own.rendering import find_leadership_change
+from cluster.causes.own.states import find_state_turn
 from cluster.causes.own.witness import explain_witness
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import list_violations
-from cluster.core.types import NodeId
+from cluster.core.types import MS, NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
+from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.traffic import ALL_CLIENTS
 from cluster.telemetry.turns import LostMessage, Turn
 from cluster.text.plaintext import mask_controls
 
 _LIN_KV_CHECK: Final = "linearizable"  # the checks of all other workloads are named after their workload
 _ELECTION_SAFETY_CHECK: Final = "election safety"
+_REPORT_DELAY_MAX_US: Final = 200 * MS
 _CLAIMS_PER_LIST_MAX: Final = 6
 _CAUSE_STDERR_LINES_LISTED: Final = 2
 _LAST_TURNS_LISTED: Final = 6
@@ -62,7 +71,11 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
     node = violation.detail.nodes[0] if violation.detail.nodes else ""
     claims: list[Claim] = []
     period = Period(step, step)
-    if violation.invariant in (evidence.workload, _LIN_KV_CHECK):
+    facts: list[Claim] = []
+    if (proof := evidence.state_violations.get(violation.invariant)) is not None:
+        facts = _cite_states(trace, evidence, proof, step)
+        period = Period(min((claim.step for claim in facts), default=step), step)
+    elif violation.invariant in (evidence.workload, _LIN_KV_CHECK):
         if evidence.result is None:
             claims = [EvidenceMissing(step, LogGap.NOT_CHECKED, 0)]
         else:
@@ -73,11 +86,12 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         claims = _list_last_actions(trace, evidence, node, step)
     missing_lines = evidence.stderr.missing_count
     return [
+        *facts,
         *_list_causes(trace, evidence, violation.invariant, step),
         *(AlsoViolated(first_step, check) for check, first_step in first_steps.items()),
         *_list_missing_messages(trace, evidence, step),
         *claims,
-        *_shorten([claim for claim in _list_leader_changes(trace, period) if claim not in claims]),
+        *_shorten([claim for claim in _list_leader_changes(trace, period) if claim not in (*facts, *claims)]),
         *_shorten(_list_crashes(trace, period.last)),
         *_shorten(_list_pauses(trace, period.last)),
         *_shorten(_list_drops(trace, period)),
@@ -100,6 +114,20 @@ def explain_unknown_run(trace: RunTrace, evidence: Evidence, step: int) -> list[
     if diagnosis.code == VACUOUS:
         return [*claims, *_cite_last_error(trace, evidence, step)]
     return [*claims, *_list_causes(trace, evidence, diagnosis.check, step)]
+
+
+def _cite_states(trace: RunTrace, evidence: Evidence, proof: StateViolated, step: int) -> list[Claim]:
+    """Describe the turn that violated a state check, with its stderr, and then each fact at its own step."""
+    delay_max_us = 0 if evidence.is_simulated else _REPORT_DELAY_MAX_US
+    claims: list[Claim] = []
+    if (turn := find_state_turn(trace, proof.node, proof.at_us, step, delay_max_us)) is not None:
+        claims = [build_turn_or_gap_claim(trace, turn)]
+        claims += list_stderr(trace, evidence.stderr, proof.node, Period(turn.step, turn.step))
+    for fact in proof.facts:
+        reported = find_state_turn(trace, fact.node, fact.at_us, step, delay_max_us)
+        fact_step = find_step(trace, fact.at_us) if reported is None else reported.step
+        claims.append(StateCited(fact_step, mask_controls(fact.node), mask_controls(fact.text), fact.at_us))
+    return claims
 
 
 def _cite_last_error(trace: RunTrace, evidence: Evidence, step: int) -> list[Claim]:

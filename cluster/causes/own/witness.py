@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 
 from cluster.causes.claims import Claim, ProofItem
-from cluster.causes.own.carriers import find_carriers, list_writes
+from cluster.causes.own.carriers import find_carriers, list_writes, may_hide_value
 from cluster.causes.own.claims import (
     CarriersLost,
     LogGap,
@@ -205,8 +205,10 @@ def _follow_writes(
         for node, until_step in deadlines.items():
             arrival = next(_select_received(carriers, node, until_step), None)
             if arrival is None:
-                records = (record_of(message.sent) for message in _select_received(messages, node, until_step))
-                truncated_count = sum(map(is_truncated, records))
+                received = list(_select_received(messages, node, until_step))
+                if any(may_hide_value(message, is_sent_plainly=bool(carriers)) for message in received):
+                    continue
+                truncated_count = sum(is_truncated(record_of(message.sent)) for message in received)
                 doubtful_ids = tuple(each.sent.number for each in _select_received(doubtful, node, until_step))
                 yield ValueNotReceived(until_step, node, values, doubtful_ids, truncated_count)
             elif arrival.sent.number not in listed_ids:

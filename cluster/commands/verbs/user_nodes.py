@@ -7,6 +7,7 @@ A lab of built-in nodes never imports this module, so these commands are not par
 from __future__ import annotations
 
 import re
+from itertools import takewhile
 from typing import Self
 
 import msgspec
@@ -17,6 +18,7 @@ from cluster.commands.dialect import Dialect, LabKind
 from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
 from cluster.commands.quantities import format_exact_duration
 from cluster.commands.roster import Roster, resolve
+from cluster.commands.state_conditions import StateCondition, has_comparison, parse_state_condition
 from cluster.commands.targets import CLIENT_NAME_PATTERN, Targets, format_targets, is_client_name
 from cluster.commands.verb import (
     ANY_TARGET,
@@ -93,10 +95,18 @@ class Hold(MessageRule, frozen=True):
 
 
 class Break(MessageRule, frozen=True):
-    """Freezes the lab before a matching message is delivered."""
+    """Freezes the lab before a matching message is delivered, or after a node's reported state meets `condition`.
+
+    With a condition, `receivers` are the nodes to watch. A single word, such as `vote`, is parsed as a message type.
+    """
+
+    condition: StateCondition | None = None
 
     def canonical(self) -> str:
-        return f"break on {self.pattern_text}"
+        if self.condition is None:
+            return f"break on {self.pattern_text}"
+        nodes = f" of {format_targets(self.receivers)}" if self.receivers else ""
+        return f"break on {self.condition.text}{nodes}" + (f" times {self.times}" if self.times else "")
 
 
 class ClearRules(BaseCommand, frozen=True):
@@ -238,7 +248,23 @@ def _parse_count(word: Word) -> int:
 def _parse_break(line: Line) -> Hold | Break | ClearRules:
     if line.words and line.words[0].key == "on":
         line.words.pop(0)
-    return _parse_rule(line, Break())
+    words = list(takewhile(lambda word: word.key not in (*_RULE_KEYWORDS, "of"), line.words))
+    rest = line.words[len(words) :]
+    text = line.text[words[0].column - 1 : rest[0].column - 1 if rest else None].strip() if words else ""
+    is_condition = len(words) > 1 or has_comparison(text) or (words and rest and rest[0].key == "of")
+    if not is_condition or words[0].key in ("off", ANY_TYPE) or any(word.key in ("from", "to") for word in rest):
+        return _parse_rule(line, Break())
+    rule = Break(condition=parse_state_condition(Word(text, words[0].column)))
+    line.words = rest
+    while line.words:
+        word = line.words.pop(0)
+        if word.key == "of":
+            rule = replace(rule, receivers=parse_target_list(line, line.take(line.dialect.target_noun)))
+        elif word.key == "times":
+            rule = replace(rule, times=_parse_count(line.take("a number of matches")))
+        else:
+            raise invalid_word(word, "'of' or 'times'", ("of", "times"))
+    return rule
 
 
 def _parse_deliver(line: Line) -> Deliver:
@@ -299,11 +325,11 @@ USER_NODE_VERBS = (
     ),
     _declare_verb(
         "break",
-        "break on TYPE|* [from T] [to T] [times N] · break off",
-        "Freeze the lab before a matching message is delivered.",
+        "break on TYPE|* [from T] [to T] [times N] · break on FIELD VALUE [of T] · break off",
+        "Freeze the lab before a matching message is delivered, or when a node reports a matching state.",
         "break on append_entries to n2",
         read=_parse_break,
-        words=("on", "from", "to", "times", "off", ANY_TARGET),
+        words=("on", "from", "to", "of", "times", "off", ANY_TARGET),
     ),
     _declare_verb(
         "deliver",

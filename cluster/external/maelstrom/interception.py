@@ -1,26 +1,35 @@
 """Executes the commands that act on single messages: hold, deliver, drop, delay, duplicate, edit and break.
 
 A *rule* is a `hold` or `break` command that stays in force. A `hold` rule keeps matching messages from being delivered,
-and a `break` rule (a *breakpoint*) freezes the lab just before a matching message is delivered.
+and a `break` rule (a *breakpoint*) freezes the lab just before a matching message is delivered, or just
+after a node reports a matching change of its state.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
+from cluster.commands.state_conditions import StateCondition, includes_field, parse_state_condition
 from cluster.commands.targets import Targets, is_client_name
 from cluster.commands.verbs import user_nodes
+from cluster.commands.words import Word
 from cluster.core.errors import UNDECODABLE, UsageError
+from cluster.core.types import NodeId
 from cluster.external.maelstrom.control import BreakpointHit, ProblemKind
 from cluster.external.maelstrom.message import Message, build_alteration, parse_line
 from cluster.external.maelstrom.network import Network
 from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.telemetry.observed import StateChanged, list_field_names
+from cluster.telemetry.reported_state import ReportedState, StateReported
 from cluster.telemetry.traffic import InterceptionChanged
 
 RULES_MAX = 32
+# A breakpoint on one of these can be set before a node reports it.
+_DOCUMENTED_FIELDS: Final = ("role", "term", "voted_for", "commit", "last_index", "voters", "suspects")
 
 
 @dataclass(slots=True)
@@ -30,10 +39,15 @@ class _ActiveRule:
     rule: user_nodes.Hold | user_nodes.Break
     match_count: int = 0
 
+    @property
+    def condition(self) -> StateCondition | None:
+        return self.rule.condition if isinstance(self.rule, user_nodes.Break) else None
+
     def matches(self, message: Message) -> bool:
         rule = self.rule
         return (
-            rule.type in (user_nodes.ANY_TYPE, message.type)
+            self.condition is None
+            and rule.type in (user_nodes.ANY_TYPE, message.type)
             and _is_selected(message.sender, rule.senders)
             and _is_selected(message.dest, rule.receivers)
         )
@@ -61,6 +75,8 @@ class Interceptor:
         self._outbox = outbox
         self._rules: list[_ActiveRule] = []
         self._stopped_at: Message | None = None
+        self._stopped_by = ""
+        self._states: dict[NodeId, ReportedState] = {}
         self._exempt: set[int] = set()  # delayed by an operator, and so not intercepted again
 
     def execute(self, command: user_nodes.Interception) -> str:
@@ -104,6 +120,9 @@ class Interceptor:
 
     def resume(self) -> None:
         """Deliver the message that triggered a breakpoint, unless a command has already delivered or removed it."""
+        if self._stopped_by:
+            self._stopped_by = ""
+            self._publish_state()
         if (message := self._stopped_at) is not None:
             self._withdraw(message)
             self._network.deliver_now(message)
@@ -114,12 +133,43 @@ class Interceptor:
             self._remove_rules(self._rules)
             self._deliver_held()
 
+    def observe_state(self, event: StateReported) -> None:
+        """Freeze the lab if a node's change of state meets the condition of a breakpoint."""
+        earlier = self._states.get(event.node)
+        before = earlier if earlier is not None and earlier.epoch == event.epoch else ReportedState()
+        after = self._states[event.node] = before.updated(event)
+        for active in self._rules:
+            condition = self._find_condition(active, after)
+            if condition is None or not _is_selected(event.node, active.rule.receivers):
+                continue
+            change = StateChanged(before, after)
+            if condition.matches({**change.changes, **change.actions}):
+                self._stopped_by = f"{event.node} reported {condition.text}"
+                self._count_match(active)
+                self._publish_state()
+                return
+
+    def _find_condition(self, active: _ActiveRule, state: ReportedState) -> StateCondition | None:
+        """Return a breakpoint's condition. A word such as `vote` is one unless the nodes send messages of that type."""
+        rule = active.rule
+        if not isinstance(rule, user_nodes.Break) or rule.condition or rule.senders or rule.receivers:
+            return active.condition
+        is_field = rule.type not in self._network.types and includes_field(list_field_names(state), rule.type.lower())
+        return parse_state_condition(Word(rule.type, 1)) if is_field and rule.type.isidentifier() else None
+
     def _add_rule(self, rule: user_nodes.Hold | user_nodes.Break) -> str:
         if len(self._rules) >= RULES_MAX:
             raise UsageError(f"too many rules (maximum {RULES_MAX}): remove them with 'hold off' or 'break off'")
-        self._rules.append(_ActiveRule(rule))
+        active = _ActiveRule(rule)
+        note = ""
+        if active.condition is not None:
+            reported = {name for state in self._states.values() for name in list_field_names(state)}
+            if not includes_field(reported, active.condition.field):
+                note = " (no node has reported this field yet)"
+            active.condition.check_field({*reported, *_DOCUMENTED_FIELDS})
+        self._rules.append(active)
         self._publish_state()
-        return rule.canonical()
+        return rule.canonical() + note
 
     def _clear_rules(self, kind: str) -> str:
         self._remove_rules([active for active in self._rules if active.rule.verb == kind])
@@ -133,16 +183,15 @@ class Interceptor:
     def _remove_rules(self, removed: list[_ActiveRule]) -> None:
         for active in removed:
             if not active.match_count:
-                text = f"'{active.rule.canonical()}' matched no message"
+                text = f"'{active.rule.canonical()}' matched no {'change of state' if active.condition else 'message'}"
                 self._outbox.report_problem("", text, text, ProblemKind.WARNING)
         self._rules = [active for active in self._rules if active not in removed]
 
     def _publish_state(self) -> None:
         self._network.should_hold = self._should_hold if self._rules else None
         rules = tuple(active.remaining_command for active in self._rules)
-        self._outbox.emit(
-            InterceptionChanged(self._clock.machine_us, rules, self._stopped_at.id if self._stopped_at else 0)
-        )
+        stopped_at = self._stopped_at.id if self._stopped_at else 0
+        self._outbox.emit(InterceptionChanged(self._clock.machine_us, rules, stopped_at, self._stopped_by))
 
     def _matches_hold_rule(self, message: Message) -> bool:
         return any(isinstance(active.rule, user_nodes.Hold) and active.matches(message) for active in self._rules)
@@ -154,18 +203,23 @@ class Interceptor:
         active = next((active for active in self._rules if active.matches(message)), None)
         if active is None:
             return False
-        active.match_count += 1
-        if active.match_count == active.rule.times:
-            self._rules.remove(active)
+        self._count_match(active)
         if isinstance(active.rule, user_nodes.Break):
             self._stopped_at = message
-            self._network.is_frozen = True
-            self._outbox.send(BreakpointHit())
         else:
             message.is_manual = True
         if active.rule.times or self._stopped_at is message:
             self._publish_state()
         return True
+
+    def _count_match(self, active: _ActiveRule) -> None:
+        """Count a match, and freeze the lab if the rule is a breakpoint."""
+        active.match_count += 1
+        if active.match_count == active.rule.times:
+            self._rules.remove(active)
+        if isinstance(active.rule, user_nodes.Break):
+            self._network.is_frozen = True
+            self._outbox.send(BreakpointHit())
 
     def _select_message(self, message_id: int) -> Message:
         """Return the held or in-flight message with this ID.

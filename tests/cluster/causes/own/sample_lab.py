@@ -12,6 +12,7 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED, CitedOperation, MessageRecord
 from cluster.telemetry.view import EMPTY
 
@@ -78,6 +79,11 @@ class SampleLab:
         pairs = [pair for peer in NODES[1:] for pair in (("n0", peer), (peer, "n0"))]
         links = tuple(LinkFault(source=source, target=target, cut=True) for source, target in pairs)
         self.add(e.FaultPlanChanged(self.now_us, FaultPlan(links=links), (("n1", "n2"), ("n0",))))
+
+    def report(self, node, log=None, epoch=1, **fields):
+        """Report a change of state at the time of the last event."""
+        texts = {name: json.dumps(value) for name, value in fields.items()}
+        return self.add(StateReported(self.now_us, node, epoch, texts, log))
 
     def elect(self, node, term):
         self.add(e.RoleReported(node, self.now_us, "leader", term, node, "sent append_entries to 2 nodes"))

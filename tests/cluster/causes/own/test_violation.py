@@ -17,7 +17,7 @@ from cluster.external.lab.history_checks import create_history_check
 from cluster.external.maelstrom import message_log
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.telemetry import events as e
-from cluster.telemetry.traffic import MessagesLogged, RunChecked, StderrLogged
+from cluster.telemetry.traffic import CitedOperation, MessagesLogged, RunChecked, StderrLogged
 from cluster.telemetry.violations import ViolationDetail
 from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast, minority_write
 from tests.cluster.causes.own.verifier import RawRun
@@ -40,9 +40,9 @@ def cited(claims):
     return [(claim["role"], claim["message"]["id"]) for claim in of_type(claims, "message_cited")]
 
 
-def verify(lab):
+def verify(lab, line="why violation"):
     run = lab.run()
-    claims = explain(run)
+    claims = explain(run, line)
     events = json.loads(msgspec.json.encode([_event_to_dict(event) for event in lab.events]))
     return claims, RawRun(events, run.at_us).verify(claims)
 
@@ -237,3 +237,29 @@ def test_two_leaders_are_listed_with_the_last_message_from_each_peer():
 def test_pattern_names_a_client(pattern, messages):
     matches = ReadOnlyDebugger(minority_write().run(), lambda name, data: None).execute(f"find {pattern}").matches
     assert [match.message_id for match in matches] == messages
+
+
+@pytest.mark.parametrize(
+    ("payload", "is_also_sent_plainly", "is_reported_missing"),
+    [
+        ({"term": 3, "leader": "n0", "entries": []}, False, True),
+        ({"data": "WzcsIDQ1XQ"}, False, False),
+        ({"data": [91, 55, 44]}, False, False),
+        ({"entries": [[8, 3]], "op": "write"}, True, True),
+        ({"snapshot": "eJyLNtdRMDGNBQAHkAGl"}, True, False),
+    ],
+)
+def test_value_is_not_reported_missing_if_a_body_may_encode_it(payload, is_also_sent_plainly, is_reported_missing):
+    lab = SampleLab()
+    lab.events[0] = replace(lab.events[0], workload="lin-kv")
+    write = lab.send("c1", "n0", {"type": "write", "key": 7, "value": 45, "msg_id": 1})
+    if is_also_sent_plainly:
+        lab.send("n0", "n1", {"type": "append", "entries": [[7, 45]]})
+    lab.send("n0", "n2", {"type": "append_entries_request", **payload})
+    acknowledged = lab.send("n0", "c1", {"type": "write_ok", "in_reply_to": 1})
+    read = lab.send("c2", "n2", {"type": "read", "key": 7, "msg_id": 1})
+    stale = lab.send("n2", "c2", {"type": "read_ok", "value": 3, "in_reply_to": 1})
+    lab.add(e.CheckStatusChanged(lab.tick(), "linearizable", "violated", "stale read", 2))
+    operations = (CitedOperation(0, "c1", "n0", write, acknowledged), CitedOperation(1, "c2", "n2", read, stale))
+    lab.add(RunChecked(lab.tick(), witness=("write", "read"), cited=operations))
+    assert bool(of_type(explain(lab.run()), "value_not_received")) is is_reported_missing

@@ -17,6 +17,8 @@ class RawRun:
         self.opened_us = events[0]["at_us"]
         self.records = {record["id"]: record for event in events for record in event.get("records", ())}
         self.stderr = [line for event in events if event["event"] == "StderrLogged" for line in event["lines"]]
+        self.reports = [event for event in events if event["event"] == "StateReported"]
+        self.violations = [event for event in events if event["event"] == "StateViolated"]
 
     def verify(self, claims):
         """Assert that each claim is true, and return how many of each type were checked."""
@@ -96,6 +98,46 @@ class RawRun:
             and contains(each, claim["values"])
         ]
 
+    def check_input_handled(self, claim):
+        """A change of state matches the node's reports, and its input is a message that arrived at that time."""
+        effects = claim["effects"] or {}
+        if not effects.keys() & {"fields", "appended", "deleted"}:
+            return
+        at_us = self.opened_us + self.time_of_step(claim["step"])
+        reports = [each for each in self.reports if each["node"] == claim["node"] and each["at_us"] <= at_us]
+        *earlier, report = [each for each in reports if each["epoch"] == reports[-1]["epoch"]]
+        assert report["at_us"] == at_us
+        known = {name: text for each in earlier for name, text in each["fields"].items()}
+        assert effects.get("fields", []) == [
+            [name, decode(known.get(name)), decode(report["fields"][name])]
+            for name in known | report["fields"]
+            if name in report["fields"]
+        ]
+        if "appended" in effects:
+            assert effects["appended"] == [report["log"]["changed_index"], report["log"]["last_index"]]
+        if "deleted" in effects:
+            first, last = effects["deleted"]
+            assert (first, last - first + 1) == (report["log"]["changed_index"], report["log"]["deleted_count"])
+        delivered = (each for each in self.records.values() if each["state"] == "delivered")
+        inputs = [each["id"] for each in delivered if (each["dest"], each["changed_us"]) == (claim["node"], at_us)]
+        if claim["input"]["type"] != "state_input":
+            assert claim["input"].get("message", {}).get("id") == max(inputs, default=None)
+
+    def check_state_cited(self, claim):
+        at_us = self.opened_us + self.time_of_step(claim["step"])
+        fact = {"at_us": at_us, "node": claim["node"], "text": claim["observation"]}
+        assert any(fact in violation["facts"] for violation in self.violations)
+
+    def check_leader_silent(self, claim):
+        until_us = self.opened_us + self.time_of_step(claim["step"])
+        link = [each for each in self.internal() if (each["sender"], each["dest"]) == (claim["leader"], claim["node"])]
+        arrivals = [each["changed_us"] for each in link if each["state"] == "delivered"]
+        since_us = max(at_us for at_us in arrivals if at_us <= until_us)
+        assert claim["silent_us"] == until_us - since_us
+        if claim["cause"] == "cut":
+            lost = [each for each in link if since_us <= each["changed_us"] <= until_us and each["state"] == "dropped"]
+            assert ("partition", claim["fault"]) in [(each["reason"], each["fault"]) for each in lost]
+
     def check_stderr_written(self, claim):
         assert {"at_us": self.opened_us + claim["at_us"], "node": claim["node"], "text": claim["text"]} in self.stderr
 
@@ -105,6 +147,11 @@ class RawRun:
         ]
         assert claim["message"] == min(dropped, key=lambda each: (each["changed_us"], each["id"]))["id"]
         assert 0 < claim["count"] <= len(dropped)
+
+
+def decode(text):
+    value = json.loads(text) if text else "unknown"
+    return text if isinstance(value, list | dict | bool | float) else value
 
 
 def without_id(record):

@@ -11,6 +11,7 @@ from functools import lru_cache
 from itertools import islice
 
 from cluster.causes.conclusions import conclude
+from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
 from cluster.causes.reasons import Reason, in_time_order, render_reasons
 from cluster.causes.trace import RunTrace
@@ -41,10 +42,10 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 def why_conclusion(view: DebugView, ui: UiState) -> str:
     """Return the sentence that the WHY pane shows above its entries, or ""."""
-    if view.branch.trace.protocols.has_user_nodes:
-        return ""
     if not view.command:
         return _conclude_chain(view.branch.trace, causal_chain(view, ui))
+    if view.branch.trace.protocols.has_user_nodes:  # only some answers have a conclusion
+        return _conclude_chain(view.branch.trace, view.reasons) if command_name(view.command) == "why" else ""
     is_answer = view.reasons and view.reasons[0].claim is not None  # search results have no claims
     return view.output_lines[0] if is_answer else ""
 

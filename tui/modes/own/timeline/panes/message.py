@@ -1,18 +1,26 @@
 """The MESSAGE pane: the details of the selected message, in a run of the user's own node programs.
 
 It shows the raw message, its delivery or loss, and what the sender and receiver wrote to stderr at about that time. It
-also shows the *cause*: what made the sender send the message, such as a request or a timer.
+also shows the *cause*: what made the sender send the message, such as a request or a timer. If the node reports its
+state, the pane shows what the step changed, and the state after it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
+from cluster.causes.descriptions import (
+    describe_effects,
+    describe_external_event,
+    describe_loss,
+    describe_turn,
+    format_seconds,
+)
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD
 from cluster.causes.own.exchanges import find_turn_stderr, is_truncated
 from cluster.causes.own.explainer import ObservedProtocols
-from cluster.causes.own.rendering import format_alteration
+from cluster.causes.own.rendering import format_alteration, format_fields
+from cluster.causes.own.states import find_state_change, list_fields, state_at
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.commands import display_command
 from cluster.core.types import MS, Micros
@@ -56,15 +64,18 @@ def latest_form(traced: TracedMessage) -> ObservedMessage:
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     row = selection.selected_row(view, ui)
-    if row is None or row.kind in (EXTERNAL_EVENT, FOLD):
-        return debugger_message.rows(view, ui, width, height)
     trace = view.branch.trace
+    # Of the external events, only the violation of a state check shares its step with a turn.
+    if row is None or row.kind == FOLD or (row.kind == EXTERNAL_EVENT and not trace.turns_at(row.step)):
+        return debugger_message.rows(view, ui, width, height)
     traced = trace.find_message(selection.selected_message(view, ui))
     if traced is not None:
         lines = [*_message_rows(trace, traced, width, height)]
     else:
-        turn = row.turns[0]
+        turn = (row.turns or trace.turns_at(row.step))[0]
         lines = wrap_to_rows(describe_turn(trace, turn), width, "title")
+        lines += _state_rows(trace, turn, width)
+        lines += [line for each in row.events for line in wrap_to_rows(describe_external_event(each), width, "bad")]
         lines += _stderr_rows(trace, [turn], width)
     return fit(lines, width, height, ascii=ui.ascii)
 
@@ -81,9 +92,15 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
     )
     if record.alteration is not None:
         yield from _labelled_rows("altered", format_alteration(record.alteration), width, "bad")
-    yield from _body_rows(record, width, max(2, height - _LINES_RESERVED_FROM_BODY))
-    yield from _labelled_rows("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
+    state_rows = []
     if (received := traced.received) is not None:
+        if find_state_change(received) is not None:
+            state_rows = _labelled_rows("effect", describe_effects(trace.protocols, received), width, "accent", 3)
+        state_rows += _state_rows(trace, received, width)
+    yield from _body_rows(record, width, max(2, height - _LINES_RESERVED_FROM_BODY - len(state_rows)))
+    yield from state_rows
+    yield from _labelled_rows("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
+    if received is not None:
         latency_ms = (received.at_us - sent.at_us) / MS
         yield from _labelled_rows("delivered", f"{format_seconds(received.at_us)}  {latency_ms:.2f} ms later", width)
     elif traced.lost is not None:
@@ -112,8 +129,13 @@ def describe_loss_in_full(trace: RunTrace, lost: LostMessage) -> str:
     return f"{describe_loss(lost)}: {command}" if command else describe_loss(lost)
 
 
-def _labelled_rows(label: str, text: str, width: int, style: str = "text") -> list[Row]:
-    return wrap_to_rows(text, width, style, label.ljust(_LABEL_WIDTH), lines_max=2)
+def _labelled_rows(label: str, text: str, width: int, style: str = "text", lines_max: int = 2) -> list[Row]:
+    return wrap_to_rows(text, width, style, label.ljust(_LABEL_WIDTH), lines_max=lines_max)
+
+
+def _state_rows(trace: RunTrace, turn: Turn, width: int) -> list[Row]:
+    fields = format_fields(list_fields(state_at(trace, turn.node, turn.step)))
+    return _labelled_rows(f"{turn.node} state", fields, width, lines_max=4) if fields else []
 
 
 def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:

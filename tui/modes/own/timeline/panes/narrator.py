@@ -5,7 +5,7 @@ For a lost message, for example, the text says how it was lost and which key lis
 
 from __future__ import annotations
 
-from cluster.causes.descriptions import describe_turn
+from cluster.causes.descriptions import describe_effects, describe_turn
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
@@ -48,7 +48,7 @@ def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str
         summary = labels.fold_labels(row, has_user_nodes=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
     if row.kind == LOCAL_EVENT:
-        return f"{describe_turn(trace, row.turns[0])}.", "Press c to go to the message that caused this event."
+        return f"{describe_turn(trace, row.turns[0])}.", "Press c to go to the cause, or w to list the causes."
     traced = trace.find_message(message_id)
     assert traced is not None, "a row lists only traced messages"
     record = latest_form(traced).record
@@ -58,4 +58,6 @@ def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str
         return f"{route} is waiting.{queue}", "Press r to deliver it, d to drop it, E to edit it or l to delay it."
     if traced.lost is not None:
         return f"{route} is lost: {describe_loss_in_full(trace, traced.lost)}.", "Press w to list the causes."
-    return f"{route} is delivered.", "Press c for its cause, e for its effect, or w for the causal chain."
+    effects = "" if traced.received is None else describe_effects(trace.protocols, traced.received)
+    outcome = f"is delivered. {record.dest} {effects}" if effects else "is delivered"
+    return f"{route} {outcome}.", "Press c for its cause, e for its effect, or w for the causal chain."
