@@ -41,6 +41,7 @@ class Node:
         self._callbacks: dict[int, Callable[[Body], None]] = {}
         self._timers: list[Timer] = []
         self._last_msg_id = 0
+        self._after_event: Callable[[], None] = lambda: None
 
     def on(self, message_type: str, handler: Callable[[Message], None]) -> None:
         """Call `handler` with each request of this type."""
@@ -53,6 +54,14 @@ class Node:
     def log(self, text: str) -> None:
         """Write a line to stderr. Stdout is reserved for messages."""
         sys.stderr.write(text + "\n")
+
+    def report(self, **fields: Any) -> None:
+        """Report fields of the node's state, which faultline shows and checks."""
+        self.log(f"faultline-state {json.dumps(fields)}")
+
+    def after_each_event(self, action: Callable[[], None]) -> None:
+        """Call `action` whenever a message or a timer has been handled."""
+        self._after_event = action
 
     def send(self, dest: str, body: Body, src: str = "") -> None:
         """Send a message. To forward a client's request, pass the client as `src`."""
@@ -82,6 +91,7 @@ class Node:
                 *lines, unfinished = (unfinished + data).split(b"\n")
                 for line in lines:
                     self._dispatch(json.loads(line))
+                    self._after_event()
             self._run_timers()
 
     def _time_to_next_timer(self) -> float | None:
@@ -95,6 +105,7 @@ class Node:
             if self.id and timer.due <= now:
                 timer.due = now + timer.interval_s
                 timer.action()
+                self._after_event()
 
     def _dispatch(self, message: Message) -> None:
         body = message["body"]

@@ -3,6 +3,7 @@
 
 Section numbers refer to the Raft paper (Ongaro and Ousterhout, 2014). Reads go through the log, like writes.
 With --ack-bug, the leader credits each acknowledgement to the last peer that it contacted.
+The node reports its state, so faultline shows it and checks Raft's invariants.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ class Storage:
         self.term = 0
         self.voted_for: str | None = None
         self.log: list[Entry] = [{"term": 0, "request": None}]  # real entries start at index 1
+        self.unreported_index: int | None = 1  # the first entry that has changed since the last report
         self._file = open(Path(directory, "raft.jsonl") if directory else os.devnull, "a+b")
         self._file.seek(0)
         *records, torn = self._file.read().split(b"\n")
@@ -67,6 +69,7 @@ class Storage:
     def _apply(self, record: dict[str, Any]) -> None:
         if "entry" in record:
             self.log[record["index"] :] = [record["entry"]]
+            self.unreported_index = min(self.unreported_index or record["index"], record["index"])
         else:
             self.term = record["term"]
             self.voted_for = record["voted_for"]
@@ -122,6 +125,7 @@ class Raft:
         self.match_index: dict[str, int] = {}
         self.heartbeat_due: dict[str, float] = {}
         self.last_append = Append("", 0, 0)
+        self.reported: Body = {}
         self.reset_election_timer()
 
     @property
@@ -146,6 +150,17 @@ class Raft:
             self.storage.save_vote(term, None)
             self.role = "follower"
             self.leader = None
+
+    def report_state(self) -> None:
+        """Report the state if it has changed. The log is long, so report only its changed entries."""
+        storage = self.storage
+        state = {"role": self.role, "term": storage.term, "voted_for": storage.voted_for, "commit": self.commit_index}
+        if index := storage.unreported_index:
+            self.node.report(**state, log={"from": index, "entries": storage.log[index:]})
+        elif state != self.reported:
+            self.node.report(**state)
+        self.reported = state
+        storage.unreported_index = None
 
     # Leader election (§5.2)
 
@@ -291,9 +306,12 @@ class Raft:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--ack-bug", action="store_true", help="credit each ack to the last peer contacted")
-    has_ack_bug = parser.parse_args().ack_bug
+    parser.add_argument("--no-state", action="store_true", help="do not report the node's state")
+    arguments = parser.parse_args()
     node = Node()
-    raft = Raft(node, Storage(os.environ.get("FAULTLINE_DATA")), has_ack_bug)
+    raft = Raft(node, Storage(os.environ.get("FAULTLINE_DATA")), arguments.ack_bug)
+    if not arguments.no_state:
+        node.after_each_event(raft.report_state)
     for operation in ("read", "write", "cas"):
         node.on(operation, raft.on_client_request)
     node.on("request_vote", raft.on_request_vote)

@@ -34,7 +34,8 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 6: `Setup.keep_going`. A run without it is still saved as version 5, which earlier releases can replay.
 # 7: a run of a user's program (see `cluster.external.sim.repro`). The built-in cluster never uses this version.
 # 8: more kinds of input in a program's setup, runs with an unknown verdict, and the causes of a failure.
-# 9: `ProgramSetup.simulates_directories`, and the hashes of a program's arguments and imported files.
+# 9: `ProgramSetup.simulates_directories`, the hashes of a program's arguments and imported files, ordered links, and
+#    the state that nodes report.
 VERSION: Final = 9
 PROGRAM_VERSIONS: Final = (7, 8, 9)
 _VERSION_WITH_KEEP_GOING: Final = 6

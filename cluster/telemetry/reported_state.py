@@ -14,12 +14,13 @@ Text from a node is untrusted, and must be escaped for display.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, Final
 
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.core.types import Micros, NodeId, Role
+from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.node_events import NodeState, TermRun
 
 FIELDS_MAX: Final = 32  # per node
@@ -74,6 +75,11 @@ class StateFact(msgspec.Struct, frozen=True, array_like=True, gc=False):
     text: str
 
 
+def format_facts(facts: Iterable[StateFact], opened_us: Micros = 0) -> tuple[str, ...]:
+    """Return the rows of a report's witness, with times that count from `opened_us`."""
+    return tuple(f"{(fact.at_us - opened_us) / SECOND:8.4f} s, {fact.node}: {fact.text}" for fact in facts)
+
+
 class StateViolated(msgspec.Struct, frozen=True, array_like=True, tag="own-violation"):
     """The state that `node` reported at `at_us` violates a check. A `CheckStatusChanged` with that time follows."""
 
@@ -81,6 +87,7 @@ class StateViolated(msgspec.Struct, frozen=True, array_like=True, tag="own-viola
     node: NodeId
     check_name: str
     facts: tuple[StateFact, ...]
+    evidence: str = ""
 
 
 class ReportedState(msgspec.Struct, frozen=True):

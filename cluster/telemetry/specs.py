@@ -90,6 +90,7 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     is_strict: bool = False  # a warning fails the run
     first_fault_max_us: Micros = 0  # the longest wait for the nemesis's first fault; 0: no limit
     is_ordered: bool = False  # each link between nodes delivers its messages in order, and at most once
+    invariant_files: tuple[str, ...] = ()  # of `own --invariant`; a simulation ignores those of a stored setup
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -187,6 +187,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         drops_by_fault: The number of messages that each fault has dropped, by fault ID.
         cpu_us: The router's own CPU time.
         effective_faults: For servers, the faults other than partitions that affected data since the previous event.
+        state_checks: How many cases each check of the nodes' reported state has examined.
     """
 
     at_us: Micros
@@ -204,6 +205,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     cpu_us: Micros = 0
     memory_bytes: int = 0
     effective_faults: tuple[int, ...] = ()
+    state_checks: dict[str, int] = {}
 
     def count_effects(self, verb: str) -> int:
         """Return the number of messages that faults with this verb have affected (see `LinkTraffic.effects`)."""

@@ -16,6 +16,7 @@ import msgspec
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.report import Reporter
+from cluster.telemetry.reported_state import format_facts
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.server_names import name_servers
@@ -125,6 +126,7 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
             for name, check in view.checks.items()
         },
         "witness": list(result.witness) if result else [],
+        "state_witness": [row for each in traffic.state_violations for row in format_facts(each.facts, lab.at_us)],
         "warnings": warnings,
         "interventions": [
             {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions

@@ -38,6 +38,11 @@ PURE = (
 # The simulator must also be deterministic for a given seed, but it may read and write files.
 DETERMINISTIC = (*PURE, "cluster/sim/")
 
+# Files whose job is to run code that the user names on the command line.
+RUNS_USER_CODE = (
+    "cluster/external/maelstrom/invariant_files.py",
+    "cluster/external/sim/shims/faultline_shim/watches.py",
+)
 # Files that may create a task outside a TaskGroup, with the reason.
 LOOSE_TASKS: dict[str, str] = {
     "cluster/session/commander.py": "the last events arrive after the tasks of all requests have been cancelled",
@@ -267,6 +272,7 @@ def unsafe_execution(source: Source) -> list[Finding]:
         Finding(source.path, node.lineno, f"{ast.unparse(node.func)} executes its input: write a parser")
         for node in source.nodes
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in {"eval", "exec"}
+        if source.path not in RUNS_USER_CODE
     ]
 
 

@@ -6,7 +6,8 @@ A node overwrites entries when it truncates its log (`LogTruncated`). That is a 
 - Another node has applied the entry, as reported by a `DigestReported` event.
 
 The last two cases compare the entry's term as well as its index. A node may hold a deposed leader's entry at an index
-where the cluster committed a different one, and overwriting that entry is correct.
+where the cluster committed a different one, and overwriting that entry is correct. They also compare the nodes' terms.
+A node that has not yet seen the term of the commit may follow a deposed leader, and lose a copy that no quorum counted.
 
 When a cluster starts from existing data, this monitor also checks that the logs on disk still contain every committed
 entry (`CommittedAtStart`).
@@ -16,6 +17,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from collections.abc import Mapping
+from typing import ClassVar
 
 from cluster.check.invariants.committed_at_start import CommittedAtStart, MissingEntries
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest, term_at
@@ -38,13 +40,14 @@ class CommitDurability(Monitor):
     """Checks each log truncation against the entries that are known to be applied or committed."""
 
     name = "committed entries stay"
+    applied_words: ClassVar[tuple[str, str]] = ("applied", "applying")  # what a `DigestReported` event stands for
 
     def __init__(self) -> None:
         super().__init__()
         self._states: dict[NodeId, NodeState] = {}
         self._states_before_restart: dict[NodeId, NodeState] = {}  # the last state of the previous process
         self._applied: dict[NodeId, DigestReported] = {}
-        self._applied_terms: dict[int, int] = {}  # applied index -> its term
+        self._applied_terms: dict[int, tuple[int, int]] = {}  # applied index -> its term, and that of the node
         self._applied_indexes: list[int] = []  # the keys of `_applied_terms`, sorted
         self._startup_check = CommittedAtStart()
 
@@ -70,7 +73,8 @@ class CommitDurability(Monitor):
             forget_oldest(self._applied, NODES_KEPT_MAX)
         if event.index not in self._applied_terms:
             insort(self._applied_indexes, event.index)
-            self._applied_terms[event.index] = event.term
+            state = self._states.get(event.node)
+            self._applied_terms[event.index] = (event.term, state.term if state else 0)
             if len(self._applied_indexes) > APPLIED_ENTRIES_MAX:
                 del self._applied_terms[self._applied_indexes.pop(0)]
 
@@ -82,9 +86,10 @@ class CommitDurability(Monitor):
         applied = self._applied.get(event.node)
         state = self._states.get(event.node)
         if applied is not None and applied.index >= event.from_index and applied.at_us <= event.at_us:
-            evidence = f"{event.node} overwrites entry {event.from_index} after applying up to {applied.index}"
+            done, doing = self.applied_words
+            evidence = f"{event.node} overwrites entry {event.from_index} after {doing} up to {applied.index}"
             return self._violated(
-                event.at_us, evidence, Observation(applied.node, applied.at_us, f"applied {applied.index}"), truncation
+                event.at_us, evidence, Observation(applied.node, applied.at_us, f"{done} {applied.index}"), truncation
             )
         if state is None or state.at_us > event.at_us:
             return None
@@ -102,7 +107,7 @@ class CommitDurability(Monitor):
     ) -> Violation | None:
         """Detect an overwritten entry that the node had reported as committed before its restart."""
         former = self._states_before_restart.get(event.node)
-        if former is None:
+        if former is None or event.term < former.term:
             return None
         for index in range(event.from_index, min(event.to_index, former.commit, state.last_index) + 1):
             term = term_at(state.log, index)
@@ -123,11 +128,10 @@ class CommitDurability(Monitor):
         for index in self._applied_indexes[bisect_left(self._applied_indexes, event.from_index) :]:
             if index > min(event.to_index, state.last_index):
                 return None
-            if term_at(state.log, index) == self._applied_terms[index]:
-                evidence = (
-                    f"{event.node} overwrites entry {index} of term {self._applied_terms[index]}, "
-                    "which other nodes have applied"
-                )
+            term, commit_term = self._applied_terms[index]
+            if term_at(state.log, index) == term and event.term >= commit_term:
+                done, _ = self.applied_words
+                evidence = f"{event.node} overwrites entry {index} of term {term}, which other nodes have {done}"
                 return self._violated(event.at_us, evidence, truncation)
         return None
 

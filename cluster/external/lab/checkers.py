@@ -35,6 +35,7 @@ from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
 from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
@@ -89,6 +90,7 @@ class UserNodeCheckers(Checkers):
         self._all_latencies_us = array("q")
         self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
         self._warnings: dict[tuple[str, str], WarningGroup] = {}  # by node and kind of problem
+        self._state_violations: list[StateViolated] = []
         self._successes = SuccessCounter()
         self._unsupported = ""
         self._terms_seen = 0
@@ -149,6 +151,11 @@ class UserNodeCheckers(Checkers):
                     kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
                     advice = "" if self._active_fault_ids or self._recovered_us else _SHARD_ADVICE
                     self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
+            case StateViolated():
+                problem = Problem(event.node, ProblemKind.VIOLATION, event.evidence)
+                self._violations.setdefault(event.check_name, (problem, 1))
+                self._state_violations.append(event)
+                self._emit_problem_statuses(event.at_us)
             case MessagesManipulated():
                 self._were_requests_blocked = True
                 self._were_messages_manipulated = True
@@ -191,6 +198,8 @@ class UserNodeCheckers(Checkers):
             self._fail_check(check, problem)
 
     def _fail_check(self, check: str, problem: Problem) -> None:
+        if any(each.check_name == check for each in self._state_violations):  # the messages show it once more
+            return
         first, count = self._violations.get(check, (problem, 0))
         self._violations[check] = (first, count + 1 + problem.suppressed)
         self._emit_problem_statuses(self._read_time_us())
@@ -213,7 +222,7 @@ class UserNodeCheckers(Checkers):
             checked[PROTOCOL] = self.stats.counts["invoke"]
         if self._terms_seen:
             checked[ELECTION_SAFETY] = self._terms_seen
-        return checked
+        return checked | self._traffic.state_checks
 
     def _emit_problem_statuses(self, now: Micros) -> None:
         """Publish the status of the checks that `report_problem` can fail."""

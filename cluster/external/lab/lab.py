@@ -293,6 +293,8 @@ class UserNodeLab(Lab):
                 self.router.send(control.SetPlan(plan, links))
             case e.FreezeChanged(frozen=frozen):
                 self.router.send(control.SetFrozen(frozen))
+            case e.FaultBegan(kind="wipe"):
+                self.router.send(control.DisksWiped(event))
             case e.FaultBegan() | e.FaultEnded():
                 for fault in self.fault_table.active():
                     self.checkers.idle_faults.record_active(fault)

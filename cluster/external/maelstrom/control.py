@@ -16,7 +16,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.server_file.model import Server
 from cluster.telemetry.control import SetRate
-from cluster.telemetry.events import Event
+from cluster.telemetry.events import Event, FaultBegan
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 
@@ -95,6 +95,12 @@ class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
     nodes: tuple[NodeId, ...]
 
 
+class DisksWiped(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A `wipe` has emptied the data directories of its targets."""
+
+    fault: FaultBegan
+
+
 class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """A request to replace the active network faults.
 
@@ -137,7 +143,9 @@ class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
 
 
-ToRouter = AwaitCluster | SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence
+ToRouter = (
+    AwaitCluster | SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence | DisksWiped
+)
 
 # ---- router -> supervisor -------------------------------------------------------------------------------------------
 

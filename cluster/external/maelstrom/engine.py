@@ -15,11 +15,12 @@ and calls `confirm_finish`, which responds to the command.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import msgspec
 from msgspec.structs import replace
 
+from cluster.check.states.custom import CustomInvariant
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import USER_NODE_LAB
@@ -46,6 +47,7 @@ from cluster.external.maelstrom.message import (
     quote_value,
 )
 from cluster.external.maelstrom.network import Network
+from cluster.external.maelstrom.node_states import NodeStates
 from cluster.external.maelstrom.operator_requests import build_operation, build_response
 from cluster.external.maelstrom.ordering import check_ordered_command
 from cluster.external.maelstrom.outbox import Clock, Outbox
@@ -70,6 +72,7 @@ class Engine:
         outbox: Outbox,
         create_rng: Callable[[str], Rng],
         create_generator: Callable[..., Generator] = Generator,
+        invariants: Sequence[CustomInvariant] = (),
     ) -> None:
         """`create_rng` returns an independent random stream for each name.
 
@@ -109,6 +112,7 @@ class Engine:
         )
         self._interceptor = Interceptor(self.network, clock, self.outbox)
         self._leaders = LeaderTracker(len(spec.nodes), options.leader_type, options.leader_field, clock, self.outbox)
+        self.states = NodeStates(spec.nodes, invariants, self._leaders, clock, self.outbox)
         self._hangs = HangDetector(spec.nodes, self._clients, clock, self.outbox)
         self._sampler = TrafficSampler(self.network)
         self._finish_request: int | None = None
@@ -121,6 +125,7 @@ class Engine:
     def connect(self, node: NodeId, epoch: int, pid: int) -> None:
         """Attach a node's new process, and start its `init` handshake. `epoch` counts the node's starts."""
         self.network.set_connected(node, True)
+        self.states.start_process(node, epoch)
         self._initializer.begin_handshake(node, epoch, pid)
 
     @property
@@ -137,6 +142,7 @@ class Engine:
     def forget_process(self, node: NodeId) -> None:
         """Cancel the handshake and the hang detection of a process that has exited."""
         self._initializer.cancel_handshake(node)
+        self.states.end_process(node)
         self._hangs.stdout_closed_us.pop(node, None)
 
     def receive(self, node: NodeId, lines: list[bytes | None]) -> None:
@@ -164,8 +170,8 @@ class Engine:
             if message.flaw or message.src != node:
                 self._check_envelope(message)
             if message.dest in self._destinations:
-                if message.type in self._leaders.leader_message_types and message.dest in self._nodes:
-                    self._leaders.observe(message)
+                if self.states.is_active or message.type in self._leaders.leader_message_types:
+                    self._observe(message)
                 network.send(message)
             elif handshake is not None and message.dest == SETUP_CLIENT:
                 network.send_immediately(message)  # a `hold` rule must not make the handshake time out
@@ -173,6 +179,12 @@ class Engine:
                 network.send(message)
             else:
                 self._reject_destination(message)
+
+    def _observe(self, message: Message) -> None:
+        if message.dest in self._nodes:
+            self.states.raft.record_message(message.sender, message.dest, message.type)
+            if message.type in self._leaders.leader_message_types:
+                self._leaders.observe(message)
 
     def _check_envelope(self, message: Message) -> None:
         if message.flaw:
@@ -253,6 +265,7 @@ class Engine:
         self._clients.time_out_overdue()
         self._initializer.time_out_overdue(self.paused, inspect_pipes)
         self._leaders.expire_claims()
+        self.states.tick()
         is_intercepting = self.network.is_frozen or bool(self.network.held)
         self._hangs.check(self._nodes if is_intercepting else self.paused, inspect_pipes)
         self._report_congestion()
@@ -296,6 +309,7 @@ class Engine:
             late=self._clients.late,
             timeouts=self._clients.timeouts,
             stale_leaders=self._leaders.stale_leaders,
+            state_checks=self.states.count_checked(),
         )
 
     # ---- commands ---------------------------------------------------------------------------------------------------
@@ -359,6 +373,8 @@ class Engine:
     def confirm_finish(self) -> None:
         """Respond to the `finish` command if the final reads are complete. Call this after sending the counters."""
         if self.unconfirmed_finish_request is not None:
+            if problem := self.states.describe_unusable_code():
+                self.outbox.report_problem("", "unusable code", problem, ProblemKind.UNSUPPORTED)
             self.outbox.flush_problems(force=True)
             self.outbox.send(Response(self.unconfirmed_finish_request))
             self.unconfirmed_finish_request = None

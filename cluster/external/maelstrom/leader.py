@@ -5,7 +5,7 @@ sent leader messages to at least half the nodes has a *claim* to leadership. In 
 claim once it has sent `append_entries` to three peers.
 
 If several nodes have a claim, the one with the highest term is the leader. If the protocol has no terms, the most
-recent claim wins.
+recent claim wins. A node that reports its own role has a claim while that role is "leader", whatever it sends.
 """
 
 from __future__ import annotations
@@ -40,6 +40,8 @@ _DEFAULT_LEADER_MESSAGE_TYPES = frozenset(
     )
 )
 _TERM_MAX = 2**62
+_NEVER_US: Micros = 2**62
+_REPORTED = "reported by the node"
 
 
 @dataclass(slots=True)
@@ -73,6 +75,7 @@ class LeaderTracker:
         line = msgspec.defstruct("Line", [("body", body)])
         self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(line).decode
         self._claims: dict[NodeId, _Claim] = {}
+        self._reported: dict[NodeId, tuple[str, int]] = {}  # the role and term of the nodes that report them
         self.leader: NodeId | None = None
         self._term = 0
         self._leader_of_term: NodeId | None = None
@@ -85,6 +88,8 @@ class LeaderTracker:
 
     def observe(self, message: Message) -> None:
         """Record a message between two nodes. The caller must check that its type is in `leader_message_types`."""
+        if message.sender in self._reported:
+            return
         if message.header.in_reply_to is not None:
             return  # a follower's response may have the same type as the request
         term = self._read_term(message)
@@ -98,6 +103,20 @@ class LeaderTracker:
                 claim.is_established = True
                 self._accept_claim(message.sender, term, f"sent {message.type} to {len(claim.receivers)} nodes")
 
+    def report_role(self, node: NodeId, role: str, term: int) -> None:
+        """Record the role that a node reports. The checks of its state decide whether a term has two leaders."""
+        if self._reported.get(node) == (role, term):
+            return
+        self._reported[node] = (role, term)
+        had_claim = node in self._claims
+        self.end_claim(node, is_running=True)
+        if role == Role.LEADER:
+            self._claims[node] = _Claim(term, _NEVER_US, is_established=True)
+            self._accept_claim(node, term, _REPORTED)
+        elif had_claim or role == Role.CANDIDATE:
+            shown = Role.CANDIDATE if role == Role.CANDIDATE else Role.FOLLOWER
+            self._outbox.emit(RoleReported(node, self._clock.machine_us, shown.value, term, None, _REPORTED))
+
     def _read_term(self, message: Message) -> int:
         try:
             body = self._decode(message.line).body
@@ -110,15 +129,18 @@ class LeaderTracker:
         if term < self._term:
             return
         # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
-        if term and term == self._term and node != self._leader_of_term and self._node_count > 2:
+        is_second = term and term == self._term and node != self._leader_of_term
+        if is_second and self._node_count > 2 and node not in self._reported:
             text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
             self._outbox.report_problem(node, "two-leaders", text, ProblemKind.TWO_LEADERS)
         self.leader = self._leader_of_term = node
         self._term = term
         self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))
 
-    def end_claim(self, node: NodeId) -> None:
-        """End the claim of a node whose process has exited."""
+    def end_claim(self, node: NodeId, *, is_running: bool = False) -> None:
+        """End the claim of a node, by default because its process has exited."""
+        if not is_running:
+            self._reported.pop(node, None)
         self._claims.pop(node, None)
         if node == self.leader:
             self.leader = None

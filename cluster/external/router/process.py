@@ -11,6 +11,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
+from cluster.external.maelstrom.invariant_files import load_invariants
 from cluster.external.router.loop import TICK_US, Router, run_router
 from cluster.external.router.pipes import (
     FLOOD_READ_BYTES_MAX,
@@ -42,7 +43,9 @@ class MessageRouter:
         self._router = router
         self._clock = router.clock
         self._outbox = router.outbox
-        self._engine = Engine(router.spec, router.clock, router.outbox, router.create_rng)
+        invariants = load_invariants(router.spec.options.invariant_files)
+        self._engine = Engine(router.spec, router.clock, router.outbox, router.create_rng, invariants=invariants)
+        router.stderr_log.take_state_line = self._take_state_line
         self._network = self._engine.network
         self._pipes: dict[NodeId, NodePipes] = {}  # of the connected processes
         self._throttled: set[NodeId] = set()  # their stdout is not watched
@@ -91,6 +94,8 @@ class MessageRouter:
                 self._engine.set_frozen(is_frozen)
             case control.SetPaused(nodes=nodes):
                 self._engine.paused = set(nodes)
+            case control.DisksWiped(fault=fault):
+                self._engine.states.raft.forget_disks(fault)
             case control.RunCommand():
                 self._engine.execute(message)
             case control.AwaitQuiescence(request_id=request, node=node) if node in self._pipes:
@@ -132,6 +137,11 @@ class MessageRouter:
             self._engine.receive(pipes.node, pipes.splitter.feed(data))
         elif data is not None:
             self._disconnect(pipes)
+
+    def _take_state_line(self, node: NodeId, line: bytes) -> bool:
+        self._clock.update()
+        self._router.wake()
+        return self._engine.states.receive_line(node, line.decode(errors="replace"))
 
     def _disconnect(self, pipes: NodePipes) -> None:
         """Stop routing for a process, and close its stdout too. It may still write to stderr."""

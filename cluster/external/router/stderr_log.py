@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import os
 from collections import Counter
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from cluster.check.states.fields import LINE_BYTES_MAX
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind
@@ -28,6 +29,9 @@ class StderrLog:
 
     The lines of the processes in `unreported` are only saved. When a log first loses output, a warning goes
     to `outbox`.
+
+    Attributes:
+        take_state_line: Receives each line that may report a node's state. If it returns true, the line is only saved.
     """
 
     def __init__(
@@ -48,6 +52,7 @@ class StderrLog:
         self._skipped = 0
         self._second = 0
         self._lines_this_second = Counter[NodeId]()
+        self.take_state_line: Callable[[NodeId, bytes], bool] | None = None
         self.last_lines: dict[NodeId, str] = {}  # each running process's last reported line that is not blank
 
     def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
@@ -58,9 +63,13 @@ class StderrLog:
             self._report_truncation(node, f"cannot write to {self._directory}: {error.strerror}")
         if node in self._unreported:
             return
-        *lines, partial = (self._partial.pop(node, b"") + data).split(b"\n")
+        text = self._partial.pop(node, b"") + data
+        *lines, partial = text.split(b"\n")
+        take_state_line = self.take_state_line if b"faultline" in text.lower() else None
+        if take_state_line is not None:  # not for the unfinished line of a process that was killed
+            lines = [line for line in lines if not take_state_line(node, line)]
         if data:
-            self._partial[node] = partial[: 4 * STDERR_CHARS_MAX]
+            self._partial[node] = partial[: 4 * STDERR_CHARS_MAX if take_state_line is None else 2 * LINE_BYTES_MAX]
         elif partial:
             lines.append(partial)
         if now_us // SECOND != self._second:

@@ -6,6 +6,7 @@ with one change: a dropped or delayed message, one more script line, or an undon
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Mapping
 from string import ascii_lowercase
 from typing import Any, ClassVar
@@ -183,7 +184,8 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
             recording=encode_recording(self.run.recorded),
         )
         self._write(request.file, encode_program_repro(repro))
-        command = f"faultline sim --repro {quote_path(request.file)} {repro.program.command}"
+        command = f"faultline sim --repro {quote_path(request.file)} {shlex.join(repro.program.options)}".strip()
+        command += f" {repro.program.command}"
         return self._build_result(f"{request.file}: saved; '{command}' replays this branch{self._violation_suffix()}")
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {

@@ -10,10 +10,11 @@ import msgspec
 
 from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
-from cluster.core.errors import UNDECODABLE, EnvironmentFailed
+from cluster.core.errors import UNDECODABLE, EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import Output, ProgramOutcome, RunListener, format_hang, run_program
 from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.state_options import StateOptions
 
 _SHOWN_BYTES_MAX = 200
 _ORDER_CAUSE = (
@@ -58,6 +59,10 @@ def find_divergence(
         run_program(other, setup, outputs=second)
         if first != second:
             return _describe(setup.seed, first, second)
+    if is_same and launcher.state_options.watches:
+        unwatched = run_program(launcher._replace(state_options=StateOptions()), setup)
+        if unwatched.trace_hash != outcome.trace_hash:
+            raise UsageError("a --watch expression changes the run; it must only read the program's variables")
     return None if is_same else Divergence(setup.seed, f"{_VALUE_CAUSE}; or another machine's runtime")
 
 

@@ -34,6 +34,7 @@ from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
 from cluster.external.lab.final_result import FinalResult
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
+from cluster.external.maelstrom.invariant_files import load_invariants
 from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.sim.commands import CommandRunner
@@ -48,10 +49,12 @@ from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import traffic
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, NodeReady
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.reported_state import StateReported, format_facts
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings, verdict_name
 
@@ -117,6 +120,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         lost_changes: The file operations that a power loss discarded or tore.
         crash_details: Where each crash inside a step struck, and what each power loss discarded.
         imports: The paths of the files that the nodes imported, apart from the standard library.
+        state_checks: The checks of the nodes' reported state that examined anything.
+        unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
     """
 
     setup: ProgramSetup
@@ -145,6 +150,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     lost_changes: tuple[FileChange, ...] = ()
     crash_details: tuple[str, ...] = ()
     imports: tuple[str, ...] = ()
+    state_checks: tuple[str, ...] = ()
+    unusable_code: str = ""
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
@@ -220,6 +227,7 @@ class _Run:
             Outbox(clock),
             self._rngs.__getitem__,
             partial(PlannedGenerator, setup.operations, self._started, self._rngs["workload"]),
+            load_invariants(launcher.state_options.invariant_files),
         )
         self._engine.network.choose_delay = self._choose_delay
         self._engine.network.log.set_rate_limit(0 if listener is None else sys.maxsize)
@@ -430,7 +438,8 @@ class _Run:
             match report:
                 case control.Operations(lines=lines, latencies_us=latencies_us):
                     self._checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), self.clock.lab_us)
-                case control.Telemetry(event=traffic.MessagesLogged() as event):
+                # The view must not see a watched state, because it decides the targets of faults.
+                case control.Telemetry(event=traffic.MessagesLogged() | StateReported() as event):
                     if self._listener is not None:
                         self._listener(event)
                 case control.Telemetry(event=event):
@@ -485,6 +494,8 @@ class _Run:
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
             imports=tuple(sorted(self._imports)),
+            state_checks=tuple(self._engine.states.count_checked()),
+            unusable_code=self._engine.states.describe_unusable_code(),
         )
 
     def _estimate_cost(self, *, has_hung: bool) -> int:
@@ -498,9 +509,14 @@ class _Run:
         return Finding(UNKNOWN, "", f"{self._setup.options.workload}: {result.status.evidence}")
 
     def _list_findings(self, result: FinalResult | None) -> tuple[Finding, ...]:
-        findings = []
+        # A wrong state comes before the wrong responses that it causes.
+        of_states = {each.check_name: each for each in self._events.view.traffic.state_violations}
+        findings = [
+            Finding(name, _name_state_check(name), each.evidence, format_facts(each.facts))
+            for name, each in of_states.items()
+        ]
         for name, check in self._events.view.checks.items():
-            if check.state != VIOLATED:
+            if check.state != VIOLATED or name in of_states:
                 continue
             if result is not None and name in ("linearizable", self._setup.options.workload):
                 witness = self._events.view.traffic.result.witness if self._events.view.traffic.result else ()
@@ -520,6 +536,11 @@ class _Run:
             if not warning.node and warning.text not in warnings.values():
                 warnings.setdefault(_derive_code(warning.text), warning.text)
         return warnings
+
+
+def _name_state_check(check: str) -> str:
+    """Return the code of a state check's finding. It names the repro file, if the check's stored name is unsuitable."""
+    return "" if display_check(check) == check else display_check(check).replace(" ", "-")
 
 
 def _derive_code(text: str) -> str:

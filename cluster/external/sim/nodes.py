@@ -19,6 +19,7 @@ from cluster.external.sim.machine import Machine, list_first
 from cluster.external.sim.process import NodeExited, NodeProcess, Turn
 from cluster.external.sim.runtimes import Runtime
 from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.external.sim.state_options import StateOptions
 from cluster.faults.fault_table import FaultTable
 from cluster.processes.state_dir import state_home
 from cluster.telemetry.events import Event, ProcessChanged
@@ -38,6 +39,7 @@ class Launcher(NamedTuple):
     runtime: Runtime
     is_fresh: bool = False
     work_dir: str = ""
+    state_options: StateOptions = StateOptions()
 
 
 class SimulatedNodes:
@@ -117,6 +119,7 @@ class SimulatedNodes:
                 machine=self.machines[node] if self._can_crash else None,
                 skipped_stalls=[stall for stall in self._setup.skipped_stalls if stall.node == node],
                 now_us=self._clock.lab_us,
+                watches=self._launcher.state_options.watches,
             )
             self._epochs[node] += 1
             self._stderr_tails[node] = []
@@ -168,17 +171,23 @@ class SimulatedNodes:
         try:
             turn = process.start() if lines is None else process.tick(self._clock.lab_us, lines)
         except NodeExited as exited:
-            self._handle_output(node, exited.turn)
+            self._handle_output(node, exited.turn, had_input=bool(lines))
             self._handle_exit(node, exited)
         else:
-            self._handle_output(node, turn)
+            self._handle_output(node, turn, had_input=bool(lines))
 
-    def _handle_output(self, node: NodeId, turn: Turn) -> None:
+    def _handle_output(self, node: NodeId, turn: Turn, *, had_input: bool) -> None:
         self._wake_us[node] = turn.wake
+        states = self._engine.states
+        if turn.watched is not None:
+            states.read_watches(node, *turn.watched)
         if turn.stderr:
+            turn = turn._replace(stderr=[line for line in turn.stderr if not states.read_line(node, line)])
             self._stderr_tails[node] = (self._stderr_tails[node] + turn.stderr)[-_STDERR_TAIL_LINES:]
         self._on_turn(node, turn)
         self._log_disk(node, turn.operations)
+        if states.is_active:
+            states.end_step(node, had_input=had_input, is_settled=turn.is_settled)
         self._engine.receive(node, [line if len(line) <= LINE_BYTES_MAX else None for line in turn.lines])
 
     def _handle_exit(self, node: NodeId, exited: NodeExited) -> None:

@@ -56,10 +56,18 @@ _EPOCH_STEP_NS: Final = 1_001  # so that both the microseconds and the nanosecon
 _REPORT_START: Final = b'{"dest":"clock",'
 
 
+class Watched(NamedTuple):
+    """The `--watch` values that changed, as a JSON object, and the exception of each expression that began to fail."""
+
+    values: str
+    errors: dict[str, str]
+
+
 class Turn(NamedTuple):
     """The complete lines that a node wrote before it became idle, and the time of its next timer.
 
-    `unsimulated` names the features that the shim let run for real, each once per process.
+    `unsimulated` names the features that the shim let run for real, each once per process. `is_settled` is false
+    if the node stopped in the middle of its work.
     """
 
     lines: list[bytes]
@@ -69,6 +77,8 @@ class Turn(NamedTuple):
     operations: Sequence[FileOperation] = ()
     stalls: Sequence[Stall] = ()
     imports: Sequence[str] = ()  # absolute paths
+    watched: Watched | None = None
+    is_settled: bool = False
 
 
 class NodeError(FaultlineError):
@@ -100,7 +110,7 @@ class NodeHung(NodeError):
 
 
 class _Body(msgspec.Struct):
-    type: Literal["idle", "refused", "unsimulated", "stall", "file", "done", "outside", "import"]
+    type: Literal["idle", "refused", "unsimulated", "stall", "file", "done", "outside", "import", "watch"]
     wake: int = -1
     feature: str = ""
     number: int = 0
@@ -108,6 +118,9 @@ class _Body(msgspec.Struct):
     call: str = ""
     paths: tuple[bytes, ...] = ()
     file: OutsideFile | None = None
+    interrupted: bool = False
+    values: str = ""
+    errors: dict[str, str] = {}
 
 
 class _Envelope(msgspec.Struct):
@@ -126,6 +139,7 @@ class NodeProcess:
         machine: Follows those operations while the node waits, and can end a turn early. The caller must then `close`.
         simulates_directories: Have the shim order directory listings, and report writes outside `data_dir`.
         now_us: The virtual time at which the process starts.
+        watches: The name and the Python expression of each field that the shim reports.
         busy_limit_s: How long one turn may compute or block. Time spent waiting for a CPU does not count.
     """
 
@@ -143,6 +157,7 @@ class NodeProcess:
         simulates_directories: bool = True,
         machine: Machine | None = None,
         now_us: Micros = 0,
+        watches: Sequence[tuple[str, str]] = (),
         busy_limit_s: float = BUSY_LIMIT_S,
     ) -> None:
         self._runtime = runtime
@@ -157,6 +172,7 @@ class NodeProcess:
         self._operations: list[FileOperation] = []
         self._stalls: list[Stall] = []
         self._imports: list[str] = []
+        self._watched: Watched | None = None
         self._machine = machine
         self._data_dir = data_dir
         self._epoch_ns = _choose_epoch_ns(seed, node)
@@ -171,6 +187,7 @@ class NodeProcess:
             "FAULTLINE_DISK": disk_mode if simulates_disk and data_dir else "",
             "FAULTLINE_DIRECTORIES": "1" if simulates_directories else "",
             "FAULTLINE_SKIPPED_STALLS": " ".join(f"{stall.at_us}:{stall.number}" for stall in skipped_stalls),
+            "FAULTLINE_WATCHES": msgspec.json.encode(watches).decode() if watches else "",
         }
         raise_open_file_limit(RECOMMENDED_OPEN_FILES)
         stdin, self._stdin = os.pipe()
@@ -315,6 +332,8 @@ class NodeProcess:
                 self._stalls.append(Stall(self._node, self._now_us, report.number, report.location))
             elif report.type == "import":
                 self._imports += map(os.fsdecode, report.paths)
+            elif report.type == "watch":
+                self._watched = Watched(report.values, report.errors)
             elif report.type == "outside" and self._machine is not None:
                 self._machine.record_outside(report.file)
             elif report.type == "file" and self._machine is None:
@@ -343,19 +362,24 @@ class NodeProcess:
             raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated{advice}")
         stamp_changes(self._data_dir, self._operations, self._wall_clock_ns)
         self._transfer(0)  # stderr was written before the report, and one read empties a pipe
-        return self._take_turn(None if report.wake < 0 else max(report.wake, self._now_us + 1))
+        wake = None if report.wake < 0 else max(report.wake, self._now_us + 1)
+        is_struck = self._machine is not None and self._machine.is_struck
+        return self._take_turn(wake, is_settled=not report.interrupted and not is_struck)
 
-    def _take_turn(self, wake: Micros | None = None) -> Turn:
+    def _take_turn(self, wake: Micros | None = None, *, is_settled: bool = False) -> Turn:
         lines, self._lines = self._lines, []
         buffer = self._output[self._stderr]
         end = len(buffer) if self._status is not None else buffer.rfind(b"\n") + 1
-        stderr = buffer[:end].decode(errors="replace").splitlines()
+        stderr = [line.decode(errors="replace") for line in buffer[:end].splitlines()]
         del buffer[:end]
         unsimulated, self._unsimulated = self._unsimulated, ()
         operations, self._operations = self._operations, []
         stalls, self._stalls = self._stalls, []
         imports, self._imports = self._imports, []
-        return Turn(lines, stderr, wake, unsimulated, tuple(operations), tuple(stalls), tuple(imports))
+        watched, self._watched = self._watched, None
+        return Turn(
+            lines, stderr, wake, unsimulated, tuple(operations), tuple(stalls), tuple(imports), watched, is_settled
+        )
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()

@@ -75,6 +75,7 @@ def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: Prog
         "operations": totals.operations,
         "succeeded": totals.succeeded,
         "faults": dict(totals.faults),
+        "state_checks": list(totals.state_checks),
         "virtual_s": round(totals.virtual_us / SECOND, 3),
         "wall_s": round(totals.wall_s, 3),
         "violating_seeds": totals.violating_seeds,

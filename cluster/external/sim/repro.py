@@ -20,6 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Diagnosis
+from cluster.check.states.raft import is_state_check
 from cluster.core.errors import UsageError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.driver import Finding, ProgramOutcome
@@ -30,6 +31,7 @@ from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
 from cluster.sim.repro import PROGRAM_VERSIONS, read_version
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import BODY_CHARS_MAX, MessagesLogged, StderrLogged
@@ -41,13 +43,17 @@ _ITEMS_PER_FRAME = 64
 
 
 class ProgramIdentity(msgspec.Struct, frozen=True):
-    """Describes the program of a run. `command` is never run, and `hash` covers only the program's main file."""
+    """Describes the program of a run. `hash` covers only the program's main file.
+
+    `options` has the `--watch` and `--invariant` arguments. Like `command`, they are only shown, and never run.
+    """
 
     command: str
     hash: str
     runtime: str
     runtime_version: str
     shim_version: int
+    options: tuple[str, ...] = ()
 
 
 class Program(NamedTuple):
@@ -95,6 +101,21 @@ def hash_imports(runtime: Runtime, outcome: ProgramOutcome) -> dict[str, str]:
         with suppress(OSError):  # generated code can have any file name
             hashes[name] = _hash(Path(path).read_bytes())
     return hashes
+
+
+def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> None:
+    """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
+    options = repro.program.options
+    check = repro.finding.check
+    is_omitted = options and options != program.identity.options and is_state_check(check)
+    if is_omitted and check not in outcome.state_checks and not outcome.find(repro.finding.kind):
+        raise UsageError(
+            f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "
+            f"read them, and add them to this command: {shlex.join(options)}"
+        )
+    # In a shrunk run, an expression of the sweep may have nothing to read.
+    if outcome.unusable_code and options != program.identity.options:
+        raise UsageError(outcome.unusable_code)
 
 
 def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:

@@ -23,6 +23,7 @@ from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
+from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.determinism import Divergence, find_divergence
 from cluster.external.sim.driver import (
@@ -48,6 +49,7 @@ from cluster.external.sim.repro import (
 )
 from cluster.external.sim.runtimes import resolve_runtime
 from cluster.external.sim.shrink import shrink
+from cluster.external.sim.state_options import StateOptions
 from cluster.processes.cleaner import remove_on_exit
 from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
 from cluster.sweep.seeds import FAILURES_MAX, collect_outcomes
@@ -58,19 +60,23 @@ from cluster.telemetry.script.results import LineResult
 from cluster.text.output_files import write_atomically
 from cluster.text.phrases import format_count
 
+_NO_STATE_OPTIONS = StateOptions()
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
 _SURGE_MESSAGES_PER_NODE_S = 500
 
 
 @contextmanager
-def open_program(argv: Sequence[str]) -> Iterator[Program]:
+def open_program(argv: Sequence[str], state_options: StateOptions = _NO_STATE_OPTIONS) -> Iterator[Program]:
     """Find the runtime of a command line. The nodes' data is removed afterwards, even if this process is killed."""
     runtime = resolve_runtime(argv)
+    if state_options.watches and runtime.name in ("node", "go"):
+        raise UsageError("--watch needs a Python program; other programs write faultline-state lines to stderr")
+    identity = replace(identify_program(argv, runtime), options=state_options.list_arguments())
     work_dir = mkdtemp(prefix="faultline-sim-")
     with remove_on_exit(Path(work_dir)):
         try:
-            yield Program(Launcher(runtime, work_dir=work_dir), identify_program(argv, runtime))
+            yield Program(Launcher(runtime, work_dir=work_dir, state_options=state_options), identity)
         finally:
             stop_fork_servers()
 
@@ -108,6 +114,7 @@ class ProgramTotals(BaseTotals):
     Attributes:
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
+        state_checks: The checks of the nodes' reported state that examined anything.
         strict_seed: The first seed that only `--strict` would fail.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
@@ -125,6 +132,7 @@ class ProgramTotals(BaseTotals):
     stopped_seeds: int = 0
     hang: str = ""
     strict_seed: int | None = None
+    state_checks: tuple[str, ...] = ()
     activity: str = ""
     detail: str = ""
 
@@ -159,6 +167,7 @@ class ProgramTotals(BaseTotals):
         self.verdicts.setdefault(outcome.verdict, SeedsWith(seed, outcome.reason)).count += 1
         verbs = (display_command(line.command.verb) for line in outcome.injected)
         self.faults.update("partition" if verb == "isolate" else verb for verb in verbs)
+        self.state_checks = tuple(dict.fromkeys((*self.state_checks, *outcome.state_checks)))
         self.merge_script_results(outcome.script_results)
         for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
             for code, text in remarks.items():
@@ -217,6 +226,8 @@ def sweep_program(
         nonlocal is_verified
         seed = outcome.setup.seed
         if not is_verified and not _was_stopped(outcome):
+            if outcome.unusable_code and not outcome.findings:
+                raise UsageError(outcome.unusable_code)
             totals.begin(f"repeating seed {seed}")
             if divergence := find_divergence(program.launcher, outcome):
                 # A warning may name the cause.

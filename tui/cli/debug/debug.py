@@ -31,7 +31,7 @@ from tui.cli.debug.live import run_live_commands
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
 from tui.cli.debug.text import render_svg, run_and_report
 from tui.cli.exits import GOOD, VIOLATION, print_error
-from tui.cli.own.options import ProgramCommand
+from tui.cli.own.options import ProgramCommand, invariant_option, watch_option
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
 from tui.option_types import Duration, keep_going_option, list_given_options, set_option
@@ -151,6 +151,8 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     is_flag=True,
     help="If a repro file no longer reproduces its recorded run, show the new run instead of the recording.",
 )
+@watch_option
+@invariant_option
 @click.option(
     "--do",
     "commands",
@@ -178,6 +180,8 @@ def command(
     script: str,
     keep_going: bool,
     rerun: bool,
+    watches: tuple[str, ...],
+    invariants: tuple[str, ...],
     commands: tuple[str, ...],
     as_json: bool,
     share: ShareSettings | None,
@@ -187,8 +191,7 @@ def command(
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     To branch a repro of your own program, also name the PROGRAM. Without it, the repro's recording is opened.
     """
-    if program and (live or target.isdigit() or _is_recording(target)):
-        raise UsageError(f"unexpected argument {program[0]!r}: a program can follow only one of its repro files")
+    _check_program(program, target, live=live, has_state_options=bool(watches or invariants))
     is_interactive = not commands and not as_json and supports_full_screen()
     if not is_interactive:
         reject_share(share, "--do or --json")
@@ -240,7 +243,8 @@ def command(
         debugger = Debugger(setup, _write_output_file)
         source = f"seed {target}"
     else:
-        _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed=("rerun",))
+        allowed = ("rerun", "watches", "invariants")
+        _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed)
         debugger, warning = _open_repro(ctx, target, program, rerun=rerun)
     debugger.formats["svg"] = render_svg
 
@@ -262,6 +266,13 @@ def command(
     return run(
         [each.text for each in recording_warnings], lambda: {"warnings": msgspec.to_builtins(recording_warnings)}
     )
+
+
+def _check_program(program: Sequence[str], target: str, *, live: bool, has_state_options: bool) -> None:
+    if program and (live or target.isdigit() or _is_recording(target)):
+        raise UsageError(f"unexpected argument {program[0]!r}: a program can follow only one of its repro files")
+    if has_state_options and not program:
+        raise UsageError("--watch and --invariant need a repro and its program: faultline debug REPRO PROGRAM ...")
 
 
 def _debug_simulation(debugger: Debugger, lines: Sequence[ScriptLine], run: _RunDebugger) -> int:
@@ -394,15 +405,18 @@ def _open_program_repro(
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
     from cluster.external.sim.debugger import ProgramDebugger
-    from cluster.external.sim.repro import explain_difference
+    from cluster.external.sim.repro import check_replay, explain_difference
+    from cluster.external.sim.state_options import parse_state_options
     from cluster.external.sim.sweep import open_program
     from tui.cli.debug.repro_files import open_stored_recording
 
     debugger: ReadOnlyDebugger[Any]
     warning = ""
     if argv:
-        program = ctx.with_resource(open_program(argv))
+        state_options = parse_state_options(ctx.params["watches"], ctx.params["invariants"])
+        program = ctx.with_resource(open_program(argv, state_options))
         debugger = ProgramDebugger(program, repro, _write_output_file)
+        check_replay(repro, program, debugger.run.outcome)
         if difference := explain_difference(repro, program, debugger.run.outcome):
             warning = f"{path}: this run differs from the stored one, because {difference}"
     elif rerun:

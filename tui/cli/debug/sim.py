@@ -44,7 +44,7 @@ from tui.cli.debug.sweep_progress import Progress, derive_exit_status
 from tui.cli.exits import ENVIRONMENT, GOOD, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own import own
-from tui.cli.own.options import ProgramCommand
+from tui.cli.own.options import ProgramCommand, invariant_option, watch_option
 from tui.option_types import NumberRange, keep_going_option, list_given_options, set_option
 
 EPILOG = """\b
@@ -62,6 +62,7 @@ Examples:
 \b
 With PROGRAM, simulate your own Python, Node.js or Go nodes instead:
   faultline sim ./node.py -w broadcast --seeds 0..199 -- --verbose
+  faultline sim ./raft.py --watch role=raft.state --watch term=raft.term
   faultline sim --repro repro-node-lost-17.json ./node.py
 """
 # The options of `faultline own` that apply to a simulated program: parameter name -> a help text, if it differs.
@@ -177,6 +178,8 @@ class _SimCommand(ProgramCommand):
     show_default=True,
     help="With PROGRAM: Multiply the budgets for shrinking and explaining each failure.",
 )
+@watch_option
+@invariant_option
 @click.option(
     "--out",
     type=click.Path(file_okay=False),
@@ -227,7 +230,9 @@ def command(
         _reject_options(ctx, _BUILT_IN_OPTIONS, "applies only to the built-in cluster, not to a program")
         return simulate_program(ctx, _create_engine(engine, jobs))
     _reject_options(
-        ctx, (*_PROGRAM_OPTIONS, "effort"), "applies only to a program, as in `faultline sim ./node.py -w echo`"
+        ctx,
+        (*_PROGRAM_OPTIONS, "effort", "watches", "invariants"),
+        "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:
         if ignored := list_given_options(ctx, allowed=("repro", "seeds", "out", "as_json")):

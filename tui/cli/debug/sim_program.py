@@ -27,11 +27,13 @@ from cluster.external.sim.report import build_program_report, derive_sweep_verdi
 from cluster.external.sim.repro import (
     Program,
     ProgramRepro,
+    check_replay,
     decode_program_repro,
     explain_difference,
     find_program_change,
 )
 from cluster.external.sim.setup import parse_commands
+from cluster.external.sim.state_options import parse_state_options
 from cluster.external.sim.sweep import ProgramTotals, open_program, sweep_program
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
@@ -45,6 +47,7 @@ from tui.cli.own.lab_spec import parse_shared_options
 from tui.option_types import list_given_options
 
 _REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort")
+_STATE_OPTIONS = ("watches", "invariants")
 _SEARCH_SEEDS_MIN = 50
 
 
@@ -56,13 +59,14 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
         raise UsageError(f"{name} is a server file, and real servers cannot be simulated; use `faultline own`")
     if name.endswith(".json"):
         raise UsageError(f"{name} is not a program; to replay a repro, use --repro FILE")
+    state_options = parse_state_options(options["watches"], options["invariants"])
     if options["repro"]:
         repro = _load_repro(ctx)
-        with open_program(options["program"]) as program:
+        with open_program(options["program"], state_options) as program:
             report = _replay(ctx, program, repro, engine)
     else:
         plan, script = _build_plan(ctx)
-        with open_program(options["program"]) as program:
+        with open_program(options["program"], state_options) as program:
             report = _sweep(ctx, program, plan, options["seeds"], engine, script)
     add_experiment_commands(report, options["program"])
     if report["exit_code"] != GOOD:
@@ -161,7 +165,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
     repro = decode_program_repro(read_input(path, REPRO_BYTES_MAX), path)
     if repro is None:
         raise UsageError(f"{path} is a repro of the built-in cluster; replay it without a program")
-    if ignored := list_given_options(ctx, allowed=_REPLAY_OPTIONS):
+    if ignored := list_given_options(ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS)):
         print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
     return repro
 
@@ -169,6 +173,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
 def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine) -> dict[str, Any]:
     """Run the stored setup, and sweep again if it no longer fails. Return the report of whichever ran last."""
     outcome = run_program(program.launcher, repro.setup)
+    check_replay(repro, program, outcome)
     if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at-once":
         # In a changed program, the loop may end by itself.
         outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -20,6 +21,7 @@ from tui.cli.script_report import Row, format_rows, script_rows, verdict_row, wa
 _SEEDS_SHOWN_MAX = 8
 _FAULTS_SHOWN_MAX = 8
 _WITNESS_LINES_MAX = 12
+_CHECKS_WIDTH = 68
 _SWEEP_OPTIONS = ("--seeds", "--jobs", "--engine")
 
 
@@ -33,6 +35,8 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
     rows = _replay_rows(replay, is_checked=is_sweep or bool(report["violations"])) if replay else []
     if is_sweep and report["seeds"]:
         rows += _summary_rows(report)
+    if report["state_checks"]:
+        rows += _state_check_rows(report["state_checks"])
     rows += [*script_rows(report["script"] if report["seeds"] else ()), *warning_rows(report)]
     if "strict_command" in report:
         rows.append(("", f"to shrink a warning: {report['strict_command']}"))
@@ -42,7 +46,7 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
     if report["divergence"]:
         rows += _divergence_rows(report["divergence"])
     elif repro := next(filter(None, (each["repro"] for each in failures)), ""):
-        rows += _command_rows(repro, argv)
+        rows += _command_rows(repro, _quote_program(report, argv))
     rows.append(_verdict_row(report))
     return "\n".join([mask_controls(heading), *format_rows(rows)])
 
@@ -71,6 +75,12 @@ def _summary_rows(report: Mapping[str, Any]) -> list[Row]:
         ("faults", faults or "none"),
         ("trace hash", report["trace_hash"]),
     ]
+
+
+def _state_check_rows(checks: Sequence[str]) -> list[Row]:
+    names = [display_check(check).replace(" ", "\0") for check in checks]  # a name stays on one line
+    lines = textwrap.wrap(", ".join(names), _CHECKS_WIDTH, break_on_hyphens=False)
+    return _list_rows("checks", [line.replace("\0", " ") for line in lines], len(lines))
 
 
 def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
@@ -135,7 +145,7 @@ def add_experiment_commands(report: Mapping[str, Any], argv: Sequence[str]) -> N
         repro = replay["file"] if replay and not replay["swept"] else failure["repro"]
         debug = f"{with_launcher_name('faultline debug')} {quote_path(repro)}"
         for number, cause in enumerate(failure["causes"], 1):
-            cause["command"] = f"{debug} --do 'experiment {number}' {_quote_program(argv)}" if repro else ""
+            cause["command"] = f"{debug} --do 'experiment {number}' {_quote_program(report, argv)}" if repro else ""
 
 
 def format_strict_command(arguments: Sequence[str], seed: int) -> str:
@@ -152,12 +162,13 @@ def format_strict_command(arguments: Sequence[str], seed: int) -> str:
     return f"{with_launcher_name('faultline sim')} {shlex.join(kept)}"
 
 
-def _quote_program(argv: Sequence[str]) -> str:
-    return shlex.join(["--", *argv] if any(word.startswith("-") for word in argv) else argv)
+def _quote_program(report: Mapping[str, Any], argv: Sequence[str]) -> str:
+    """Return the arguments that run the program again, with the same checks of its state."""
+    separator = ["--"] if any(word.startswith("-") for word in argv) else []
+    return shlex.join([*report["program"]["options"], *separator, *argv])
 
 
-def _command_rows(repro: str, argv: Sequence[str]) -> list[Row]:
-    program = _quote_program(argv)
+def _command_rows(repro: str, program: str) -> list[Row]:
     return [
         ("explain", f"{with_launcher_name('faultline debug')} {quote_path(repro)} --do 'why violation'"),
         ("recheck", f"{with_launcher_name('faultline sim')} --repro {quote_path(repro)} {program}"),

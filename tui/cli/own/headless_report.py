@@ -82,6 +82,7 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
         # This name is too long for the label column.
         *[("", f"{name} time: {text}") for name, text in _quantile_rows(report["metrics"], "propagation")],
         *[_check_row(name, check) for name, check in report["checks"].items()],
+        *[("state" if not number else "", line) for number, line in enumerate(report["state_witness"])],
         *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
         *[("note", note) for note in report["notes"]],
         ("logs", report["log_dir"]),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from typing import Any
 
@@ -31,6 +32,7 @@ _MESSAGE_NODE_OPTIONS = {
     "latency_dist": "use the latency command in a script or the dashboard",
     "ordered": "its servers use real connections",
     "leader": "add a role probe to the server file",
+    "invariants": "servers report no state",
     "log_net_send": "faultline does not decode server traffic",
     "log_net_recv": "faultline does not decode server traffic",
 }
@@ -105,6 +107,11 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
     nodes = own_options.select_nodes(options)
     command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
     own = parse_shared_options(options, command)
+    if options["invariants"]:
+        from cluster.external.maelstrom.invariant_files import load_invariants
+
+        load_invariants(options["invariants"])  # so that a mistake in a file is reported before any node starts
+        own = replace(own, invariant_files=tuple(map(os.path.abspath, dict.fromkeys(options["invariants"]))))
     if "partition" in own.nemesis and len(nodes) < 2:
         print_error("ignoring --nemesis partition: it needs at least 2 nodes", GOOD)
         own = replace(own, nemesis=tuple(kind for kind in own.nemesis if kind != "partition"))

@@ -31,6 +31,22 @@ _NODES_FILE_BYTES_MAX = 64 * 1024
 _OPTION_ESCAPE = "\0"  # makes click treat an option as an argument; no real argument can contain it
 _LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
 
+watch_option = click.option(
+    "--watch",
+    "watches",
+    multiple=True,
+    metavar="NAME=EXPR",
+    help="With a Python PROGRAM: Read a field of each node's state after every step, as in term=raft.current_term. "
+    "The fields role, term, voted_for, commit and log switch on Raft's safety checks. Repeatable.",
+)
+invariant_option = click.option(
+    "--invariant",
+    "invariants",
+    multiple=True,
+    metavar="FILE",
+    help="With PROGRAM: Check each function of this Python file against the states of all nodes. Repeatable.",
+)
+
 
 class ProgramCommand(click.Command):
     """A command whose `program` argument may have options right after Python's name, as in `python3 -m node`."""

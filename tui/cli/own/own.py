@@ -86,6 +86,10 @@ class _OwnCommand(own_options.ProgramCommand):
         try:
             return super().parse_args(ctx, args)
         except click.NoSuchOption as error:
+            if error.option_name == "--watch":
+                raise UsageError(
+                    "--watch needs `faultline sim`; in real time, nodes write faultline-state lines"
+                ) from error
             raise UsageError(f"{error.format_message()} Put the program's own options after --") from error
 
 
@@ -183,6 +187,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     help="How long to wait for a node to acknowledge init, or for a server to become ready.  "
     "[default: 10s; servers: as in FILE.toml, or 30s; ADDRESS: 3s]",
 )
+@own_options.invariant_option
 @click.option("--strict", is_flag=True, help="Fail the run if there is any warning.")
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
 @click.option(

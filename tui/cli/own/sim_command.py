@@ -37,4 +37,5 @@ def _list_options(own: UserNodeOptions) -> list[str]:
     }
     flags = {"--ordered": own.is_ordered, "--strict": own.is_strict}
     words = [word for option, value in values.items() if value for word in (option, value)]
+    words += [word for path in own.invariant_files for word in ("--invariant", path)]
     return words + [flag for flag, is_set in flags.items() if is_set]

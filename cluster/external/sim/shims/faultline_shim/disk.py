@@ -120,7 +120,8 @@ def _delay_background_thread(file: Any, dir_fd: int | None = None) -> None:
     ident = SCHEDULER.current.ident
     can_switch = not (_import_locks or _State.is_reporting or SCHEDULER.is_switching)
     if ident != 1 and can_switch and locate(file, dir_fd):
-        SCHEDULER.wait(random.Random(f"{SCHEDULER.epoch_ns} {SCHEDULER.now_us} {ident}").uniform(*_THREAD_DELAY_S))
+        SCHEDULER.current.reset_activity()
+        SCHEDULER.interrupt(random.Random(f"{SCHEDULER.epoch_ns} {SCHEDULER.now_us} {ident}").uniform(*_THREAD_DELAY_S))
 
 
 def _measure_outside(fd: int) -> int | None:

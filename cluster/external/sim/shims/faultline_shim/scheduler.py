@@ -77,6 +77,8 @@ class Scheduler:
         self.outputs: Sequence[os.stat_result] = ()  # the pipes that the simulator reads
         self.skipped_stalls: Sequence[str] = ()
         self.on_tick: Callable[[], None] | None = None
+        self.on_settled: Callable[[], None] | None = None  # called before `idle`, unless a thread is interrupted
+        self._interrupted_count = 0
         self._stall_count = 0  # at `tick_us`
         self._seed = 0
         self._rng = random.Random(0)
@@ -173,7 +175,15 @@ class Scheduler:
             if f"{self.tick_us}:{self._stall_count}" not in self.skipped_stalls:
                 stall = {"type": "stall", "number": self._stall_count, "location": locate_caller()}
                 self.report(json.dumps(stall).encode())
-                self._suspend(duration_s)
+                self.interrupt(duration_s)
+
+    def interrupt(self, duration_s: float) -> None:
+        """Suspend the current thread in the middle of its work. The node's state may be inconsistent meanwhile."""
+        self._interrupted_count += 1
+        try:
+            self._suspend(duration_s)
+        finally:
+            self._interrupted_count -= 1
 
     def park(self, task: Task) -> None:
         """Hold the calling thread until `task` is scheduled. The simulator omits parked threads from stacks."""
@@ -248,6 +258,8 @@ class Scheduler:
             heapq.heappop(self._timers)
 
     def _await_tick(self) -> None:
+        if self.on_settled is not None and not self._interrupted_count:
+            self.on_settled()
         if not self._has_ticked:
             self._has_ticked = True
             for body in self._startup_reports:
@@ -256,7 +268,9 @@ class Scheduler:
         wake_us = self._timers[0][0] if self._timers else -1
         if self.alarm_us is not None and not 0 <= wake_us <= self.alarm_us:
             wake_us = self.alarm_us
-        self.report(b'{"type":"idle","wake":%d}' % wake_us)
+        self.report(
+            b'{"type":"idle","wake":%d%b}' % (wake_us, b',"interrupted":true' if self._interrupted_count else b"")
+        )
         line = self._ticks.readline()
         if not line:
             os._exit(0)

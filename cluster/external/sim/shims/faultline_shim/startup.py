@@ -13,7 +13,7 @@ import os
 import signal
 import socket
 
-from . import clocks, disk, files, imports, listings, process_locks, refusals, signals, streams, threads
+from . import clocks, disk, files, imports, listings, process_locks, refusals, signals, streams, threads, watches
 from .scheduler import SCHEDULER
 
 _PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
@@ -50,6 +50,8 @@ def start() -> None:
     if os.environ["FAULTLINE_DIRECTORIES"]:
         listings.install()
     imports.install()
+    if os.environ["FAULTLINE_WATCHES"]:
+        watches.install()
     gc.freeze()
 
 

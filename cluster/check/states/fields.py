@@ -1,0 +1,129 @@
+"""Parses state lines, and applies their updates to a node's `ProgramState`.
+
+Invariant: a field whose new value is invalid becomes unknown. Its old value would be stale, and could fail a check.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+import msgspec
+
+from cluster.check.states.log import InvalidState, StateLog, format_value, is_number, update_log
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.reported_state import FIELD_NAME_CHARS_MAX, FIELDS_MAX, SHOWN_VALUE_CHARS_MAX, StateReported
+
+LINE_BYTES_MAX: Final = 1024 * 1024
+VALUE_BYTES_MAX: Final = 64 * 1024
+FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}")
+
+# A logger may put a timestamp first. A traceback that quotes the program's own source must not match.
+_MARKER = re.compile(r"^\W*?(?<![\"'`])faultline[-_]state\b:?|\sfaultline[-_]state:?\s*(?=\{\s*\")", re.IGNORECASE)
+_ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
+
+
+class ProgramState(msgspec.Struct, frozen=True):
+    """The known fields of a node's process. The values are shared, and never modified."""
+
+    fields: dict[str, Any] = {}
+    log: StateLog | None = None
+
+    def has(self, name: str) -> bool:
+        return self.log is not None if name == "log" else name in self.fields
+
+    def without(self, name: str) -> ProgramState:
+        fields = {other: value for other, value in self.fields.items() if other != name}
+        return ProgramState(fields, None if name == "log" else self.log)
+
+    def updated(self, name: str, value: Any, nodes: Sequence[NodeId]) -> ProgramState:
+        """Return the state with one field changed. Raise `InvalidState` if its name or value is invalid."""
+        if name == "log":
+            return ProgramState(self.fields, update_log(self.log, value))
+        if name in _PARSERS:
+            value = _PARSERS[name](value, nodes)
+        elif not FIELD_NAME.fullmatch(name):
+            raise InvalidState(f"a field's name must be one word of at most {FIELD_NAME_CHARS_MAX} characters")
+        elif len(msgspec.json.encode(value)) > VALUE_BYTES_MAX:
+            raise InvalidState(f"the value is larger than {VALUE_BYTES_MAX >> 10} KiB; report a summary")
+        if name not in self.fields and len(self.fields) >= FIELDS_MAX:
+            raise InvalidState(f"a node can have at most {FIELDS_MAX} fields")
+        return ProgramState({**self.fields, name: value}, self.log)
+
+    def describe_change(self, earlier: ProgramState, at_us: Micros, node: NodeId, epoch: int) -> StateReported | None:
+        """Return the event for the differences from `earlier`, or None if there are none."""
+        fields = {name: "" for name in earlier.fields if name not in self.fields}
+        for name, value in self.fields.items():
+            if name not in earlier.fields or earlier.fields[name] != value:
+                fields[name] = format_value(value, SHOWN_VALUE_CHARS_MAX)
+        log = None
+        if self.log is None and earlier.log is not None:
+            fields["log"] = ""
+        elif self.log is not None and self.log != earlier.log:
+            log = self.log.describe_change(earlier.log or StateLog())
+        return StateReported(at_us, node, epoch, fields, log) if fields or log else None
+
+
+def find_update(line: str) -> str | None:
+    """Return the text after a state line's marker, or None for any other line."""
+    marker = _MARKER.search(line) if "faultline" in line.lower() else None
+    return None if marker is None else line[marker.end() :].strip()
+
+
+def parse_update(text: str) -> dict[str, Any]:
+    """Return the fields of an update, with the documented names in lower case. Raise `InvalidState` if malformed."""
+    if len(text) > LINE_BYTES_MAX:
+        raise InvalidState(f'the line is longer than {LINE_BYTES_MAX >> 20} MiB; report a log\'s changes with "from"')
+    try:
+        update = msgspec.json.decode(text)
+    except UNDECODABLE as error:
+        raise InvalidState(f"{error}: {text[:60] or '(nothing)'}; write one JSON object on one line") from None
+    if not isinstance(update, dict):
+        raise InvalidState(f"expected a JSON object, got {format_value(update)}")
+    return {normalize_name(name): value for name, value in update.items()}
+
+
+def normalize_name(name: str) -> str:
+    """Return the documented field for a spelling such as `votedFor`, and any other name as it is."""
+    return _DOCUMENTED_NAMES.get(name.lower().replace("_", "").replace("-", ""), name)
+
+
+def _parse_role(value: Any, _nodes: Sequence[NodeId]) -> str:
+    """Accept the usual spellings, such as `LEADER`, `State.Leader` and `StateLeader`."""
+    if not isinstance(value, str) or not 0 < len(value) <= FIELD_NAME_CHARS_MAX:
+        raise InvalidState(f'expected a word such as "leader", got {format_value(value)}')
+    role = _ROLE.fullmatch("".join(filter(str.isalpha, value.lower().rpartition(".")[2])))
+    return role[1] if role else value.lower()
+
+
+def _parse_number(value: Any, _nodes: Sequence[NodeId]) -> int:
+    if not is_number(value, -1):  # many programs start at -1
+        raise InvalidState(f"expected an integer from 0, got {format_value(value)}")
+    return max(0, int(value))
+
+
+def _parse_vote(value: Any, nodes: Sequence[NodeId]) -> NodeId | None:
+    if value not in (None, "", *nodes):
+        raise InvalidState(f'expected null or a node ID such as "{nodes[0]}", got {format_value(value)}')
+    return value or None
+
+
+def _parse_nodes(value: Any, nodes: Sequence[NodeId]) -> list[NodeId]:
+    listed = [] if value is None else value  # Go encodes an empty slice as null
+    if not isinstance(listed, list) or any(node not in nodes for node in listed):
+        raise InvalidState(f'expected a list of node IDs such as "{nodes[0]}", got {format_value(value)}')
+    return [node for node in nodes if node in listed]
+
+
+_PARSERS: Final[Mapping[str, Callable[[Any, Sequence[NodeId]], Any]]] = {
+    "role": _parse_role,
+    "term": _parse_number,
+    "voted_for": _parse_vote,
+    "commit": _parse_number,
+    "voters": _parse_nodes,
+    "suspects": _parse_nodes,
+}
+DOCUMENTED_FIELDS: Final = (*_PARSERS, "log")
+_DOCUMENTED_NAMES: Final = {name.replace("_", ""): name for name in DOCUMENTED_FIELDS}

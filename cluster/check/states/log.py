@@ -1,0 +1,154 @@
+"""`StateLog`: a node's Raft log, built from reports of the whole log or of its changes.
+
+[1, 1, {"term": 2, "op": "x"}]     The whole log, from index 1. An entry is a term, or an object that has one.
+{"from": 7, "entries": [3]}        Replaces the entries from index 7 on.
+{"first": 21, "entries": [3]}      The whole log. The entries before index 21 are in a snapshot.
+{"first": 21}                      Discards the entries before index 21.
+"""
+
+from __future__ import annotations
+
+import zlib
+from functools import cached_property
+from itertools import groupby
+from typing import Any, Final
+
+import msgspec
+
+from cluster.telemetry.events import TermRun
+from cluster.telemetry.reported_state import SHOWN_ENTRIES_MAX, SHOWN_ENTRY_CHARS_MAX, ReportedLog
+
+ENTRIES_MAX: Final = 10_000  # older entries count as compacted
+ENTRY_BYTES_MAX: Final = 4_096  # a larger entry is reduced to its term and a checksum
+NUMBER_MAX: Final = 2**62
+_RUNS_MAX: Final = 64
+_REPORT_KEYS: Final = ("first", "from", "entries")
+
+_encode_sorted = msgspec.json.Encoder(order="sorted").encode
+
+
+class InvalidState(Exception):
+    """A state line or one of its fields is malformed. The text says how."""
+
+
+def format_value(value: Any, chars_max: int = 60) -> str:
+    """Return a value's JSON text, which ends with "…" if it was truncated."""
+    text = msgspec.json.encode(value).decode()
+    return text if len(text) <= chars_max else f"{text[: chars_max - 1]}…"
+
+
+def is_number(value: Any, lowest: int = 0) -> bool:
+    return type(value) is int and lowest <= value < NUMBER_MAX
+
+
+class StateLog(msgspec.Struct, frozen=True, dict=True):
+    """The entries from `first_index` on, and their terms. The lists are shared, and never modified."""
+
+    first_index: int = 1
+    entries: list[Any] = []
+    terms: list[int] = []
+
+    @property
+    def last_index(self) -> int:
+        return self.first_index + len(self.terms) - 1
+
+    @cached_property
+    def runs(self) -> tuple[TermRun, ...]:
+        runs = []
+        index = self.first_index
+        for term, group in groupby(self.terms):
+            runs.append(TermRun(index, term))
+            index += len(list(group))
+        return tuple(runs[-_RUNS_MAX:])
+
+    def holds(self, index: int) -> bool:
+        return self.first_index <= index <= self.last_index
+
+    def term(self, index: int) -> int:
+        return self.terms[index - self.first_index]
+
+    def entry(self, index: int) -> Any:
+        return self.entries[index - self.first_index]
+
+    def digest(self, index: int) -> int:
+        return zlib.crc32(_encode_sorted(self.entry(index)))
+
+    def find_deleted(self, later: StateLog) -> range:
+        """Return the indexes of the entries that `later` has deleted or replaced, but not compacted."""
+        start = max(self.first_index, later.first_index)
+        kept = _count_common(self.terms[start - self.first_index :], later.terms[start - later.first_index :])
+        return range(start + kept, self.last_index + 1)
+
+    def describe_change(self, earlier: StateLog) -> ReportedLog:
+        deleted = earlier.find_deleted(self)
+        changed_index = deleted.start if deleted or deleted.start <= self.last_index else 0
+        added = self.entries[deleted.start - self.first_index :][:SHOWN_ENTRIES_MAX]
+        texts = tuple(format_value(entry, SHOWN_ENTRY_CHARS_MAX) for entry in added)
+        return ReportedLog(self.first_index, self.last_index, self.runs, changed_index, len(deleted), texts)
+
+
+def update_log(log: StateLog | None, report: Any) -> StateLog:
+    """Return the log after a report. `log` is None if it is unknown. Raise `InvalidState` for a malformed report."""
+    first, start, entries = _parse_report(report)
+    if entries is None:
+        return _compact(log or StateLog(), first or 1)
+    if start is None:
+        start = first = first or 1
+    if log is None or start < log.first_index or (first == start and start > log.last_index):
+        log = StateLog(start)
+    log = _compact(log, min(first or 1, start))
+    if start > log.last_index + 1:
+        raise InvalidState(f'"from" is {start}, but the log ends at {log.last_index}; after a snapshot, report "first"')
+    # Most of a whole log is unchanged, and only the rest needs to be validated.
+    common = _count_common(log.entries[start - log.first_index :], entries)
+    kept = start - log.first_index + common
+    terms = [_read_term(entry, index) for index, entry in enumerate(entries[common:], start + common)]
+    added = [*map(_reduce_entry, entries[common:], terms)]
+    log = StateLog(log.first_index, log.entries[:kept] + added, log.terms[:kept] + terms)
+    return _compact(log, max(first or 1, log.last_index + 1 - ENTRIES_MAX))
+
+
+def _parse_report(report: Any) -> tuple[int | None, int | None, list[Any] | None]:
+    """Return the values of "first", "from" and "entries"."""
+    if isinstance(report, list):
+        own_index = _find_key(report[0], "index") if report else None
+        return max(1, own_index) if is_number(own_index) else 1, None, report[own_index == 0 :]
+    if not isinstance(report, dict) or not report or not report.keys() <= set(_REPORT_KEYS):
+        raise InvalidState(f'expected a list, or "entries" with "from" or "first", got {format_value(report)}')
+    first, start, entries = map(report.get, _REPORT_KEYS)
+    for name, index in (("first", first), ("from", start)):
+        if index is not None and not is_number(index, 1):
+            raise InvalidState(f'"{name}" must be an index from 1, not {format_value(index)}')
+    if not isinstance(entries, list | None):
+        raise InvalidState(f'"entries" must be a list, not {format_value(entries)}')
+    # Go encodes an empty slice as null.
+    return first, start, [] if entries is None and (start or "entries" in report) else entries
+
+
+def _compact(log: StateLog, first_index: int) -> StateLog:
+    count = first_index - log.first_index
+    return StateLog(first_index, log.entries[count:], log.terms[count:]) if count > 0 else log
+
+
+def _count_common(one: list[Any], other: list[Any]) -> int:
+    """Return the length of the longest common prefix."""
+    length = min(len(one), len(other))
+    if one[:length] == other[:length]:
+        return length
+    return next(index for index in range(length) if one[index] != other[index])
+
+
+def _find_key(entry: Any, name: str) -> Any:
+    return entry.get(name, entry.get(name.title())) if isinstance(entry, dict) else None
+
+
+def _read_term(entry: Any, index: int) -> int:
+    term = _find_key(entry, "term") if isinstance(entry, dict) else entry
+    if not is_number(term, -1):
+        raise InvalidState(f'entry {index} must be a term, or an object with "term", not {format_value(entry)}')
+    return max(0, int(term))
+
+
+def _reduce_entry(entry: Any, term: int) -> Any:
+    text = _encode_sorted(entry)
+    return entry if len(text) <= ENTRY_BYTES_MAX else {"term": term, "checksum": zlib.crc32(text)}
