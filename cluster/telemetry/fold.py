@@ -43,6 +43,7 @@ from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.roster import current_members
 from cluster.telemetry.series import with_new_sample
+from cluster.telemetry.spreads import fold_spreads
 from cluster.telemetry.suspicions import classify_suspicion, display_cause
 from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.view import (
@@ -186,6 +187,8 @@ def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> Clus
     }
     if event.epoch != known.epoch:
         view = _replace_node(view, event.node, state=None, cpu_percent=0.0, last_pause_us=0, dropped_before=())
+        if view.traffic.states.get(event.node, reported_state.ReportedState()).epoch != event.epoch:
+            view = _replace_node(view, event.node, suspects=None)
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
         view = rumours.without_crashed_node(view, event.node)
@@ -378,12 +381,15 @@ def _ignore_event(view: ClusterView, event: events.Event) -> ClusterView:
 def _on_suspicion_changed(view: ClusterView, event: events.SuspicionChanged) -> ClusterView:
     suspicion = classify_suspicion(view, event)
     view = replace(view, verdicts=(*view.verdicts, suspicion)[-SUSPICIONS_MAX:])
+    if view.has_user_nodes and event.node in view.nodes:
+        suspects = {**(view.nodes[event.node].suspects or {}), event.subject: suspicion.cause}
+        view = _replace_node(view, event.node, suspects={peer: cause for peer, cause in suspects.items() if cause})
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
     if event.is_suspected:
-        evidence = f"silent for {format_duration(event.silence_us)}, {phi}"
+        evidence = "" if view.has_user_nodes else f", silent for {format_duration(event.silence_us)}, {phi}"
         # The label precedes the measurements, which a narrow pane cuts off.
-        labelled = f"{event.subject}: {display_cause(suspicion.cause)}, {evidence}"
-        text = f"{event.subject}, {evidence}"
+        labelled = f"{event.subject}: {display_cause(suspicion.cause)}{evidence}"
+        text = f"{event.subject}{evidence}"
         return _add_log_line(view, event.at_us, event.node, "SUSPECT", labelled, subject=event.subject, node_text=text)
     return _add_log_line(
         view, event.at_us, event.node, "CLEAR", f"{event.subject} no longer suspected", subject=event.subject
@@ -563,6 +569,30 @@ def _on_traffic_event(view: ClusterView, event: traffic.TrafficEvent) -> Cluster
     return replace(view, traffic=fold_traffic(view.traffic, event))
 
 
+def _on_messages_logged(view: ClusterView, event: traffic.MessagesLogged) -> ClusterView:
+    view = _on_traffic_event(view, event)
+    if view.lab is None or view.lab.workload != "broadcast":
+        return view
+    return replace(view, traffic=replace(view.traffic, spreads=fold_spreads(view.traffic.spreads, event, view.nodes)))
+
+
+def _on_state_reported(view: ClusterView, event: reported_state.StateReported) -> ClusterView:
+    """Store a node's state, and treat each change of its `suspects` as a `SuspicionChanged`."""
+    view = _on_traffic_event(view, event)
+    if "suspects" not in event.fields or event.node not in view.nodes:
+        return view
+    suspects = view.traffic.states[event.node].value("suspects")
+    if not isinstance(suspects, list):
+        return _replace_node(view, event.node, suspects=None)
+    before = view.nodes[event.node].suspects or {}
+    view = _replace_node(view, event.node, suspects=before)
+    for peer in view.nodes:
+        if peer != event.node and (peer in suspects) != (peer in before):
+            change = events.SuspicionChanged(event.node, event.at_us, peer, peer in suspects, -1, "", 0)
+            view = _on_suspicion_changed(view, change)
+    return view
+
+
 def _on_phase_changed(view: ClusterView, event: traffic.PhaseChanged) -> ClusterView:
     text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
     if event.phase == traffic.PHASE_RUNNING and view.lab is not None and view.servers:
@@ -615,12 +645,12 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.SupervisorTick: _on_supervisor_tick,
     events.LabClosed: _on_lab_closed,
     traffic.TrafficCounted: _on_traffic_event,
-    traffic.MessagesLogged: _on_traffic_event,
+    traffic.MessagesLogged: _on_messages_logged,
     traffic.StderrLogged: _on_traffic_event,
     traffic.StdinWritten: _ignore_event,
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,
-    reported_state.StateReported: _on_traffic_event,
+    reported_state.StateReported: _on_state_reported,
     reported_state.StateViolated: _on_traffic_event,
     traffic.PhaseChanged: _on_phase_changed,
     traffic.MessagesManipulated: _on_messages_manipulated,

@@ -74,8 +74,9 @@ def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCa
 def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> int | None:
     """Return when the partition that separates the subject from the observer started, or None if there is none.
 
-    Other nodes relay gossip, so one blocked link is not enough. The subject is unreachable only if it is on another
+    Built-in nodes relay gossip, so one blocked link is not enough. The subject is unreachable only if it is on another
     side of a partition, if all its outgoing links are blocked, or if all the observer's incoming links are blocked.
+    A user-supplied detector may need the direct link, in either direction.
     """
     nodes = view.nodes
     links = view.plan.links
@@ -85,6 +86,10 @@ def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> 
     if nodes[subject].side != nodes[observer].side:
         # Halving 50 nodes blocks 1,250 links and causes as many suspicions, so stop at the first link of each fault.
         blamed = {number for number in view.faults if any(link.cut and link.fault_id == number for link in links)}
+    elif view.has_user_nodes:
+        blamed = {link.fault_id for link in links if link.cut and {link.source, link.target} == {subject, observer}}
+        if not blamed:
+            return None
     else:
         out = {link.target: link.fault_id for link in links if link.cut and link.source == subject}
         into = {link.source: link.fault_id for link in links if link.cut and link.target == observer}

@@ -10,7 +10,9 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.reported_state import ReportedState, StateReported, StateViolated
+from cluster.telemetry.spreads import Spreads
 from cluster.telemetry.traffic import (
     HELD_MAX,
     INTERVENTIONS_MAX,
@@ -52,6 +54,7 @@ class TrafficView(msgspec.Struct, frozen=True):
         is_usage_error: Whether `failure` is a usage error (exit code 2) rather than an environment failure.
         states: The state of each node that has reported any.
         state_violations: The proof of each violated check of those states.
+        spreads: How the values of the `broadcast` workload reached the nodes.
     """
 
     phase: str = PHASE_STARTING
@@ -69,6 +72,7 @@ class TrafficView(msgspec.Struct, frozen=True):
     is_usage_error: bool = False
     states: dict[NodeId, ReportedState] = {}
     state_violations: tuple[StateViolated, ...] = ()
+    spreads: Spreads = Spreads()
 
 
 def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
@@ -130,4 +134,5 @@ def _with_stderr(traffic: TrafficView, event: StderrLogged) -> TrafficView:
 def without_backlog(traffic: TrafficView) -> TrafficView:
     """Keep only the last few stderr lines and messages, so that the state is small enough for one protocol message."""
     stderr = {node: lines[-10:] for node, lines in traffic.stderr.items()}
-    return replace(traffic, stderr=stderr, messages=dict(list(traffic.messages.items())[-100:]))
+    spreads = replace(traffic.spreads, by_value=keep_newest(traffic.spreads.by_value, 10))
+    return replace(traffic, stderr=stderr, messages=keep_newest(traffic.messages, 100), spreads=spreads)

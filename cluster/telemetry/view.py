@@ -78,6 +78,8 @@ class NodeView(msgspec.Struct, frozen=True):
     last_warning: str = msgspec.field(default="", name="last_complaint")
     # The node's counts of dropped messages, by peer, when the current partition started.
     dropped_before: tuple[tuple[NodeId, int], ...] = ()
+    # The peers that a user-supplied node suspects, with their real state when it began to. None if it has not said.
+    suspects: dict[NodeId, SuspicionCause | None] | None = None
 
 
 class FaultView(msgspec.Struct, frozen=True):
@@ -132,7 +134,7 @@ class ClassifiedSuspicion(msgspec.Struct, frozen=True):
     """The failure detector of the node `observer` started or stopped suspecting the peer `subject`.
 
     Attributes:
-        phi_tenths: The detector's suspicion level φ, in tenths.
+        phi_tenths: The detector's suspicion level φ, in tenths, or -1 if the detector has none.
         detection_us: The detection latency of a correct suspicion.
         cause: None if the suspicion ended.
         silence_us: The time for which the observer had received no heartbeat of the subject.

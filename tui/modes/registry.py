@@ -28,9 +28,10 @@ def load_modes(*extra: Mode[Any]) -> ModeSet:
 
 def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the modes for a lab whose nodes the user wrote (`faultline own`)."""
-    from tui.modes.own.mode import UserNodeMode, UserNodeTimelineMode  # the built-in lab never needs them
+    # The built-in lab never needs these.
+    from tui.modes.own.mode import UserNodeMode, UserNodePictureMode, UserNodeTimelineMode
 
-    return ModeSet((UserNodeMode(), UserNodeTimelineMode(), *extra))
+    return ModeSet((UserNodeMode(), UserNodeTimelineMode(), UserNodePictureMode(), *extra))
 
 
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:

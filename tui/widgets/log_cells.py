@@ -13,6 +13,7 @@ from cluster.telemetry.events import NodeState, TermRun
 from tui.state import Span
 
 TERM_STYLE_COUNT = 6
+NOT_REPORTED = -1  # in place of the commit index or the last index of a user-supplied node
 COMMIT_MARK = ("┃", "|")  # drawn after the last committed entry: (Unicode, ASCII)
 
 
@@ -33,7 +34,7 @@ def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int |
     Such an entry is uncommitted, and either has a different term from the leader's entry at that index, or lies beyond
     the leader's log and has an older term than the leader. By log matching, all later entries are overwritten too.
     """
-    if leader is None or leader.node == state.node or leader.term < state.term:
+    if leader is None or leader.last_index == NOT_REPORTED or leader.node == state.node or leader.term < state.term:
         return None
     boundaries = {state.commit + 1, leader.last_index + 1}
     boundaries.update(run.first_index for runs in (state.log, leader.log) for run in runs)

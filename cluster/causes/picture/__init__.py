@@ -1,7 +1,7 @@
-"""Turns the trace of the built-in cluster into the frames of a moving picture. `tui.modes.picture` draws them.
+"""Turns a trace into the frames of a moving picture. `tui.modes.picture` draws them.
 
 Terms:
-- *Focus*: what a picture is about: Raft, one rumor, or the suspicion of one node.
+- *Focus*: what a picture is about: Raft, one rumor, the suspicion of one node, or a user's messages.
 - *Clip*: a range of steps, each with a *screen time*: the second of the animation in which it is shown.
 - *Flight*: a message's journey on screen.
 - *Note*: a line of text about an important event in a clip.

@@ -17,10 +17,9 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from cluster.causes.picture.focus import RAFT, Focus, Label, Weight
+from cluster.causes.picture.focus import Focus, Label, Weight
 from cluster.causes.trace import Gap, RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.input_kinds import GOSSIP
 from cluster.telemetry.turns import LostMessage, SentMessage, Turn
 
 LOSS_SHOWN_S: Final = 0.6
@@ -107,11 +106,12 @@ class Clip:
         """Yield the messages in focus that are sent or received in the clip, unless a gap hides their outcome."""
         trace = self.footage.trace
         turns = self.footage.list_turns()
-        is_gossip = self.focus.protocol != RAFT
-        numbers = {turn.trigger for turn in turns if (turn.input_kind == GOSSIP) == is_gossip}
-        numbers |= {sent.number for turn in turns for sent in turn.sent if (sent.kind == GOSSIP) == is_gossip}
+        numbers = {turn.trigger for turn in turns if self.focus.includes_kind(turn.input_kind)}
+        numbers |= {sent.number for turn in turns for sent in turn.sent if self.focus.includes_kind(sent.kind)}
         last_step = max(trace.last_step, trace.losses[-1].step if trace.losses else 0)
         for message in filter(None, map(trace.find_message, sorted(numbers))):
+            if message.sent.sender not in self.footage.nodes or message.sent.receiver not in self.footage.nodes:
+                continue
             label = self.focus.label(message)
             if label is not None and not isinstance(outcome := trace.message_outcome(message, last_step), Gap):
                 yield _Message(message.sent, label, outcome)

@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections.abc import Collection
 from typing import Final
 
+from cluster.causes.participants import is_node
 from cluster.causes.picture.clip import Clip, Footage
 from cluster.causes.picture.focus import RUMOUR, SUSPICION, Focus
+from cluster.causes.picture.observed import ObservedFocus
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.observed import Emitted
 from cluster.telemetry.turns import Turn
 
 _MARGIN_US: Final[Micros] = 10 * MS
 _ROUTINE_US: Final[Micros] = 100 * MS  # shown after a step that belongs to no episode
 _EPISODE_MAX_US: Final[Micros] = 12 * SECOND
+_RARE_LEAD_US: Final[Micros] = SECOND  # a rare message this long before a step may have led to it
+_PLAYED_STEPS_MAX: Final = 5_000
 
 
 def clip_episode(run: Footage, step: int, peer: NodeId = "") -> Clip:
@@ -79,6 +85,41 @@ def _clip_election(run: Footage, turn: Turn) -> Clip:
             ended_us = later.at_us
             break
     return Clip(_narrow(run, began_us - _MARGIN_US, ended_us), Focus())
+
+
+def clip_observed_step(run: Footage, step: int, message_id: int = 0) -> Clip:
+    """Return the clip around a step of user-supplied nodes, with the whole journey of the message `message_id`."""
+    at_us = run.time_of_step(step)
+    earlier = _narrow(run, at_us - _RARE_LEAD_US, at_us).list_turns()
+    times_us = [at_us - _ROUTINE_US, at_us + _ROUTINE_US]
+    times_us += [
+        turn.at_us for turn in earlier if isinstance(turn.input, Emitted) and not turn.input.message.is_routine
+    ]
+    numbers = [message_id, *(turn.trigger for turn in run.trace.turns_at(step))]
+    for message in filter(None, map(run.trace.find_message, numbers)):
+        times_us += [each.at_us for each in (message.sent, message.received, message.lost) if each is not None]
+    since_us = max(min(times_us), at_us - _EPISODE_MAX_US) - _MARGIN_US
+    footage = _narrow(run, since_us, min(max(times_us), at_us + _EPISODE_MAX_US))
+    return Clip(footage, ObservedFocus(message_ids=(message_id,)))
+
+
+def clip_rest(run: Footage, step: int) -> Clip:
+    """Return the clip that plays user-supplied nodes from a step on, at about their real speed."""
+    first_step = max(run.first_step, step - 1)
+    footage = run._replace(first_step=first_step, last_step=min(run.last_step, first_step + _PLAYED_STEPS_MAX))
+    return Clip(footage, ObservedFocus(), is_slow_motion=False)
+
+
+def clip_value(run: Footage, value: int, message_ids: Collection[int]) -> Clip | None:
+    """Return the clip in which the messages `message_ids` deliver a broadcast value, or None if the trace has none."""
+    times_us = [turn.at_us for turn in map(run.trace.handling_turn, message_ids) if turn is not None]
+    if not times_us:
+        return None
+    nodes = tuple(filter(is_node, run.nodes))
+    tail_us = 0 if len(times_us) == len(nodes) else 5 * _ROUTINE_US
+    footage = _narrow(run._replace(nodes=nodes), min(times_us) - _MARGIN_US, max(times_us) + tail_us)
+    rumour = RumourReceived("", "", 0, "", str(value))
+    return Clip(footage, ObservedFocus(RUMOUR, rumour=rumour, message_ids=tuple(message_ids)))
 
 
 def _narrow(run: Footage, since_us: Micros, until_us: Micros) -> Footage:

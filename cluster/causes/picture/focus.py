@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import Final
+from typing import ClassVar, Final
 
 import msgspec
 
@@ -72,9 +72,14 @@ class Focus(msgspec.Struct, frozen=True):
         rumour: For `RUMOUR`, any node's report of the rumor, or None if there is no rumor.
     """
 
+    rumour_noun: ClassVar[str] = "rumor"
+
     protocol: str = RAFT
     peer: NodeId = ""
     rumour: RumourReceived | None = None
+
+    def includes_kind(self, kind: str) -> bool:
+        return (kind == kinds.GOSSIP) == (self.protocol != RAFT)
 
     def label(self, message: TracedMessage) -> Label | None:
         """Return the label of a message of the focus's protocol, or None if it does not concern the peer."""

@@ -7,12 +7,21 @@ from functools import lru_cache
 
 import msgspec
 
+from cluster.causes.participants import is_node
 from cluster.causes.picture.clip import Clip, Flight
 from cluster.causes.picture.focus import RAFT, RUMOUR, Focus, Weight
-from cluster.causes.picture.node_states import PicturedNode, read_detector, read_process, read_raft_state
+from cluster.causes.picture.node_states import (
+    PicturedNode,
+    read_detector,
+    read_observed_state,
+    read_process,
+    read_raft_state,
+)
 from cluster.causes.picture.notes import Note, list_notes
+from cluster.causes.picture.observed import MESSAGES
 from cluster.causes.trace import RunTrace
 from cluster.commands import model, parse
+from cluster.commands.dialect import LAB, USER_NODE_LAB
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded
@@ -108,6 +117,8 @@ class Film:
         focus = self.clip.focus
         if focus.protocol == RAFT:
             return read_raft_state(trace, node, step, at_us)
+        if focus.protocol == MESSAGES:
+            return read_observed_state(trace, node, step)
         process = read_process(trace, node, step)
         if focus.protocol == RUMOUR:
             has_rumour = next(state for since, state in reversed(self._rumour_states[node]) if since <= step)
@@ -120,7 +131,8 @@ class Film:
         focus = self.clip.focus
         states = {node: [(first_step, focus.has_rumour(trace, node, first_step))] for node in nodes}
         for turn in self.clip.footage.list_turns():
-            history = states[turn.node]
+            if (history := states.get(turn.node)) is None:
+                continue  # a client or a service
             if focus.learns_rumour(turn):
                 history.append((turn.step, True))
             elif turn.input_kind == START or history[-1][1] is None:
@@ -146,17 +158,21 @@ def find_sides(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Sides:
             active[record.event.id] = record.event.text
         elif record.step <= step and isinstance(record.event, FaultEnded):
             active.pop(record.event.id, None)
-    splits = [side for text in active.values() for side in _list_separated_groups(text, nodes)]
+    members = tuple(filter(is_node, nodes))
+    has_user_nodes = trace.protocols.has_user_nodes
+    splits = [side for text in active.values() for side in _list_separated_groups(text, members, has_user_nodes)]
     sides: dict[tuple[bool, ...], list[NodeId]] = {}
-    for node in nodes:
+    for node in members:
         sides.setdefault(tuple(node in side for side in splits), []).append(node)
+    # Clients and services reach every side.
+    max(sides.values(), key=len, default=[]).extend(node for node in nodes if node not in members)
     return tuple(map(tuple, sides.values()))
 
 
 @lru_cache(maxsize=64)
-def _list_separated_groups(fault_text: str, nodes: tuple[NodeId, ...]) -> Sides:
+def _list_separated_groups(fault_text: str, nodes: tuple[NodeId, ...], has_user_nodes: bool) -> Sides:
     try:
-        fault = parse(fault_text)
+        fault = parse(fault_text, USER_NODE_LAB if has_user_nodes else LAB)
     except UsageError:
         return ()  # a fault of another release; its losses are still drawn
     if isinstance(fault, model.Isolate):

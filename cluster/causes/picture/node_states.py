@@ -7,8 +7,11 @@ from itertools import chain, takewhile
 import msgspec
 
 from cluster.causes.detector.state import advance_snapshot
+from cluster.causes.own.states import state_at
+from cluster.causes.participants import is_node
 from cluster.causes.picture.notes import times_out
-from cluster.causes.raft.log_replay import EMPTY_LOG, LogReplay, LogState
+from cluster.causes.picture.observed import read_log, read_suspects
+from cluster.causes.raft.log_replay import LogReplay, LogState
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of, take_until_process_start
 from cluster.core.detect.events import SubjectSnapshot
@@ -24,6 +27,7 @@ class PicturedNode(msgspec.Struct, frozen=True):
 
     Attributes:
         process: "up", "paused", "down" or "starting"; "unknown" in a gap of the trace.
+        role, term, log: Empty or None if unknown.
         timer_us: What remains of the election timeout, if the timer is running.
         responses: The voters whose responses the node has counted in its campaign, and whether each granted its vote.
         detector: The state of the node's failure detector for the monitored peer.
@@ -32,20 +36,23 @@ class PicturedNode(msgspec.Struct, frozen=True):
     node: NodeId
     process: str
     role: str = ""
-    term: int = 0
+    term: int | None = None
     vote: NodeId = ""
     timer_us: Micros | None = None
     responses: tuple[tuple[NodeId, bool], ...] = ()
-    log: LogState = EMPTY_LOG
+    log: LogState | None = None
     commit: int = 0
     has_rumour: bool | None = None
     detector: SubjectSnapshot | None = None
+    suspects: tuple[NodeId, ...] = ()
 
 
 def read_process(trace: RunTrace, node: NodeId, step: int) -> str:
     process = trace.process_state(node, step)
     if process in ("down", "paused"):
         return process
+    if trace.protocols.has_user_nodes:
+        return "up"  # their turns do not show when they started
     if trace.gap_at(node, step) is not None:
         return "unknown"
     return "up" if next(trace.turns_back_from(node, step), None) else "starting"
@@ -68,6 +75,23 @@ def read_raft_state(trace: RunTrace, node: NodeId, step: int, at_us: Micros) -> 
         responses=read_vote_responses(trace, node, step),
         log=trace.protocol_index(LogReplay).state_at(node, step),
         commit=trace.int_value(node, "commit", step),
+    )
+
+
+def read_observed_state(trace: RunTrace, node: NodeId, step: int) -> PicturedNode:
+    """Return what a user-supplied node has reported. Without a report, its messages may show that it leads."""
+    state = state_at(trace, node, step)
+    role, term = trace.value(node, "role", step), trace.value(node, "term", step)
+    commit, vote = state.value("commit"), state.value("voted_for")
+    return PicturedNode(
+        node,
+        read_process(trace, node, step),
+        role=str(role) if "role" in state.fields or role == "leader" else "",
+        term=term if isinstance(term, int) else None,
+        vote=vote if isinstance(vote, str) and is_node(vote) else "",
+        log=read_log(state),
+        commit=commit if isinstance(commit, int) else 0,
+        suspects=read_suspects(state),
     )
 
 

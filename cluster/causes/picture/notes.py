@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from cluster.causes.picture.clip import Clip
 from cluster.causes.picture.focus import RAFT, RUMOUR, Focus, Weight
+from cluster.causes.picture.observed import MESSAGES, describe_observed_turn
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.commands.verbs import display_command
@@ -35,11 +36,11 @@ def list_notes(clip: Clip, after_step: int) -> list[Note]:
     """Return a clip's notes after a step, in the order of their steps."""
     footage = clip.footage._replace(first_step=after_step)
     turns = [turn for turn in footage.list_turns() if turn.input_kind not in (START, TRACE_STARTED)]
-    notes = [note for turn in turns for note in _describe_turn(turn, clip.focus)]
+    notes = [note for turn in turns for note in _describe_turn(footage.trace, turn, clip.focus)]
     for event in footage.trace.events:
         if footage.first_step < event.step <= footage.last_step:
             notes += _describe_event(footage.trace, event)
-    if clip.focus.protocol == RAFT and clip.is_slow_motion:
+    if clip.focus.protocol in (RAFT, MESSAGES) and clip.is_slow_motion:
         commits = [
             Note(turn.step, turn.at_us, f"{turn.node} commits entry {change.after}")
             for turn in turns
@@ -59,8 +60,11 @@ def times_out(turn: Turn) -> bool:
     return is_campaign or bool(turn.change("term")) or any(sent.kind == PRE_VOTE for sent in turn.sent)
 
 
-def _describe_turn(turn: Turn, focus: Focus) -> Iterator[Note]:
-    if focus.protocol == RAFT:
+def _describe_turn(trace: RunTrace, turn: Turn, focus: Focus) -> Iterator[Note]:
+    if focus.protocol == MESSAGES:
+        for text, is_trouble in describe_observed_turn(trace, turn):
+            yield Note(turn.step, turn.at_us, f"{turn.node} {text}", is_trouble)
+    elif focus.protocol == RAFT:
         for text in _describe_raft_turn(turn) if turn.input_kind != GOSSIP or turn.changed else ():
             yield Note(turn.step, turn.at_us, f"{turn.node} {text}")
     elif focus.protocol == RUMOUR:

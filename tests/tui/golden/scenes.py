@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
 from cluster.telemetry.view import EMPTY, ClusterView
 from scenarios.catalog import load_incident
+from tests.cluster.causes.own.sample_lab import SampleLab
 from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.drill_views import MOMENTS, FakeDrill
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.own.sample_servers import split_brain
+from tests.tui.modes.own.sample_states import divergent_logs, relayed_value
+from tui.modes.debugger.run import DebugRun
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import VARIANTS
 from tui.state import UiState
@@ -40,6 +45,7 @@ class Scene(NamedTuple):
         drill: The name of a sample drill state to show instead of the lab.
         debug: Show the debugger on a run in which the leader is partitioned.
         servers: Show a sample lab of servers with two leaders.
+        own: Builds a sample lab of user-supplied nodes to show instead, in the debugger if `debug` is set.
         recording: The path of the lab's recording.
     """
 
@@ -56,6 +62,7 @@ class Scene(NamedTuple):
     debug: bool = False
     recording: str = RECORDING
     servers: bool = False
+    own: Callable[[], SampleLab] | None = None
 
 
 SCENES = (
@@ -128,6 +135,12 @@ SCENES = (
     Scene("present-run", 0, ("B",), SIZES[:1], screen="run"),
     Scene("servers", 0, servers=True),
     Scene("servers-inspector", 0, ("enter",), SIZES[:1], servers=True),
+    Scene("live-own", 0, (), SIZES[:2], own=divergent_logs),
+    Scene("inspector-own", 0, ("enter",), SIZES[:1], own=divergent_logs),
+    Scene("raft-own", 0, ("2",), SIZES[:2], own=divergent_logs),
+    Scene("gossip-own-spread", 0, ("3",), SIZES[:2], own=relayed_value),
+    Scene("gossip-own-suspects", 0, ("3", "tab"), SIZES[:2], own=divergent_logs),
+    Scene("picture-own", 0, ("end", "m", "space", "end", *["comma"] * 4), SIZES[:2], own=divergent_logs, debug=True),
     Scene("too-small", 4.0, (), ((40, 10),)),
 )
 # The one screen that is also compared in colour. It uses the styles of every node state, partition side and term.
@@ -154,6 +167,13 @@ async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
     """Render a scene at a terminal size."""
     if scene.servers:
         return await capture_dashboard(split_brain().view, size, scene.keys)
+    if scene.own and scene.debug:
+        lab = scene.own()
+        ui = UiState(screen="timeline", has_lab=False)
+        run = DebugRun(ReadOnlyDebugger(lab.run(), lambda name, data: None), "sample")
+        return await capture_dashboard(ClusterView(lab=lab.view.lab), size, scene.keys, ui, debugged=run)
+    if scene.own:
+        return await capture_dashboard(scene.own().view, size, scene.keys)
     if scene.drill:
         ui = ui_state(screen="console", has_lab=False)
         return await capture_dashboard(EMPTY, size, scene.keys, ui, drill=FakeDrill(MOMENTS[scene.drill]))

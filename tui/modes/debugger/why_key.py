@@ -56,7 +56,12 @@ class WhyKey:
         if first is None or not self._tab.can_answer(first):
             self._report_unanswerable(first or next(iter(notable), None))
             return
-        self._questions = list(dict.fromkeys([first, *filter(self._tab.can_answer, notable)]))
+        self.ask(list(dict.fromkeys([first, *filter(self._tab.can_answer, notable)])))
+
+    def ask(self, questions: list[Question]) -> None:
+        """Answer the first of `questions`."""
+        ui = self._store.ui
+        self._questions = questions
         self._origin = None if ui.screen == "timeline" else ui
         self._answer(0)
 
@@ -86,7 +91,7 @@ class WhyKey:
                     return  # the user has moved on
                 step = await self._tab.open_at(questions[index], view)
                 if step is not None and self._store.ui.screen == "timeline":
-                    await self._show_answer(step, f"why {questions[index].topic}", notice)
+                    await self._show_answer(step, f"why {questions[index].topic}".strip(), notice)
 
         self._dashboard.run_in_background(answer(), "timeline")
 

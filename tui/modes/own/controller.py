@@ -23,13 +23,15 @@ from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.controller import LabController
 from tui.modes.lab.copy_text import format_events, format_selected_row
 from tui.modes.lab.panes.fault_preview import preview_command, target_nodes
+from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.reducer import LogGroupSelected
 from tui.modes.lab.state import LabState
-from tui.modes.own.keys import list_hidden_actions
-from tui.modes.own.panes import checker, inspector, links, stderr
+from tui.modes.own.keys import NEEDS_BY_KEY, list_hidden_actions
+from tui.modes.own.node_states import with_node_states
+from tui.modes.own.panes import checker, inspector, links, spread, stderr
 from tui.modes.own.server_names import with_server_names
-from tui.modes.own.state import ScrollState, ServerKeysState
+from tui.modes.own.state import ScrollState, ServerKeysState, SpreadState
 from tui.modes.own.view import describe_verdict
 from tui.shell import reducer as r
 from tui.shell.action import Action
@@ -44,13 +46,16 @@ FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload st
 _DISCONNECT_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "reject"}
 # The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
 _VOTERS_FOR_MINORITY = 3
-_COPY_RENDERER_BY_PANE = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
+_COPY_RENDERER_BY_PANE = {"links": links.rows, "checker": checker.rows, "wave": spread.rows}
+_EVENT_PANES = ("events", "journal", "faultlist")
 
 
 class UserNodeController(LabController):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         store = context.store
+        self._display_actions["older-rumour"] = partial(self._select_value, -1)
+        self._display_actions["newer-rumour"] = partial(self._select_value, 1)
         if store.view.nodes:
             store.dispatch(r.StateChanged(replace(self._state, selected_node=sorted_by_number(store.view.nodes)[0])))
         if self.playback is None:
@@ -75,12 +80,31 @@ class UserNodeController(LabController):
 
     def run_action(self, action: Action, key: str = "") -> None:
         """Run a key binding. The final-check key asks for confirmation, because it ends the run."""
-        if action.name != "final-check":
+        if action.name == "built-in-only":
+            self._dashboard.show_toast(NEEDS_BY_KEY[key])
+        elif action.name != "final-check":
             super().run_action(action, key)
         elif self._store.view.traffic.phase == PHASE_RUNNING:
             self._dashboard.confirm("finish", FINAL_CHECK_WARNING, "", partial(self.send, "finish"))
         else:
             self.send("finish")  # the response explains why there is nothing to finish
+
+    def _select_value(self, offset: int) -> None:
+        """Select an older or newer broadcast value, and show its spread."""
+        values = list(self._store.view.traffic.spreads.by_value)
+        if (value := spread.selected_value(self._store.view, self._store.ui)) is not None:
+            index = min(max(0, values.index(value) + offset), len(values) - 1)
+            self._store.dispatch(r.StateChanged(SpreadState(values[index])))
+        self._store.set_ui_fields(screen="gossip", pane=1)
+
+    def _nodes_in_order(self) -> tuple[NodeId, ...]:
+        return tuple(nodes_in_display_order(with_node_states(self._store.view), self._store.ui))
+
+    def handle_escape(self) -> bool:
+        if self._store.ui.screen != "messages":
+            return super().handle_escape()
+        self.show_screen("live")
+        return True
 
     # ---- scrolling --------------------------------------------------------------------------------------------------
 
@@ -118,6 +142,7 @@ class UserNodeController(LabController):
 
     def jump_to_newest(self) -> None:
         super().jump_to_newest()
+        self._store.dispatch(r.StateChanged(SpreadState()))
         self._set_scroll_state(stderr_scroll=0, stderr_until_us=0)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
@@ -137,9 +162,10 @@ class UserNodeController(LabController):
         if pane == "stderr":
             return self.pane_text(1)
         view = with_server_names(self._store.view)
-        if pane in _COPY_RENDERER_BY_PANE:
-            return text_of(_COPY_RENDERER_BY_PANE[pane](view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
-        return format_selected_row(pane, view, self._store.ui)
+        if pane in _EVENT_PANES:
+            return format_selected_row(pane, view, self._store.ui)
+        rows = _COPY_RENDERER_BY_PANE.get(pane, inspector.rows)
+        return text_of(rows(view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
 
     def pane_text(self, lines: int) -> str:
         """Return the text to copy from the focused pane.

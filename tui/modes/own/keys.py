@@ -1,4 +1,4 @@
-"""The keys and footer of the Live and Faults screens for message nodes and servers.
+"""The keys and footer of the lab screens for message nodes and servers.
 
 They are the keys of the built-in lab that work with any program, and one that runs the final checks. Servers also have
 `reject`, a partition that resets connections, and a menu of faults for their clients.
@@ -15,7 +15,8 @@ from cluster.telemetry.servers import ServerInfo
 from tui.modes.lab import keys as lab_keys
 from tui.modes.lab.fault_menus import menu_choices
 from tui.modes.own.state import ServerKeysState
-from tui.shell.action import Action
+from tui.modes.picture import keys as picture_keys
+from tui.shell.action import TAB_GROUP, Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
 from tui.state import UiState
@@ -34,7 +35,7 @@ _DESCRIPTIONS = {
     "freeze": "Freeze all nodes, clients and messages. Press again to resume. "
     "Your program's clock keeps running, so overdue timers fire on resume.",
     "filter": "Filter events, nodes and stderr by text.",
-    "inspect": "Show the counters and stderr of the selected node. In a replay: jump to the selected event.",
+    "inspect": "Show the state, counters and stderr of the selected node. In a replay: jump to the selected event.",
     "live": "Nodes, links, checks, stderr and events.",
 }
 # Help texts that replace those for message nodes, by action name.
@@ -50,12 +51,49 @@ _SERVER_DESCRIPTIONS = {
     "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
     "live": "Servers, client addresses, links, checks, logs and events.",
 }
+# The built-in lab's actions that apply only to message nodes, with their help texts.
+_MESSAGE_NODE_DESCRIPTIONS = {
+    "raft": "The logs and terms that the nodes report, and the history of leaders.",
+    "gossip": "How a broadcast value spread, and the suspects that the nodes report.",
+    "order": "Sort nodes by partition side, number or reported commit index.",
+    "older-rumour": "Show the previous broadcast value. In a replay, use the { key.",
+    "newer-rumour": "Show the next broadcast value. In a replay, use the } key.",
+}
+_LABELS = {"older-rumour": "Older value", "newer-rumour": "Newer value"}
+# What each of the built-in lab's other keys needs, by action name.
+_NEEDS_BY_ACTION = {
+    "clock": "clock faults need the built-in nodes: your program reads the real clock",
+    "disk": "disk faults need the built-in nodes; to test power loss, run faultline sim PROGRAM --faults power",
+    "reset": "reset needs the built-in nodes: quit and run faultline own again",
+    "transfer": "leadership transfer needs the built-in nodes: press i or x on the leader to force an election",
+    "rumour": "rumors need the built-in nodes: with -w broadcast, press 3 to see each value spread",
+    "tune": "tuning needs the built-in failure detector: change your program's own settings",
+    "apply-advice": "advice needs the built-in failure detector: change your program's own settings",
+    "slow-down": "slow clocks need the built-in nodes: press m to replay messages in slow motion",
+    "speed-up": "changing the clocks' speed needs the built-in nodes: your program reads the real clock",
+    "layout": "the layout key needs the built-in TOPOLOGY pane: press M to see your nodes and messages",
+    "detector": "the φ chart needs the built-in failure detector: press 3 to see the suspects that your nodes report",
+}
+NEEDS_BY_KEY = {
+    key: _NEEDS_BY_ACTION[action.name]
+    for action in lab_keys.ACTIONS
+    if action.name in _NEEDS_BY_ACTION
+    for key in action.keys
+}
 # The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS = (
     {"create-partition": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
     {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"why-suspected": 3, "mark": 7, "inspect": 7, "command": 3, "filter": 9, **FOOTER_TAIL_PRIORITIES},
+    {
+        "why-suspected": 3,
+        "instant-replay": 6,
+        "mark": 7,
+        "inspect": 7,
+        "command": 3,
+        "filter": 9,
+        **FOOTER_TAIL_PRIORITIES,
+    },
 )
 _SERVER_FOOTER_GROUPS = (
     {
@@ -78,7 +116,7 @@ def with_descriptions(actions: Iterable[Action], descriptions: Mapping[str, str]
     return [replace(action, description=descriptions.get(action.name, action.description)) for action in actions]
 
 
-ACTIONS = (
+_COMMON_ACTIONS = (
     *with_descriptions(
         (action for action in lab_keys.ACTIONS if action.name in _SHARED_ACTION_NAMES or action.role == "replay"),
         _DESCRIPTIONS,
@@ -95,8 +133,57 @@ ACTIONS = (
         keywords="finish, verdict",
     ),
 )
+ACTIONS = (
+    *(
+        replace(action, label=_LABELS.get(action.name, action.label), description=description)
+        for action in lab_keys.ACTIONS
+        if (description := _MESSAGE_NODE_DESCRIPTIONS.get(action.name))
+    ),
+    *_COMMON_ACTIONS,  # declared later, so that a replay's keys take precedence
+    Action(
+        name="messages",
+        scope="tabs",
+        keys=("5", "M", "shift+m"),
+        key_label="5",
+        group=TAB_GROUP,
+        label="Msgs",
+        description="The messages in flight, also on the M key. The fault keys keep working.",
+        keywords="moving picture, animation, topology",
+        order=5,
+    ),
+    # It has only fallback keys, so neither the help nor the palette lists it.
+    Action(
+        name="built-in-only",
+        scope="lab",
+        keys=(),
+        fallback_keys=tuple(NEEDS_BY_KEY),
+        key_label="·",
+        group="look",
+        label="Unavailable",
+    ),
+)
+PICTURE_ACTIONS = (
+    *with_descriptions(
+        (action for action in picture_keys.ACTIONS if action.name != "moving-picture"),
+        {
+            "instant-replay": "Replay the selected or latest event, broadcast value or messages in slow motion. "
+            "The lab keeps running.",
+            "replay-selection": "Replay the messages around the selected row in slow motion.",
+        },
+    ),
+    Action(
+        name="play-from-selection",
+        scope="debugger",
+        keys=("M", "shift+m"),
+        key_label="M",
+        group="debugger",
+        label="Messages",
+        description="Play the messages from the selected row on, in real time.",
+        keywords="moving picture, animation",
+    ),
+)
 SERVER_ACTIONS = (
-    *with_descriptions(ACTIONS, _SERVER_DESCRIPTIONS),
+    *with_descriptions(_COMMON_ACTIONS, _SERVER_DESCRIPTIONS),
     Action(
         name="reject",
         scope="lab-and-timeline",

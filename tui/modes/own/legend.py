@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 from cluster.commands.dialect import LabKind
+from cluster.telemetry.suspicions import display_cause
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
+from tui.modes.lab.legend import LEGENDS as LAB_LEGENDS
 from tui.modes.lab.legend import REPLAY_SYMBOLS, fault_symbols
+from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
+from tui.modes.lab.panes.live.phi import CELL_BY_CAUSE
 from tui.modes.own.view import UNRESPONSIVE_GLYPH
+from tui.modes.picture.legend import LEGEND as BUILT_IN_PICTURE_LEGEND
 from tui.state import UiState
-from tui.widgets.legend import Legend, Symbol, node_symbol
+from tui.widgets.legend import Legend, Symbol, node_symbol, symbols_from_table
 
 _NODE_SYMBOLS = [
-    node_symbol("leader", "leader, inferred from its messages (see --leader)"),
-    node_symbol("stale", "stale leader: still sends leader messages"),
+    node_symbol("leader", "leader: reported, or inferred from its messages (see --leader)"),
+    node_symbol("stale", "stale leader: still acts as the leader of an older term"),
+    node_symbol("candidate", "candidate, if the node reports its role"),
     node_symbol("follower", "running"),
     *(node_symbol(state) for state in ("paused", "dead", "starting")),
 ]
@@ -22,6 +28,8 @@ _LIVE_LEGENDS: dict[LabKind, Legend] = {
             *_NODE_SYMBOLS,
             Symbol("▸ •", "marked", "selected node, marked node", "> +"),
             Symbol("A B", "side.a", "partition sides, largest first"),
+            Symbol("t3", "text", "term, if known"),
+            Symbol("last", "text", "last index of the reported log; other reported fields keep their names"),
             Symbol("unread", "text", "lines on stdin that the node has not read"),
             Symbol("pending", "text", "client requests without a response"),
             Symbol("rtt", "text", "time from a request to the node's response"),
@@ -59,6 +67,48 @@ _CHECKER_SYMBOLS = [
     Symbol("✗", "bad", "violated"),
     Symbol("?", "dim", "inconclusive, or not checked until the run ends"),
 ]
+PICTURE_LEGEND: Legend = {
+    "Messages": [
+        Symbol("rv", "candidate+inverse", "message of a rare type; the bottom row expands the initials"),
+        Symbol("ae", "follower", "message of a frequent type"),
+        Symbol("gossip", "good+inverse", "the selected message, or one that delivers the selected value"),
+        Symbol("r", "faint", "message from or to a client"),
+        *BUILT_IN_PICTURE_LEGEND["Messages"][-2:],
+    ],
+    "Nodes": [
+        *_NODE_SYMBOLS,
+        Symbol("T2", "term.2", "term, if known"),
+        Symbol("!n2", "bad", "a peer that the node suspects"),
+        Symbol("1 2┃2", "term.2", "the terms of the reported log's entries, committed up to the bar"),
+        Symbol("◉ ○", "good", "has received the value, has not been seen to"),
+    ],
+}
+_SPREAD_MEANINGS = {
+    "origin": "received the value from a client",
+    "new": "received the value in this message",
+    "knows": "received the value earlier",
+    "not": "no readable message has delivered the value",
+}
+_PROTOCOL_LEGENDS: dict[str, Legend] = {
+    "raft": {
+        "Logs": [*LAB_LEGENDS["raft"]["Logs"][:3], Symbol("·", "dim", "entry with an unknown term")],
+        "Leaders": LAB_LEGENDS["raft"]["Leaders"],
+        "Nodes": _NODE_SYMBOLS,
+        "Checker": _CHECKER_SYMBOLS,
+    },
+    "gossip": {
+        "Value spread": [
+            *symbols_from_table({state: CELL_GLYPHS[state] for state in _SPREAD_MEANINGS}, _SPREAD_MEANINGS),
+            Symbol("≤", "axis", "at the latest: a truncated or unlogged message may have come first", "<"),
+        ],
+        "Suspicion": [
+            Symbol("ok", "dim", "not suspected"),
+            *(Symbol(cell, "text", f"suspected: {display_cause(cause)}") for cause, cell in CELL_BY_CAUSE.items()),
+            Symbol("╲ ╱╱", "line", "same node (diagonal), no data", "\\ //"),
+        ],
+    },
+    "messages": PICTURE_LEGEND,
+}
 TIMELINE_LEGEND: Legend = {
     "Messages": [
         *(symbol for symbol in LEGENDS["timeline"]["Messages"] if symbol.glyph != "┄‖"),
@@ -74,5 +124,5 @@ def legend(ui: UiState, kind: LabKind) -> Legend:
     if ui.screen == "faults":
         sections: Legend = {"Faults": fault_symbols(kind)}
     else:
-        sections = {**_LIVE_LEGENDS[kind], "Checker": _CHECKER_SYMBOLS}
+        sections = _PROTOCOL_LEGENDS.get(ui.screen) or {**_LIVE_LEGENDS[kind], "Checker": _CHECKER_SYMBOLS}
     return {**sections, "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else sections

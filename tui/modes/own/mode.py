@@ -15,6 +15,7 @@ from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
 from tui.modes.own.timeline import keys as timeline_keys
+from tui.modes.picture.mode import PictureMode
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, ModeHelp
 from tui.state import UiState
@@ -23,26 +24,37 @@ if TYPE_CHECKING:
     from cluster.causes.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
     from tui.modes.own.controller import ServersController, UserNodeController
+    from tui.modes.own.picture import UserNodePictureController
     from tui.modes.own.timeline.controller import ProgramDebuggerController, UserNodeTimelineController
 
 
 class UserNodeMode(LabMode):
-    """The Live and Faults screens of a live or replayed lab of user-supplied nodes."""
+    """The screens of a live or replayed lab of user-supplied nodes."""
 
     kind: ClassVar[LabKind] = LabKind.MESSAGE_NODES
     verbs = MESSAGE_NODE_VERBS
-    screens = {"live": "tui.modes.own.screens.live:UserNodeLiveScreen", "faults": LabMode.screens["faults"]}
-    animated_panes = frozenset()
-    matrix_panes = frozenset({"links"})
+    screens = {
+        "live": "tui.modes.own.screens.live:UserNodeLiveScreen",
+        "raft": "tui.modes.own.screens.protocols:UserNodeRaftScreen",
+        "gossip": "tui.modes.own.screens.protocols:UserNodeGossipScreen",
+        "messages": "tui.modes.own.screens.protocols:MessagesScreen",
+        "faults": LabMode.screens["faults"],
+    }
+    animated_panes = frozenset({"leaders"})
+    matrix_panes = frozenset({"links", "phi"})
     panes = {
-        **{name: LabMode.panes[name] for name in ("title", "events", "faultlist", "journal")},
+        **{name: LabMode.panes[name] for name in ("title", "events", "faultlist", "journal", "leaders")},
         "checker": "tui.modes.own.panes.checker",
         "inspector": "tui.modes.own.panes.inspector",
         "links": "tui.modes.own.panes.links",
         "narrator": "tui.modes.own.panes.narrator",
         "nodes": "tui.modes.own.panes.nodes",
+        "phi": "tui.modes.own.panes.suspicion",
         "pulse": "tui.modes.own.panes.pulse",
+        "raft_logs": "tui.modes.own.panes.raft_logs",
         "stderr": "tui.modes.own.panes.stderr",
+        "topology": "tui.modes.own.panes.links",  # until the moving picture replaces it
+        "wave": "tui.modes.own.panes.spread",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions = keys.ACTIONS
@@ -62,7 +74,7 @@ class UserNodeMode(LabMode):
 
 
 class ServersMode(UserNodeMode):
-    """The same screens for a lab of servers."""
+    """The Live and Faults screens for a lab of servers."""
 
     kind = LabKind.SERVERS
     verbs = SERVER_VERBS
@@ -77,6 +89,25 @@ class ServersMode(UserNodeMode):
         from tui.modes.own.controller import ServersController
 
         return ServersController(context)
+
+
+class UserNodePictureMode(PictureMode):
+    """Animates the Messages screen, and shows instant replays of user-supplied nodes."""
+
+    actions = keys.PICTURE_ACTIONS
+
+    def create_controller(self, context: Context) -> UserNodePictureController:
+        from tui.modes.own.picture import UserNodePictureController
+
+        return UserNodePictureController(context)
+
+    def needs_controller(self, ui: UiState) -> bool:
+        return ui.screen == "messages"
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.own.legend import PICTURE_LEGEND
+
+        return ModeHelp({**super().help(ui).legend, **PICTURE_LEGEND})
 
 
 class UserNodeTimelineMode(DebuggerMode):

@@ -36,3 +36,9 @@ class InterceptionState(ModeState, frozen=True):
     """
 
     selects_waiting_message: bool = False
+
+
+class SpreadState(ModeState, frozen=True):
+    """The broadcast value that the user has selected on the Gossip screen, or None to follow recent values."""
+
+    value: int | None = None

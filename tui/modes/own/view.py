@@ -7,10 +7,12 @@ from typing import NamedTuple
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.reported_state import ReportedState
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.servers import LEADER, UNRESPONSIVE, ServerInfo
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import mask_controls
 
 UNRESPONSIVE_GLYPH = "?"
 # Maps a program's name to its client protocol. It is used if the server's definition has no `client` URL.
@@ -34,8 +36,31 @@ def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
     return next((server for server in view.servers if server.node == node), None)
 
 
+def state_of(view: ClusterView, node: NodeId) -> ReportedState:
+    """Return the state that the node's newest process has reported."""
+    state = view.traffic.states.get(node)
+    return state if state is not None and state.epoch >= view.nodes[node].epoch else ReportedState()
+
+
+def reported_number(view: ClusterView, node: NodeId, field: str) -> int | None:
+    value = state_of(view, node).value(field)
+    return value if type(value) is int else None
+
+
+def _reported_role(view: ClusterView, node: NodeId) -> str:
+    role = state_of(view, node).value("role")
+    return mask_controls(role) if isinstance(role, str) else ""
+
+
+def _is_running(view: ClusterView, node: NodeId) -> bool:
+    return view.nodes[node].process == "up" or (view.nodes[node].process == "paused" and view.frozen)
+
+
 def find_leader(view: ClusterView) -> NodeId | None:
     """Return the leader, or None. A paused or crashed node does not count."""
+    if any("role" in state.fields for state in view.traffic.states.values()):
+        leaders = (node for node in view.nodes if _is_running(view, node) and _reported_role(view, node) == "leader")
+        return max(leaders, key=lambda node: term_of(view, node) or 0, default=None)
     if not view.frozen:
         return find_running_leader(view)
     # A freeze pauses every process, but the node that led before it still counts as the leader.
@@ -43,10 +68,13 @@ def find_leader(view: ClusterView) -> NodeId | None:
 
 
 def display_state(view: ClusterView, node: NodeId) -> str:
-    """Return "dead", "paused", "starting", `UNRESPONSIVE`, "leader", "stale" (a deposed leader) or "follower"."""
-    process = view.nodes[node].process
-    if process in _DISPLAY_STATE_BY_PROCESS_STATE and not (process == "paused" and view.frozen):
-        return _DISPLAY_STATE_BY_PROCESS_STATE[process]
+    """Return "dead", "paused", "starting", `UNRESPONSIVE`, "leader", "stale", "candidate" or "follower"."""
+    if not _is_running(view, node):
+        return _DISPLAY_STATE_BY_PROCESS_STATE[view.nodes[node].process]
+    if (role := _reported_role(view, node)) == "leader":
+        return "leader" if term_of(view, node) == term_of(view, find_leader(view) or node) else "stale"
+    if role:
+        return "candidate" if role.endswith("candidate") else "follower"
     if traffic_of(view, node).role == UNRESPONSIVE:
         return UNRESPONSIVE
     if node == find_leader(view):
@@ -67,18 +95,20 @@ def describe_state(view: ClusterView, node: NodeId) -> str:
     """Name a node's state, with its term if that is known: `leader t3`."""
     state = display_state(view, node)
     traffic = traffic_of(view, node)
-    if state == "follower" and not traffic.role:
-        return "throttled" if traffic.is_throttled else "up"
-    term = traffic.term if view.servers else last_term_as_leader(view, node)
-    if state in ("leader", "stale", "follower") and term:
-        return f"{state} t{term}"
-    return "down" if state == "dead" else state
+    if state not in ("leader", "stale", "candidate", "follower"):
+        return "down" if state == "dead" else state
+    if state in ("candidate", "follower") and not traffic.role:
+        state = _reported_role(view, node) or ("throttled" if traffic.is_throttled else "up")
+    term = (traffic.term or None) if view.servers else term_of(view, node)
+    return state if term is None else f"{state} t{term}"
 
 
-def last_term_as_leader(view: ClusterView, node: NodeId) -> int:
-    """Return the last term in which a node was seen to lead, or 0 if there is none or its messages have no terms."""
-    terms = (term.term for term in reversed(view.leader_terms) if term.node == node)
-    return view.traffic.counts.stale_leaders.get(node) or next(terms, 0)
+def term_of(view: ClusterView, node: NodeId) -> int | None:
+    """Return the term that a node has reported, or in which its messages show it to lead, or None."""
+    if (reported := reported_number(view, node, "term")) is not None:
+        return reported
+    terms = (term.term for term in reversed(view.leader_terms) if term.node == node and not term.ended_us)
+    return view.traffic.counts.stale_leaders.get(node) or next(terms, 0) or None
 
 
 def traffic_of(view: ClusterView, node: NodeId) -> NodeTraffic:

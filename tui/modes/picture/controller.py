@@ -8,6 +8,7 @@ from functools import partial
 from typing import Final
 
 from cluster.causes.lab.breakpoints import parse_breakpoints
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.picture.clip import Clip, Footage
 from cluster.causes.picture.episodes import clip_episode, clip_rumour, find_newest_rumour
 from cluster.causes.picture.frames import Film
@@ -35,10 +36,12 @@ _FRAME_MAX_S: Final = 0.25  # after a stall, a film continues where it was
 class PictureController(Controller):
     """`players` has the player of each screen that shows a film."""
 
+    traces_class = LabTraces
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.players: dict[str, Player] = {}
-        self._traces = LabTraces(context)
+        self._traces = self.traces_class(context)
         self._topology = LiveTopology(self._store, self._traces)
         self._is_topology_shown = False
         self._is_animating = False
@@ -47,7 +50,9 @@ class PictureController(Controller):
         self._handlers: dict[str, Callable[[], None]] = {
             "instant-replay": self._replay_latest,
             "moving-picture": self._maximize_topology,
-            "replay-selection": self._replay_selected_row,
+            "replay-selection": partial(
+                self._replay_selected_row, self._clip_row, "Replaying the events around step {step:,}."
+            ),
             "next-clip": self._replay_next,
             "close-clip": self._close,
         }
@@ -72,8 +77,11 @@ class PictureController(Controller):
         player = self.players.get(self._store.ui.screen)
         return player if player is not None and player.is_playing else None
 
+    def _shows_topology(self) -> bool:
+        return is_topology_maximized(self._store.ui)
+
     def _start_or_stop_animation(self) -> None:
-        if is_topology_maximized(self._store.ui) != self._is_topology_shown:
+        if self._shows_topology() != self._is_topology_shown:
             self._is_topology_shown = not self._is_topology_shown
             self._dashboard.replace_renderer("topology", self._topology.rows if self._is_topology_shown else None)
         if not self._is_animating and (self._is_topology_shown or self._find_playing()):
@@ -106,14 +114,16 @@ class PictureController(Controller):
 
     # ---- instant replay ---------------------------------------------------------------------------------------------
 
-    def _replay_latest(self) -> None:
+    def _list_questions(self) -> list[Question]:
         selected = self._context.controller_for_class(LabMode).ask_about_selection()
         questions = [*filter(None, [selected]), *list_notable_questions(self._store.view, self._store.ui.screen)]
-        self._questions = [
-            question
-            for question in dict.fromkeys(questions)
-            if (question.is_event or question.topic == "rumor") and self._traces.covers(question)
-        ]
+        return list(filter(self._can_replay, dict.fromkeys(questions)))
+
+    def _can_replay(self, question: Question) -> bool:
+        return (question.is_event or question.topic == "rumor") and self._traces.covers(question)
+
+    def _replay_latest(self) -> None:
+        self._questions = self._list_questions()
         if self._questions:
             self._origin = self._store.ui
             self._start_loading()
@@ -147,6 +157,7 @@ class PictureController(Controller):
     async def _build_clip(self, question: Question) -> tuple[Clip, Callable[[], None]]:
         """Return the clip of a question's event, and the function that answers the question."""
         run = await self._traces.read_excerpt(question)
+        assert isinstance(run, RecordedRun), "the lab has built-in nodes"
         footage = Footage(run.trace, run.nodes, run.at_us, run.trace.first_step, run.steps_available)
         step = run.step_at_host_time(question.at_us - 1)
         (pattern,) = parse_breakpoints((question.topic,))
@@ -159,7 +170,10 @@ class PictureController(Controller):
             raise UsageError(f"cannot replay {question.text}: the trace does not include it")
         return clip, partial(self._context.controller_for_class(DebuggerMode).explain, run, step, question.topic)
 
-    def _replay_selected_row(self) -> None:
+    def _clip_row(self, footage: Footage, step: int) -> Clip:
+        return clip_episode(footage, step)
+
+    def _replay_selected_row(self, build_clip: Callable[[Footage, int], Clip], caption: str) -> None:
         debugger = self._context.controller_for_class(DebuggerMode)
         if debugger.end_explanation():
             return  # back to the film that it explained
@@ -175,10 +189,11 @@ class PictureController(Controller):
             self._close()
             debugger.run_command("why", focus_output=True)
 
+        clip = build_clip(footage, step)
         self._origin = self._store.ui
         self._questions = []
         self._store.return_to(UiState(screen="picture"))
-        self._show_clip(clip_episode(footage, step), f"Replaying the events around step {step:,}.", explain)
+        self._show_clip(clip, caption.format(step=step), explain)
 
     def _show_clip(self, clip: Clip, caption: str, explain: Callable[[], None]) -> None:
         self.play(Player(Film(clip), caption, "picture", self._store.set_mode_view, explain))

@@ -15,7 +15,7 @@ FOOTER = Footer(
     )
 )
 
-ACTIONS = (
+ACTIONS: tuple[Action, ...] = (
     Action(
         name="instant-replay",
         scope="lab",

@@ -7,18 +7,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.picture.clip import LOSS_SHOWN_S, REAL_TIME_FLIGHT_S, Clip, Footage
-from cluster.causes.picture.focus import PROTOCOL_NAMES, RAFT, RUMOUR, SUSPICION, Focus
+from cluster.causes.picture.focus import PROTOCOL_NAMES, RAFT, Focus
 from cluster.causes.picture.frames import Film, Frame
 from cluster.core.errors import UsageError
-from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import SECOND
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.live import topology
 from tui.modes.lab.state import LabState
 from tui.modes.picture.panes.picture import render_frame
-from tui.modes.picture.traces import LabTraces
+from tui.modes.picture.traces import LabTraces, PicturedRun
 from tui.shell.store import Store
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit
@@ -34,7 +32,7 @@ class LiveTopology:
         self._store = store
         self._traces = traces
         self._protocol = RAFT
-        self._run: RecordedRun | None = None
+        self._run: PicturedRun | None = None
         self._film: Film | None = None
         self._film_span_s = (0.0, 0.0)
         self._at_s = 0.0
@@ -47,7 +45,7 @@ class LiveTopology:
     def rows(self, view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         if self._frame is None:
             notice = fit([[(f" {self._problem or 'loading messages …'}", "dim")]], width, 1, ascii=ui.ascii)
-            return [*notice, *topology.rows(view, ui, width, height - 1)]
+            return notice if view.has_user_nodes else [*notice, *topology.rows(view, ui, width, height - 1)]
         return render_frame(self._frame, ui, width, height, ui.mode_state(LabState).selected_node)
 
     async def advance(self, elapsed_s: float) -> bool:
@@ -60,7 +58,7 @@ class LiveTopology:
             self._problem = str(error)
             return has_changed
         at_s = self._find_time(run, elapsed_s)
-        focus = self._choose_focus()
+        focus = self._traces.choose_focus(self._protocol)
         film = self._film if run is self._run and self._film and self._film.clip.focus == focus else None
         if film is not None and self._frame is not None and at_s == self._at_s:
             return False
@@ -72,22 +70,14 @@ class LiveTopology:
         self._frame = film.frame_at(at_s)
         return True
 
-    def _find_time(self, run: RecordedRun, elapsed_s: float) -> float:
-        newest_s = run.at_us(run.steps_available) / SECOND
+    def _find_time(self, run: PicturedRun, elapsed_s: float) -> float:
+        newest_s = self._traces.find_newest_us(run) / SECOND
         if (playback := self._traces.playback) is not None:
             return run.to_trace_time(playback.recording.began_us + playback.playback_time_us) / SECOND
         at_s = self._at_s + elapsed_s
         return newest_s - _FILM_S if run is not self._run or at_s < newest_s - 2 * _FILM_S else min(at_s, newest_s)
 
-    def _choose_focus(self) -> Focus:
-        if self._protocol == SUSPICION:
-            return Focus(SUSPICION, self._store.ui.mode_state(LabState).selected_node)
-        if self._protocol == RUMOUR and self._store.view.rumours:
-            last = self._store.view.rumours[-1]
-            return Focus(RUMOUR, rumour=RumourReceived(last.key, last.origin, last.version, last.origin, last.text))
-        return Focus(self._protocol)
-
-    def _prepare_film(self, run: RecordedRun, focus: Focus, at_s: float, previous: Film | None) -> Film:
+    def _prepare_film(self, run: PicturedRun, focus: Focus, at_s: float, previous: Film | None) -> Film:
         def find_step(time_s: float) -> int:
             step = run.step_at(max(0, round(time_s * SECOND)))
             return run.steps_available if step is None else max(step, run.trace.first_step)

@@ -28,10 +28,10 @@ class Player:
         self._show = show
         self.screen = screen
         self.explain = explain
-        self._screen_s = 0.0
+        self._start_s = self._screen_s = film.clip.screen_time(0)
         self._speed = 1.0
         self._is_paused = False
-        self._seek(0.0)
+        self._seek(self._start_s)
 
     @property
     def is_playing(self) -> bool:
@@ -47,7 +47,7 @@ class Player:
         match name:
             case "play-clip":
                 self._is_paused = self.is_playing
-                screen_s = 0.0 if screen_s >= end_s else screen_s
+                screen_s = self._start_s if screen_s >= end_s else screen_s
             case "clip-on":
                 self._is_paused = True
                 screen_s = min((s for s in self._film.list_stops() if s > screen_s + _STEP_MIN_S), default=end_s)
@@ -59,7 +59,7 @@ class Player:
             case "clip-faster":
                 self._speed = min(self._speed * 2, _SPEED_RANGE[1])
             case "clip-start":
-                screen_s = 0.0
+                screen_s = self._start_s
             case "clip-end":
                 screen_s = end_s
             case "why-clip":
@@ -68,12 +68,12 @@ class Player:
 
     def _seek(self, screen_s: float) -> None:
         end_s = self._film.clip.end_s
-        self._screen_s = min(screen_s, end_s)
+        self._screen_s = max(self._start_s, min(screen_s, end_s))
         self._show(
             PictureView(
                 frame=self._film.frame_at(self._screen_s),
                 caption=self._caption,
-                progress=self._screen_s / end_s,
+                progress=(self._screen_s - self._start_s) / (end_s - self._start_s),
                 speed=self._speed,
                 is_paused=self._is_paused,
             )

@@ -7,7 +7,10 @@ from contextlib import closing
 from typing import Final
 
 from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.causes.own.run import ObservedRun
+from cluster.causes.picture.focus import RUMOUR, SUSPICION, Focus
 from cluster.core.errors import UsageError
+from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import MS, SECOND, Micros
 from cluster.session.playback import Playback
 from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
@@ -15,8 +18,10 @@ from cluster.session.recording import Recording
 from cluster.session.trace_reader import TraceReader
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question
+from tui.modes.lab.state import LabState
 from tui.shell.controller import Context
 
+PicturedRun = RecordedRun | ObservedRun
 _FOLLOWED_LEAD_S: Final = 2  # enough for every node's periodic report of its whole state
 _FOLLOWED_STEPS_MAX: Final = 12_000  # small, so that trimming the trace does not interrupt the animation
 _EXCERPT_TAIL_US: Final[Micros] = 500 * MS
@@ -31,7 +36,7 @@ class LabTraces:
         self._dashboard = context.dashboard
         self._rolling_trace = context.controller_for_class(LabMode).rolling_trace
         self.playback = context.session if isinstance(context.session, Playback) else None
-        self._recorded: RecordedRun | None = None
+        self._recorded: PicturedRun | None = None
         self._loading = asyncio.Lock()
         self._followed: TraceReader | None = None
 
@@ -47,7 +52,7 @@ class LabTraces:
         self._dashboard.submit("messages on")
         return True
 
-    async def read_excerpt(self, question: Question) -> RecordedRun:
+    async def read_excerpt(self, question: Question) -> PicturedRun:
         """Return a run that includes the event of `question`, and what led to it."""
         if self._rolling_trace is None:
             return await self._load_recording()
@@ -61,7 +66,7 @@ class LabTraces:
             raise UsageError("no messages have been traced yet")
         return reader.run
 
-    async def read_present(self) -> RecordedRun:
+    async def read_present(self) -> PicturedRun:
         """Return a run that includes the lab's last seconds."""
         if self._rolling_trace is None:
             return await self._load_recording()
@@ -76,15 +81,33 @@ class LabTraces:
             raise UsageError("no messages to draw: start tracing with ':messages on'")
         return self._followed.run
 
-    async def _load_recording(self) -> RecordedRun:
-        if self.playback is None or not self.playback.recording.has_trace:
+    def find_newest_us(self, run: PicturedRun) -> Micros:
+        """Return the time up to which the trace of `run` is complete."""
+        return run.at_us(run.steps_available)
+
+    def choose_focus(self, protocol: str) -> Focus:
+        """Return the focus of the picture in real time."""
+        if protocol == SUSPICION:
+            return Focus(SUSPICION, self._store.ui.mode_state(LabState).selected_node)
+        if protocol == RUMOUR and self._store.view.rumours:
+            last = self._store.view.rumours[-1]
+            return Focus(RUMOUR, rumour=RumourReceived(last.key, last.origin, last.version, last.origin, last.text))
+        return Focus(protocol)
+
+    async def _load_recording(self) -> PicturedRun:
+        if self.playback is None or not self._has_messages(self.playback.recording):
             raise UsageError("no messages to draw: record the lab with --messages")
         async with self._loading:
             if self._recorded is None:
-                self._recorded = await asyncio.to_thread(_load_run, self.playback.recording.path)
+                self._recorded = await asyncio.to_thread(self._load_run, self.playback.recording.path)
         return self._recorded
 
+    def _load_run(self, path: str) -> PicturedRun:
+        with closing(Recording(path)) as recording:  # the playback's file handle belongs to another thread
+            return self._read_run(recording)
 
-def _load_run(path: str) -> RecordedRun:
-    with closing(Recording(path)) as recording:  # the playback's file handle belongs to another thread
+    def _has_messages(self, recording: Recording) -> bool:
+        return recording.has_trace
+
+    def _read_run(self, recording: Recording) -> PicturedRun:
         return load_recorded_run(recording)

@@ -22,6 +22,7 @@ from tui.modes.drill.console_context import Drill
 from tui.modes.drill.mode import DrillMode
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
+from tui.modes.own.mode import UserNodeTimelineMode
 from tui.state import UiState
 from tui.terminal.snapshot import has_pending_work, render_frame, render_text
 from tui.tools.screenshots.svg import render_svg
@@ -59,11 +60,12 @@ async def capture_dashboard(
         debugged: A completed run to show in the debugger.
     """
     session = session or IdleSession("commands are disabled in screenshots")
+    debugger = UserNodeTimelineMode(debugged) if view.has_user_nodes else DebuggerMode(debugged)
     app = FaultlineApp(
         session,
         view,
         ui or UiState(),
-        dashboard_options=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged))),
+        dashboard_options=DashboardOptions(modes=(DrillMode(drill), debugger)),
     )
     if incidents is not None:
         app.context.controller_for_class(IncidentsMode).runs.publish(incidents)

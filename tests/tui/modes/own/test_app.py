@@ -81,10 +81,12 @@ async def test_fault_keys_and_completion_use_node_ids_from_n0():
         assert "built-in nodes" in toasts(user.app)[-1]
 
 
-def test_keys_tabs_and_commands_of_the_built_in_nodes_are_not_offered():
+def test_help_omits_the_keys_and_commands_of_the_built_in_nodes():
     modes = load_user_node_modes()
-    assert [tab.key for tab in modes.tabs] == ["1", "4", "6"]
-    assert [key for key in ("2", "3", "5", "7", "c", "t", "s", "n", "R") if modes.for_key(key, UiState())] == []
+    assert [tab.key for tab in modes.tabs] == ["1", "2", "3", "4", "5", "6"]
+    assert not {"7", "c", "t", "s", "n", "R"} & {
+        key for action in modes.offered_actions(UiState()) for key in action.keys
+    }
     assert help_entries(modes, UiState(), "skew") == []
     assert ":hold" in [entry.action for entry in help_entries(modes, UiState(), "hold")]
 

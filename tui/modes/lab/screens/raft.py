@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
@@ -24,7 +26,7 @@ _SECONDARY_PANES_BY_FOCUSED = {"leaders": ("why",), "progress": ("leaders",), "w
 
 
 class RaftScreen(LabScreen):
-    PANES = (
+    PANES: ClassVar[tuple[Pane, ...]] = (
         Pane("raft_logs", "RAFT LOGS"),
         Pane("leaders", "LEADERS"),
         Pane("progress", "REPLICATION  leader's view"),

@@ -6,11 +6,12 @@ from collections.abc import Iterator
 
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import mask_controls
 from tui.modes.own.panes.nodes import format_latency
 from tui.modes.own.state import ScrollState
 from tui.modes.own.view import describe_verdict
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, fit, format_number, wrap_to_rows
+from tui.widgets.drawing.spans import count, fit, format_clock, format_number, wrap_to_rows
 
 _WRAPPED_ROWS_MAX = 12  # the most rows to which one check, witness line or note is wrapped
 _GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
@@ -40,6 +41,11 @@ def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
         glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
         text = display_check(check.check_name) + (f": {check.evidence}" if check.evidence else "")
         yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _WRAPPED_ROWS_MAX)
+        proof = next((each for each in view.traffic.state_violations if each.check_name == check.check_name), None)
+        for fact in proof.facts if proof else ():
+            time = f"   {format_clock(fact.at_us, view.lab.at_us if view.lab else 0)} "
+            text = mask_controls(f"{fact.node} {fact.text}")
+            yield from wrap_to_rows(text, width, "text", time, lines_max=_WRAPPED_ROWS_MAX)
 
 
 def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:

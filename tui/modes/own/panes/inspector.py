@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from cluster.telemetry.reported_state import ReportedState
 from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import mask_controls
 from tui.modes.lab.state import LabState
 from tui.modes.own.panes.nodes import format_latency, format_memory
 from tui.modes.own.panes.stderr import line_rows
-from tui.modes.own.view import describe_state, find_server, format_connect_command, traffic_of
+from tui.modes.own.view import describe_state, find_server, format_connect_command, state_of, traffic_of
 from tui.shell.privacy import redact_paths
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_number, wrap_to_rows
@@ -55,6 +57,7 @@ def _list_facts(view: ClusterView, ui: UiState, name: str) -> list[tuple[str, st
     oldest = f", the oldest for {duration(traffic.unread_age_us)}" if traffic.unread else ""
     return [
         ("state", state),
+        *_list_reported_fields(state_of(view, name)),
         ("process", process),
         ("resources", resources),
         ("messages", f"{format_number(traffic.sent)} sent, {format_number(traffic.received)} received"),
@@ -62,3 +65,13 @@ def _list_facts(view: ClusterView, ui: UiState, name: str) -> list[tuple[str, st
         ("requests", f"{traffic.pending} pending, {count(traffic.unsolicited, 'unsolicited response')}"),
         ("round trip", format_latency(traffic.round_trip_us) if traffic.round_trip_us else "not measured"),
     ]
+
+
+def _list_reported_fields(state: ReportedState) -> list[tuple[str, str]]:
+    fields = dict(state.fields)
+    if (log := state.log) is not None:
+        held = f"entries {log.first_index} to {log.last_index}" if log.first_index <= log.last_index else "no entries"
+        snapshot = [f"snapshot up to {log.first_index - 1}"] if log.first_index > 1 else []
+        terms = [f"term {run.term} from {run.first_index}" for run in log.runs]
+        fields["log"] = ", ".join([*snapshot, held, *terms])
+    return [(f"  {mask_controls(name)}", mask_controls(text)) for name, text in fields.items()]

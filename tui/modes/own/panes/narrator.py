@@ -106,7 +106,9 @@ def _narrate_down_nodes(view: ClusterView) -> Narration | None:
 
 def _narrate_unread_input(view: ClusterView) -> Narration | None:
     for node in view.traffic.counts.nodes:
-        if node.unread_age_us >= UNREAD_WARNING_US and node.node in names_in_state(view, "leader", "stale", "follower"):
+        if node.unread_age_us >= UNREAD_WARNING_US and node.node in names_in_state(
+            view, "leader", "stale", "candidate", "follower"
+        ):
             waiting = f"{count(node.unread, 'line')} unread for {duration(node.unread_age_us)}"
             suggestion = f"Select {node.node} to read its stderr."
             return Narration(f"{node.node} is not reading stdin: {waiting}.", "warn", suggestion, is_command=False)

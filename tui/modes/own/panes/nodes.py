@@ -1,18 +1,30 @@
-"""The NODES or SERVERS pane: each one's role and resource usage, and its queues or its client address."""
+"""The NODES or SERVERS pane: each one's state and resource usage, and its queues or its client address."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.reported_state import ReportedState
 from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView, NodeView
+from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.state import LabState
-from tui.modes.own.view import UNRESPONSIVE_GLYPH, describe_state, display_state, find_server, node_noun, traffic_of
+from tui.modes.own.node_states import with_node_states
+from tui.modes.own.view import (
+    UNRESPONSIVE_GLYPH,
+    describe_state,
+    display_state,
+    find_server,
+    node_noun,
+    state_of,
+    traffic_of,
+)
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
@@ -21,14 +33,15 @@ from tui.widgets.drawing.spans import duration, fit, window_around
 UNREAD_WARNING_US: Micros = SECOND // 2
 _SYMBOLS_WIDTH = 7  # the cursor, the mark, the side of a partition and the state's glyph
 _ADDRESS_WIDTH = 15
+_FIELD_WIDTH_MAX = 12
 
 
 class Column(NamedTuple):
-    """A numeric column. A narrow pane keeps the columns with the lowest `priority` numbers."""
+    """A right-aligned column. A narrow pane keeps the columns with the lowest `priority` numbers."""
 
     heading: str
     width: int
-    priority: int
+    priority: float
     format_value: Callable[[NodeView, NodeTraffic], Span]
 
 
@@ -79,12 +92,13 @@ _SERVER_COLUMNS = (
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
     noun = node_noun(view)
-    state_width = 14 if view.servers else 12
+    state_width = 14 if view.servers or view.traffic.states else 12
     address_heading = "client address".ljust(_ADDRESS_WIDTH) if view.servers else ""
     free_width = width - _SYMBOLS_WIDTH - state_width - len(address_heading)
     name_width = max(1, min(free_width, max(map(len, [noun, *map(view.name_of, view.nodes)]))))
-    columns = _columns_that_fit(_SERVER_COLUMNS if view.servers else _NODE_COLUMNS, free_width - name_width)
-    nodes = nodes_in_display_order(view, ui)
+    available = _SERVER_COLUMNS if view.servers else (*_list_state_columns(view), *_NODE_COLUMNS)
+    columns = _columns_that_fit(available, free_width - name_width)
+    nodes = nodes_in_display_order(with_node_states(view), ui)
     cursor = ui.mode_state(LabState).selected_node
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     title = f"  {noun:<{name_width + (3 if view.servers else 5)}}state"
@@ -93,6 +107,36 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     heading += "".join(column.heading.rjust(column.width) for column in columns)
     table = [_node_row(view, ui, nodes[index], name_width, state_width, columns) for index in shown]
     return fit([((heading, "axis"),), *table], width, height, ascii=ui.ascii)
+
+
+def _list_state_columns(view: ClusterView) -> list[Column]:
+    """Return a column for each reported field, except the role and the term, which the state includes."""
+    values = {node: _format_fields(state_of(view, node)) for node in view.nodes}
+
+    def format_value(name: str, node: NodeView, traffic: NodeTraffic) -> Span:
+        return values[node.node].get(name, "–"), "text" if name in values[
+            node.node
+        ] and node.process != "down" else "dim"
+
+    columns = []
+    for name in dict.fromkeys(name for fields in values.values() for name in fields):
+        heading = _shorten(name)
+        width = 1 + max(len(heading), *(len(fields.get(name, "")) for fields in values.values()))
+        priority = -1 if name in ("commit", "last") else 1.5
+        columns.append(Column(heading, width, priority, partial(format_value, name)))
+    return sorted(columns, key=lambda column: column.priority)
+
+
+def _format_fields(state: ReportedState) -> dict[str, str]:
+    fields = {name: text for name, text in state.fields.items() if name not in ("role", "term")}
+    fields |= {} if state.log is None else {"last": str(state.log.last_index)}
+    return {name: _shorten(text.replace('"', "")) for name, text in fields.items()}
+
+
+def _shorten(text: str) -> str:
+    """Return at most `_FIELD_WIDTH_MAX` characters, each one cell wide, so that the columns stay aligned."""
+    text = text.encode("ascii", "replace").decode()
+    return mask_controls(text if len(text) <= _FIELD_WIDTH_MAX else f"{text[: _FIELD_WIDTH_MAX - 1]}…")
 
 
 def _columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]:

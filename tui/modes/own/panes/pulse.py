@@ -12,7 +12,7 @@ From left to right, it shows:
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
-from tui.modes.own.view import describe_verdict, find_leader, last_term_as_leader
+from tui.modes.own.view import describe_verdict, find_leader, term_of
 from tui.shell.privacy import redact_paths
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_number
@@ -24,7 +24,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     verdict, reason, style = describe_verdict(view)
     parts: list[Span] = [(view.lab.workload or "no workload", "title"), (verdict or reason, style)]
     if (leader := find_leader(view)) is not None:
-        term = last_term_as_leader(view, leader)
+        term = term_of(view, leader)
         parts.append((f"★ {view.name_of(leader)} leads" + (f" term {term}" if term else ""), "leader"))
     elif view.leader_terms:
         parts.append(("no leader", "warn"))

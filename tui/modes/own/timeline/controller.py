@@ -14,6 +14,7 @@ from cluster.causes.debugger import WriteFile
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, HELD
 from cluster.causes.own.claims import SendCause
 from cluster.causes.own.evidence import SIMULATED_RUN
+from cluster.causes.own.run import ObservedRun
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage
 from tui.modes.debugger.controller import DebuggerController
@@ -21,6 +22,7 @@ from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, selection, why
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.timeline_tab import TimelineTab
+from tui.modes.lab.questions import Question
 from tui.modes.own.state import InterceptionState
 from tui.modes.own.timeline import commands
 from tui.modes.own.timeline.panes import message
@@ -103,6 +105,16 @@ class UserNodeTimelineController(ProgramDebuggerController):
         if self._timeline is None:
             self._timeline = UserNodeTimelineTab(self._context, self, self._save_export)
         return self._timeline
+
+    async def read_live_run(self) -> ObservedRun:
+        """Return the trace of the running lab so far, for the moving picture."""
+        tab = self._timeline_tab()
+        assert isinstance(tab, UserNodeTimelineTab), "this controller created it"
+        return await tab.read_run()
+
+    def ask(self, question: Question) -> None:
+        """Open the timeline with the answer to a question."""
+        self._get_why_key().ask([question])
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         ui = super().reconcile(before, ui)

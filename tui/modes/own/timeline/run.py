@@ -70,6 +70,10 @@ class UserNodeTimeline(PollingTimeline):
         # The lab always logs the messages between user-supplied nodes, so tracing can begin at once.
         super().__init__(_create_debugger(_create_run_from_view(get_cluster_view()), save_export), is_shown)
 
+    @property
+    def run(self) -> ObservedRun:
+        return self._debugger.run
+
     def add_events(self, events: Iterable[Event]) -> None:
         self._events += events
 

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from cluster.causes.debugger import WriteFile
 from cluster.causes.diagram_rows import HELD
+from cluster.causes.own.run import ObservedRun
 from cluster.session.playback import Playback
 from cluster.telemetry.events import Event, FreezeChanged
 from cluster.telemetry.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated
@@ -46,6 +47,13 @@ class UserNodeTimelineTab(TimelineTab):
             )
             store.listen_to_events(self._add_events)
             self._attach_live_timeline(self._timeline)
+
+    async def read_run(self) -> ObservedRun:
+        """Return the running lab's trace, with all events so far."""
+        self.collect_trace()
+        assert self._timeline is not None, "`collect_trace` created it"
+        await self._timeline.refresh()
+        return self._timeline.run
 
     def restart_trace(self) -> None:
         """Start the timeline afresh, because the dashboard was suspended and has missed messages."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from cluster.causes.detector.state import is_suspected, silence_limit_us
+from cluster.causes.participants import is_node
 from cluster.causes.picture.focus import RAFT, RUMOUR
 from cluster.causes.picture.frames import Frame
 from cluster.causes.picture.node_states import PicturedNode
+from cluster.causes.picture.observed import MESSAGES
 from cluster.core.detect.events import SubjectSnapshot
 from tui.state import Row, Span
 from tui.widgets.drawing.node_glyphs import STATE_NAMES, node_glyph
@@ -19,7 +21,9 @@ _STATE_BY_PROCESS = {"down": "dead", "paused": "paused", "starting": "starting",
 
 def render_label(frame: Frame, node: PicturedNode) -> Span:
     """Return a node's glyph and name, in the style of its state."""
-    if node.process != "up" or frame.focus.protocol == RAFT:
+    if not is_node(node.node):
+        return node.node, "dim"
+    if node.process != "up" or frame.focus.protocol in (RAFT, MESSAGES):
         state = _display_state(frame, node)
         return node_glyph(state, ascii=False) + node.node, f"{state}+bold"
     if frame.focus.protocol == RUMOUR:
@@ -33,10 +37,14 @@ def render_label(frame: Frame, node: PicturedNode) -> Span:
 
 def render_card(frame: Frame, node: PicturedNode, *, ascii: bool) -> list[Row]:
     heading: Row = (render_label(frame, node),)
-    if node.role:
+    if node.term is not None:
         heading += ((f" T{node.term}", f"term.{node.term % 6}"),)
     if node.process != "up":
         return [heading, ((node.process, _STATE_BY_PROCESS[node.process]),)]
+    if frame.focus.protocol == MESSAGES:
+        state = _display_state(frame, node)
+        role = "stale" if state == "stale" else node.role.encode("ascii", "replace").decode()[:CARD_WIDTH]
+        return [heading, ((role, state),), _render_suspects(node) or _render_vote(node)]
     if frame.focus.protocol == RAFT:
         state = _display_state(frame, node)
         if node.timer_us is None:
@@ -64,9 +72,18 @@ def format_phi(detector: SubjectSnapshot) -> str:
 def _display_state(frame: Frame, node: PicturedNode) -> str:
     if node.process != "up":
         return _STATE_BY_PROCESS[node.process]
-    if node.role == "leader" and any(other.role == "leader" and other.term > node.term for other in frame.nodes):
+    leader_terms = [other.term or 0 for other in frame.nodes if other.role == "leader"]
+    if node.role == "leader" and node.term is not None and node.term < max(leader_terms):
         return "stale"
-    return "candidate" if node.role == "precandidate" else node.role
+    if node.role.endswith("candidate"):
+        return "candidate"
+    return node.role if node.role in ("leader", "learner", "observer") else "follower"
+
+
+def _render_suspects(node: PicturedNode) -> Row:
+    if len(node.suspects) > _RESPONSES_NAMED_MAX:
+        return ((f"!{len(node.suspects)} peers", "bad"),)
+    return tuple((f"!{peer} ", "bad") for peer in node.suspects)
 
 
 def _render_votes(node: PicturedNode) -> Row:
@@ -77,4 +94,8 @@ def _render_votes(node: PicturedNode) -> Row:
         return tuple((f"+{voter} ", "good") if granted else (f"-{voter} ", "bad") for voter, granted in responses)
     if node.role in ("precandidate", "candidate"):
         return (("pre-vote" if node.role == "precandidate" else "candidate", "candidate"),)
+    return _render_vote(node)
+
+
+def _render_vote(node: PicturedNode) -> Row:
     return ((f"voted {node.vote}", "dim"),) if node.vote not in ("", node.node) else ()

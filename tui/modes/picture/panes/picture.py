@@ -6,6 +6,7 @@ from itertools import zip_longest
 
 from cluster.causes.picture.focus import LABELS, RAFT, RUMOUR, SUSPICION
 from cluster.causes.picture.frames import Frame
+from cluster.causes.picture.observed import MESSAGES
 from cluster.core.types import NodeId
 from tui.modes.picture.panes.network import NetworkDrawing, label_style
 from tui.modes.picture.panes.sidebar import render_sidebar
@@ -17,8 +18,9 @@ _SIDEBAR_WIDTH_MIN = 28
 _SIZE_MIN = (50, 5)
 _SYMBOLS = {
     RAFT: (("█░", "follower", "election timer"), ("T2", "term.2", "term"), ("1┃", "commit", "committed")),
-    RUMOUR: (("◉", "good", "has the rumor"),),
+    RUMOUR: (("◉", "good", "has the {noun}"),),
     SUSPICION: (("█░", "warn", "silence, up to the limit"),),
+    MESSAGES: (),
 }
 
 
@@ -50,9 +52,15 @@ def _render_legend(frame: Frame, network: NetworkDrawing, width: int) -> Line:
     notice = f"{counts} not drawn " if counts else ""
     shown = {flight.label for flight, _, _ in network.drawn}
     entries = [("✗", "bad", "lost")] if any(flight.lost for flight in frame.flights) else []
-    entries += [(label.text, label_style(label), label.meaning) for label in LABELS if label in shown]
+    labels = [label for label in LABELS if label in shown]
+    # A user's message type has several labels if its weight varies, and needs none unless it is abbreviated.
+    others = {label.meaning: label for label in sorted(shown.difference(LABELS), key=lambda label: label.weight.value)}
+    labels += [others[meaning] for meaning in sorted(others) if others[meaning].text != meaning]
+    entries += [(label.text, label_style(label), label.meaning) for label in labels]
     line: Line = [(" ", "")]
-    for symbol, style, meaning in (*entries, *_SYMBOLS[frame.focus.protocol]):
+    noun = frame.focus.rumour_noun
+    entries += [(symbol, style, text.format(noun=noun)) for symbol, style, text in _SYMBOLS[frame.focus.protocol]]
+    for symbol, style, meaning in entries:
         entry = [(symbol, style), (f" {meaning}  ", "dim")]
         if width_of([*line, *entry]) + len(notice) <= width:
             line += entry

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.detector.state import is_suspected, silence_limit_us
+from cluster.causes.participants import is_node
 from cluster.causes.picture.focus import RAFT, RUMOUR
 from cluster.causes.picture.frames import Frame
 from cluster.causes.picture.node_states import PicturedNode
+from cluster.causes.picture.observed import MESSAGES
 from cluster.core.types import MS, SECOND
 from tui.modes.picture.panes.cards import format_phi, render_gauge
 from tui.state import Line, Row
 from tui.widgets.drawing.spans import merge_spans
 
 _NOTES_MIN = 3
+_NAME_WIDTH = 4
 _LOG_COLUMN = 12
 
 
@@ -22,6 +25,8 @@ def render_sidebar(frame: Frame, width: int, height: int, *, ascii: bool) -> lis
         clock += ((f"  +{(frame.at_us - frame.began_us) / MS:.1f} ms", "accent"),)
     if frame.focus.protocol == RAFT:
         table = _render_logs(frame, width)
+    elif frame.focus.protocol == MESSAGES:
+        table = _render_logs(frame, width) if any(node.log for node in frame.nodes) else []
     elif frame.focus.protocol == RUMOUR:
         table = _render_spread(frame, width, ascii=ascii)
     else:
@@ -39,17 +44,19 @@ def render_sidebar(frame: Frame, width: int, height: int, *, ascii: bool) -> lis
 
 def _render_logs(frame: Frame, width: int) -> list[Row]:
     """Return each node's timer and the terms of its newest entries, aligned by index."""
-    count = max(1, (width - _LOG_COLUMN) // 2)
-    first = max(1, max(node.log.last_index for node in frame.nodes) - count + 1)
-    rows: list[Row] = [((f"{'timer ':>{_LOG_COLUMN}}log from #{first}", "axis"),)]
-    for node in frame.nodes:
-        timer = "" if node.timer_us is None else f"{node.timer_us // MS} ms"
-        rows.append(((f"{node.node:<4}", "title"), (f"{timer:>7} ", "text"), *_render_log(node, first)))
+    heading = "timer ".rjust(_LOG_COLUMN) if frame.focus.protocol == RAFT else " " * _NAME_WIDTH
+    count = max(1, (width - len(heading)) // 2)
+    first = max(1, max((node.log.last_index for node in frame.nodes if node.log), default=0) - count + 1)
+    rows: list[Row] = [((f"{heading}log from #{first}", "axis"),)]
+    for node in filter(lambda node: is_node(node.node), frame.nodes):
+        timer = "" if node.timer_us is None else f"{node.timer_us // MS} ms "
+        name = node.node.ljust(_NAME_WIDTH)
+        rows.append(((name, "title"), (timer.rjust(len(heading) - _NAME_WIDTH), "text"), *_render_log(node, first)))
     return rows
 
 
 def _render_log(node: PicturedNode, first: int) -> Line:
-    if not node.role:
+    if node.log is None:
         return [("unknown", "dim")]
     if node.log.last_index < first:
         return [(f"ends at #{node.log.last_index}" if node.log.last_index else "empty", "dim")]
@@ -66,7 +73,7 @@ def _render_spread(frame: Frame, width: int, *, ascii: bool) -> list[Row]:
         return [(("no rumor yet", "dim"),)]
     reached = sum(node.has_rumour is True for node in frame.nodes)
     return [
-        (("rumor ", "dim"), (frame.focus.rumour.text, "text")),
+        ((f"{frame.focus.rumour_noun} ", "dim"), (frame.focus.rumour.text, "text")),
         ((f"{reached} of {len(frame.nodes)}", "title"), (" nodes have it", "dim")),
         render_gauge(reached / len(frame.nodes), "good", width, ascii=ascii),
     ]

@@ -10,6 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
@@ -163,20 +164,26 @@ def _render_round(
     view: ClusterView, ui: UiState, spread: RumourSpread, layout: ColumnLayout, round_number: int, width: int
 ) -> list[Span]:
     end_us = lab_us(view, spread.rumour.began_us) + round_number * spread.interval_us
+    cells = render_cells(layout, lambda node: _state_in_round(view, spread, node, round_number, end_us), ascii=ui.ascii)
+    informed = sum(arrival_round <= round_number for arrival_round, _ in spread.receipts.values())
+    spans: list[Span] = [(f"{round_number:>4}".ljust(ROUND_LABEL_WIDTH), "axis"), *cells]
+    spans += [(f"  {informed:>2}/{spread.rumour.node_count:<2}", "title")]
+    return spans + _render_progress_bar(
+        ui, spread, round_number, informed, width - ROUND_LABEL_WIDTH - layout.width - 8
+    )
+
+
+def render_cells(layout: ColumnLayout, state_of: Callable[[NodeId], str], *, ascii: bool) -> list[Span]:
+    """Draw a glyph in each column. `state_of` returns a node's key in `CELL_GLYPHS`."""
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
             cells.append((SIDE_SEPARATOR, "warn"))
         for nodes in side:
-            states = {_state_in_round(view, spread, node, round_number, end_us) for node in nodes}
+            states = set(map(state_of, nodes))
             shape, plain, style = CELL_GLYPHS[next(state for state in STATE_PRIORITY if state in states)]
-            cells.append((align_in_column(plain if ui.ascii else shape, layout.column_width), style))
-    informed = sum(arrival_round <= round_number for arrival_round, _ in spread.receipts.values())
-    spans: list[Span] = [(f"{round_number:>4}".ljust(ROUND_LABEL_WIDTH), "axis"), *merge_spans(cells)]
-    spans += [(f"  {informed:>2}/{spread.rumour.node_count:<2}", "title")]
-    return spans + _render_progress_bar(
-        ui, spread, round_number, informed, width - ROUND_LABEL_WIDTH - layout.width - 8
-    )
+            cells.append((align_in_column(plain if ascii else shape, layout.column_width), style))
+    return merge_spans(cells)
 
 
 def _state_in_round(view: ClusterView, spread: RumourSpread, node_id: NodeId, round_number: int, end_us: Micros) -> str:

@@ -16,9 +16,9 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.memoize import memoize_last_per_node
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.connectivity import sorted_by_side
-from tui.modes.lab.panes.live.suspects import render_suspects
+from tui.modes.lab.panes.live.suspects import STYLE_BY_CAUSE, render_suspects
 from tui.modes.lab.panes.summary_bar import format_phi
 from tui.modes.lab.panes.suspicion import reported_phi_tenths
 from tui.modes.lab.state import LabState
@@ -37,6 +37,13 @@ FOOTER_ROWS = 5  # screen lines below the matrix: one for the legend, and four a
 # The glyph for each level, so that the matrix is readable without colour. Level 8 starts at the suspicion threshold.
 SHADES = ("  ", " ·", "··", "░░", "░░", "▒▒", "▒▒", "▓▓", "██", "██")
 SHADES_ASCII = ("  ", " .", "..", "--", "--", "++", "++", "%%", "##", "##")
+# A user-supplied node reports no φ, so its cell shows the real state of the peer that it suspects.
+CELL_BY_CAUSE: dict[SuspicionCause | None, str] = {
+    SuspicionCause.CRASHED: "crash",
+    SuspicionCause.PARTITIONED: "part",
+    SuspicionCause.PAUSED: "pause",
+    SuspicionCause.FALSE: "false",
+}
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -110,7 +117,8 @@ def _render_number_matrix(
 
     def row(label: Span, columns: Sequence[Span]) -> Row:
         spans: list[Span] = [(f"{label[0]:>{LABEL_WIDTH - 1}}", label[1]), (" ", "")]
-        for separator, (text, style) in zip(separators, columns, strict=True):
+        for separator, (whole_text, style) in zip(separators, columns, strict=True):
+            text = whole_text[: column_width - 1] if view.has_user_nodes else whole_text
             spans += [(separator, "bad"), (" " * (column_width - 1 - len(text)), ""), (text, style), (" ", "")]
         return tuple(spans)
 
@@ -137,6 +145,9 @@ def _format_phi_values(view: ClusterView, ui: UiState, observer: NodeId, subject
     for subject, tenths in zip(subjects, values, strict=True):
         if subject == observer or tenths < 0:
             spans.append(_render_shade(SELF if subject == observer else NO_DATA, ui))
+        elif node.suspects is not None:
+            cause = node.suspects.get(subject)
+            spans.append((CELL_BY_CAUSE[cause], STYLE_BY_CAUSE.get(cause, "good")) if cause else ("ok", "dim"))
         elif (observer, subject) == (state.observer_node, state.selected_node):
             spans.append((format_phi(tenths).rjust(3), "cursor"))
         else:
@@ -257,6 +268,9 @@ def _render_legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool)
         (("  7", "key"), (" chart", "dim")),
         (("  ", ""), (hatch, "nodata"), (" no data", "dim")),
     )
+    if view.has_user_nodes:
+        spans = [(" a suspect shows its real state", "dim")] if numeric else [(f" {shades[9]} suspected", "phi.9")]
+        notes = notes[-1:]
     for note in notes:
         if width_of(spans) + width_of(note) <= width:
             spans += note

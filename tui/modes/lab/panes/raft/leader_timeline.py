@@ -161,7 +161,7 @@ def _paint_term(
 
 def _paint_label(leader_term: LeaderTerm, cell_spans: list[Span], start_column: int, end_column: int) -> None:
     style = term_style(leader_term.term)
-    label = f"{leader_term.term} {leader_term.node} "
+    label = f"{leader_term.term or '?'} {leader_term.node} "
     free = [cell for cell in range(start_column, end_column) if cell_spans[cell][1] == style]
     if len(free) > len(label):
         for cell, letter in zip(free, label, strict=False):
@@ -208,10 +208,11 @@ def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Spa
 
 
 def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[LeaderlessPeriod]) -> list[Span]:
-    preceding_gap = next((gap for gap in gaps if gap.next_term == leader_term.term), None)
+    elected = (leader_term.term, leader_term.began_us)  # user-supplied nodes may have no terms
+    preceding_gap = next((gap for gap in gaps if (gap.next_term, gap.ended_us) == elected), None)
     lasted = duration(_measure_us(view, leader_term))
     spans: list[Span] = [
-        (f"term {leader_term.term:<4}", term_style(leader_term.term)),
+        (f"term {leader_term.term or '?':<4}", term_style(leader_term.term)),
         (f" {leader_term.node:<4}", "title"),
         (f" was leader for {lasted}" if leader_term.ended_us else f" leader for {lasted}", ""),
     ]
@@ -225,6 +226,6 @@ def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Lead
             (f"first election took {gap_length}", "dim") if first else (f"after {gap_length} without a leader", "warn")
         )
         spans.append((f" · {text}", style))
-    elif highest_term(view) < leader_term.term:
+    elif highest_term(view) < leader_term.term and not view.has_user_nodes:
         spans.append((" · no node reports this term yet", "dim"))
     return spans

@@ -23,7 +23,7 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, duration, fit, width_of, window_around
-from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
+from tui.widgets.log_cells import COMMIT_MARK, NOT_REPORTED, first_overwritten_index, render_entries, term_style
 
 AXIS_TICK_ENTRIES = 10
 LAGGING_LOG_ENTRIES = 8  # the number of entries shown for a lagging log
@@ -31,7 +31,8 @@ LAGGING_LOG_ENTRIES = 8  # the number of entries shown for a lagging log
 LAGGING_OVERLAP_MAX = 4
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 STATUS_COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
-HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / timer"}
+USER_NODE_STATUS_COLUMNS = (("term", 6, 48), ("commit", 7, 48), ("last", 7, 70), ("vote", 5, 70))
+HEADINGS = {"timer": "lease / timer"}  # the other columns are headed by their keys
 
 
 class _Layout(NamedTuple):
@@ -88,7 +89,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: int) -> _Layout:
     left = 2 + (2 if is_partitioned(view) else 0) + max(len(v) for v in voters) + 3
-    columns = tuple((name, cells) for name, cells, min_width in STATUS_COLUMNS if width >= min_width)
+    available = USER_NODE_STATUS_COLUMNS if view.has_user_nodes else STATUS_COLUMNS
+    columns = tuple((name, cells) for name, cells, min_width in available if width >= min_width)
     entry_count = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
     states = [view.nodes[v].state for v in voters]
     newest = max((state.last_index for state in states if state is not None), default=0)
@@ -134,7 +136,7 @@ def _render_axis(layout: _Layout) -> list[list[Span]]:
     if layout.status_columns:
         heads[0].append(("│ ", "axis"))
         heads[1].append(("│", "axis"))
-        heads[0] += [(HEADINGS[name].ljust(cells), "axis") for name, cells in layout.status_columns]
+        heads[0] += [(HEADINGS.get(name, name).ljust(cells), "axis") for name, cells in layout.status_columns]
     return heads
 
 
@@ -170,6 +172,8 @@ def _render_side_separator(view: ClusterView, side: int, layout: _Layout) -> lis
     alive = [v for v in side_voters if is_running(view.nodes[v])]
     status = "has a quorum" if len(alive) >= quorum_size(view) else f"needs {quorum_size(view)}"
     text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} voters running, {status} "
+    if view.has_user_nodes:  # their quorum is unknown
+        text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} nodes running "
     line = f"  ┄┄ {text}".ljust(layout.label_width + layout.entry_count, "┄")
     return [
         (line[: layout.label_width + layout.entry_count], "warn"),
@@ -183,6 +187,8 @@ def _render_lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) 
     state = node.state
     if state is None:
         spans.append(("no report yet"[: layout.entry_count], "dim"))
+    elif state.last_index == NOT_REPORTED:
+        spans.append(("log not reported"[: layout.entry_count], "dim"))
     elif _is_lagging(state, layout):
         spans += _render_lagging_log(state, layout, ascii=ui.ascii)
     else:
@@ -249,6 +255,9 @@ def _status_column_values(view: ClusterView, node: NodeView, layout: _Layout) ->
         "next": (str(progress.next_index) if progress else "–", ""),
         "match": (str(progress.match_index) if progress else "–", ""),
         "vote": (vote or "–", ""),
+        "term": (str(state.term), term_style(state.term)) if state and state.term else ("–", ""),
+        "commit": (str(state.commit) if state and state.commit != NOT_REPORTED else "–", ""),
+        "last": (str(state.last_index) if state and state.last_index != NOT_REPORTED else "–", ""),
         "timer": _describe_timer(view, node, state),
     }
 
@@ -280,7 +289,7 @@ def _describe_timer(view: ClusterView, node: NodeView, state: NodeState | None) 
 def _render_legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
     """Return the legend. A wide pane also gives the number of nodes that only gossip and so have no log."""
     leader = current_leader(view)
-    term = leader.term if leader is not None else max(1, highest_term(view))
+    term = max(1, leader.term if leader is not None else highest_term(view))
     is_wide = width >= 100
     spans: list[Span] = [
         (str(term % 10), term_style(term)),

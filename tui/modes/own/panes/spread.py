@@ -1,0 +1,88 @@
+"""The GOSSIP pane for the `broadcast` workload: how one value spread, with a row for each node that received it.
+
+It shares its cells with the built-in lab's pane, but has no rounds or expected curve: the protocol is unknown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+
+from cluster.core.types import SECOND, NodeId
+from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.spreads import Spread, find_origin
+from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import mask_controls
+from tui.modes.lab.connectivity import sorted_by_side
+from tui.modes.lab.panes.gossip.columns import lay_out_columns, render_column_headings
+from tui.modes.lab.panes.gossip.rumour_rounds import render_cells
+from tui.modes.own.panes.nodes import format_latency
+from tui.modes.own.state import SpreadState
+from tui.state import Line, Row, UiState
+from tui.widgets.drawing.spans import fit, format_clock, join_names, wrap_to_rows
+
+_TIME_WIDTH = 11
+_MESSAGE_WIDTH = 32
+_SHOWN_US = 2 * SECOND  # how long each value stays on screen, unless the user selects one
+
+
+def selected_value(view: ClusterView, ui: UiState) -> int | None:
+    """Return the value that the user selected, or else a recent one that has had time to spread."""
+    spreads = view.traffic.spreads.by_value
+    if (value := ui.mode_state(SpreadState).value) in spreads:
+        return value
+    until_us = (view.now_us // _SHOWN_US - 1) * _SHOWN_US
+    older = (value for value in reversed(spreads) if find_origin(spreads[value])[1].at_us <= until_us)
+    return next(older, next(iter(spreads), None))
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    value = selected_value(view, ui)
+    if view.lab is None or value is None:
+        is_broadcast = view.lab is not None and view.lab.workload == "broadcast"
+        hint = " No value has been broadcast yet." if is_broadcast else " Needs the broadcast workload: -w broadcast"
+        return fit([[(hint, "text")]], width, height, ascii=ui.ascii)
+    spread = view.traffic.spreads.by_value[value]
+    origin, request = find_origin(spread)
+    title: Line = [
+        (" value ", "dim"),
+        (str(value), "title"),
+        (f" from {origin} at {format_clock(request.at_us, view.lab.at_us)}  ", "dim"),
+        ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
+        (" select  ", "dim"),
+        *([("end", "key"), (" follow", "dim")] if value == ui.mode_state(SpreadState).value else []),
+    ]
+    layout = lay_out_columns(view, sorted_by_side(view, view.nodes), max(4, width - _TIME_WIDTH - _MESSAGE_WIDTH))
+    heading = render_column_headings(layout, _TIME_WIDTH)
+    heading[-1].append(("  first message with the value", "axis"))
+    body: list[Line] = []
+    for position, (node, receipt) in enumerate(spread.items()):
+        delay = format_latency(lab_duration_us(view, request.at_us, receipt.at_us))
+        cells = render_cells(layout, partial(_find_cell_state, list(spread)[: position + 1]), ascii=ui.ascii)
+        transfer = f"  {receipt.sender}→{node} m{receipt.message_id} {receipt.type}"
+        time = f"{'≤' if receipt.may_be_late else '+'}{delay} "
+        body.append([(time.rjust(_TIME_WIDTH), "axis"), *cells, (mask_controls(transfer), "text")])
+    summary = [row for text, style in _summarize(view, spread) for row in wrap_to_rows(text, width, style, " ")]
+    room = max(2, height - 1 - len(heading) - len(summary))
+    if len(body) > room:
+        body = [[(f" … {len(body) - room + 1} earlier nodes (z to maximize)", "dim")], *body[1 - room :]]
+    return fit([title, *heading, *body, *summary], width, height, ascii=ui.ascii)
+
+
+def _find_cell_state(reached: list[NodeId], node: NodeId) -> str:
+    if node not in reached:
+        return "not"
+    return "origin" if node == reached[0] else "new" if node == reached[-1] else "knows"
+
+
+def _summarize(view: ClusterView, spread: Spread) -> Iterator[tuple[str, str]]:
+    missing = [node for node in view.nodes if node not in spread]
+    if not missing:
+        yield f"Reached all {len(spread)} nodes.", "good"
+    else:
+        yield f"No readable message has delivered it to {join_names(missing)}.", "warn"
+    is_unreadable = any(view.traffic.spreads.may_have_missed(spread, node) for node in missing)
+    if is_unreadable or any(receipt.may_be_late for receipt in spread.values()):
+        yield "Some messages were truncated or not logged, and may have carried it.", "dim"
+    elif missing and len(spread) == 1:
+        yield "Only plain JSON numbers are recognized, not encoded values.", "dim"
