@@ -33,6 +33,7 @@ ALIASES: Final = {
     "goto": "to",
     "diff": "compare",
     "search": "find",
+    "inspect": "pdb",
 }
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
@@ -97,6 +98,10 @@ class Experiment(msgspec.Struct, frozen=True):
     """Repeat the experiment for one of the causes in a program's repro. They are numbered from 1."""
 
     number: int
+
+
+class OpenPdb(msgspec.Struct, frozen=True):
+    """Rerun the user's program, and open a source debugger in the node that handles the current step."""
 
 
 class Drop(msgspec.Struct, frozen=True):
@@ -183,6 +188,7 @@ DebuggerCommand = (
     | Show
     | ShowMessage
     | Experiment
+    | OpenPdb
     | Drop
     | DelayMessage
     | LabCommand
@@ -375,6 +381,12 @@ def _read_experiment(line: WordReader, protocols: ProtocolSet) -> Experiment:
     return Experiment(int(word.text))
 
 
+def _read_pdb(_line: WordReader, protocols: ProtocolSet) -> OpenPdb:
+    if not protocols.has_user_nodes:
+        raise UsageError("pdb needs a repro of your own program: faultline debug REPRO PROGRAM")
+    return OpenPdb()
+
+
 def _read_export(line: WordReader) -> ExportSteps:
     word = line.take(f"a format ({', '.join(EXPORT_FORMATS)})")
     if word.key not in EXPORT_FORMATS:
@@ -402,5 +414,6 @@ _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]]
     "save": lambda line, protocols: Save(line.take_rest() or line.take("a file name").text),
     "blame": lambda line, protocols: Blame(),
     "experiment": _read_experiment,
+    "pdb": _read_pdb,
     "export": lambda line, protocols: _read_export(line),
 }

@@ -145,6 +145,8 @@ class ReadOnlyDebugger(Generic[RunT]):
         """Explain why this run does not support a command."""
         if isinstance(command, debug_commands.Break):
             return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
+        if isinstance(command, debug_commands.OpenPdb):
+            return "pdb reruns the program, so it needs a repro and the program: faultline debug REPRO PROGRAM"
         if self.read_only_reason:
             return self.read_only_reason
         if isinstance(command, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):

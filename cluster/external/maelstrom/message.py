@@ -8,6 +8,7 @@ fields of `Header`.
 from __future__ import annotations
 
 import codecs
+import re
 from typing import Any, Final
 
 import msgspec
@@ -22,6 +23,7 @@ TYPE_CHARS_MAX: Final = 64
 # needed because they process bodies recursively.
 NESTING_MAX: Final = 100
 _QUOTED_CHARS_MAX = 80
+_PDB_HEADING = re.compile(rb"> .+\(\d+\)\S+\(\)|--(Call|Return)--")
 
 Body = dict[str, Any]
 
@@ -125,6 +127,9 @@ def _parse_unusual_line(line: bytes) -> Body:
     except UnicodeDecodeError:
         raise InvalidMessage(f"invalid UTF-8 on stdout: {quote(line)}; write UTF-8, and log to stderr") from None
     except UNDECODABLE:
+        if _PDB_HEADING.match(line):
+            advice = "remove breakpoint(), or stop there in virtual time with faultline sim PROGRAM --pdb"
+            raise InvalidMessage(f"pdb cannot share stdin and stdout with the messages; {advice}") from None
         advice = "write each message on one line" if line.lstrip().startswith(b"{") else "log to stderr"
         raise InvalidMessage(f"invalid JSON on stdout: {quote(line)}; {advice}") from None
     if not isinstance(document, dict):

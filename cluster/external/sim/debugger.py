@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Mapping
+from functools import partial
 from string import ascii_lowercase
 from typing import Any, ClassVar
 
@@ -27,6 +28,8 @@ from cluster.external.sim.driver import run_program
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.repro import Program, ProgramRepro, encode_program_repro, encode_recording, hash_imports
 from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
+from cluster.external.sim.source_debugger import UNAVAILABLE, Console, SourceDebugger
+from cluster.external.sim.stops import Stop, find_stop, find_stop_at
 from cluster.session.recorded_trace import END_OF_TIME_US
 from cluster.sim.branching import BRANCHES_MAX, BranchingDebugger
 from cluster.sim.comparison import Comparison, compare_branches
@@ -35,6 +38,7 @@ from cluster.sim.schedule import format_timed_command
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import Event, FaultBegan, LabOpened
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
@@ -66,6 +70,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         self._launcher = program.launcher
         self._repro = replace(repro, program=program.identity)
         self._original = self.run
+        self.console: Console | None = None  # the UI layer sets it
         self._diagnosis = repro.diagnosis if self.run.outcome.trace_hash == repro.trace_hash else None
         self.run.set_diagnosis(self._diagnosis)
 
@@ -162,6 +167,20 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
             f"  result    {_describe_final_state(branch)}",
         )
 
+    def find_stop(self) -> Stop:
+        """Return where `pdb` would stop. Raise `UsageError` if it cannot stop at the current step."""
+        if self._launcher.runtime.name == "go":
+            raise UsageError(UNAVAILABLE)
+        # `to m7` leaves the debugger just before the delivery.
+        step = self.step if self._current_match is None else self._current_match.step
+        violations = [event for event in self.run.recorded if isinstance(event, StateViolated)]
+        return find_stop(self.run, step, {event.check_name: event.node for event in reversed(violations)})
+
+    def _open_pdb(self, _request: debug_commands.OpenPdb) -> CommandResult:
+        assert self.console is not None, "the UI layer has set it"
+        debugger = SourceDebugger(self.find_stop(), self.console, partial(find_stop_at, self.run))
+        return self._build_result(f"back at step {self.step}: {debugger.run(self._launcher, self.run.outcome.setup)}")
+
     def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
         if isinstance(request.command, model.Expect | model.Repeat):
             raise UsageError(f"{request.command.verb} works only in a script: use faultline sim --script")
@@ -192,6 +211,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         **BranchingDebugger.handlers,
         debug_commands.LabCommand: _apply_command,
         debug_commands.Experiment: _run_experiment,
+        debug_commands.OpenPdb: _open_pdb,
         debug_commands.Save: _save,
     }
 

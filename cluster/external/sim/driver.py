@@ -60,6 +60,7 @@ from cluster.telemetry.user_node_report import derive_user_node_verdict, list_wa
 
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
 HOP_US: Final[Micros] = 100
+BREAKPOINT_NOTE: Final = "breakpoint"
 _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
 _TICKS_PER_REPORT = 10
@@ -255,6 +256,7 @@ class _Run:
         self._violated_us: dict[str, Micros] = {}
         self._stalls: list[Stall] = []
         self._imports: set[str] = set()
+        self._notes: dict[str, str] = {}
         self._ticks = 0
         self._turns = 0
         self._lines = 0
@@ -393,6 +395,9 @@ class _Run:
         for feature in turn.unsimulated:
             text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
+        if turn.skipped_breakpoint:
+            text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
+            self._notes.setdefault(BREAKPOINT_NOTE, text)
         self._stalls += turn.stalls
         self._imports.update(turn.imports)
         self._log(node, turn.stderr)
@@ -489,7 +494,9 @@ class _Run:
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=self._list_warnings(),
-            notes=notes | self.nodes.list_disk_notes({line.command.verb for line in self._commands.injected}),
+            notes=notes
+            | self._notes
+            | self.nodes.list_disk_notes({line.command.verb for line in self._commands.injected}),
             stalls=tuple(self._stalls),
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),

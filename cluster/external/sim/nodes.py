@@ -16,7 +16,7 @@ from cluster.external.maelstrom.message import LINE_BYTES_MAX
 from cluster.external.maelstrom.outbox import Clock
 from cluster.external.sim.disk import FILE_BYTES_MAX
 from cluster.external.sim.machine import Machine, list_first
-from cluster.external.sim.process import NodeExited, NodeProcess, Turn
+from cluster.external.sim.process import NodeDebugger, NodeExited, NodeProcess, Turn
 from cluster.external.sim.runtimes import Runtime
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.sim.state_options import StateOptions
@@ -40,6 +40,7 @@ class Launcher(NamedTuple):
     is_fresh: bool = False
     work_dir: str = ""
     state_options: StateOptions = StateOptions()
+    debugger: NodeDebugger | None = None
 
 
 class SimulatedNodes:
@@ -120,6 +121,7 @@ class SimulatedNodes:
                 skipped_stalls=[stall for stall in self._setup.skipped_stalls if stall.node == node],
                 now_us=self._clock.lab_us,
                 watches=self._launcher.state_options.watches,
+                debugger=self._launcher.debugger,
             )
             self._epochs[node] += 1
             self._stderr_tails[node] = []

@@ -24,7 +24,7 @@ import signal
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Final, Literal, NamedTuple, Self
+from typing import Final, Literal, NamedTuple, Protocol, Self
 
 import msgspec
 import psutil
@@ -79,6 +79,7 @@ class Turn(NamedTuple):
     imports: Sequence[str] = ()  # absolute paths
     watched: Watched | None = None
     is_settled: bool = False
+    skipped_breakpoint: str = ""  # the location of the process's first one
 
 
 class NodeError(FaultlineError):
@@ -109,18 +110,35 @@ class NodeHung(NodeError):
     stack: tuple[str, ...] = ()
 
 
-class _Body(msgspec.Struct):
-    type: Literal["idle", "refused", "unsimulated", "stall", "file", "done", "outside", "import", "watch"]
+class Report(msgspec.Struct):
+    """The body of a node's message to the simulator."""
+
+    type: Literal[
+        "idle", "refused", "unsimulated", "stall", "file", "done", "outside", "import", "watch", "breakpoint", "debug"
+    ]
     wake: int = -1
     feature: str = ""
     number: int = 0
     location: str = ""
     call: str = ""
+    text: str = ""
     paths: tuple[bytes, ...] = ()
     file: OutsideFile | None = None
     interrupted: bool = False
     values: str = ""
     errors: dict[str, str] = {}
+
+
+class NodeDebugger(Protocol):
+    """Stops nodes in their own code. While `is_inspected`, another program can pause a node for any length of time."""
+
+    is_inspected: bool
+
+    def build_request(self, node: str, started_us: Micros) -> str:
+        """Return the instructions for the shim of a new process."""
+
+    def respond(self, node: str, now_us: Micros, report: Report) -> str:
+        """Return the line for which a node waits after a "debug" report."""
 
 
 class _Envelope(msgspec.Struct):
@@ -159,7 +177,10 @@ class NodeProcess:
         now_us: Micros = 0,
         watches: Sequence[tuple[str, str]] = (),
         busy_limit_s: float = BUSY_LIMIT_S,
+        debugger: NodeDebugger | None = None,
     ) -> None:
+        self._debugger = debugger
+        self._skipped_breakpoint = ""
         self._runtime = runtime
         self._node = node
         self._now_us = now_us
@@ -189,6 +210,8 @@ class NodeProcess:
             "FAULTLINE_SKIPPED_STALLS": " ".join(f"{stall.at_us}:{stall.number}" for stall in skipped_stalls),
             "FAULTLINE_WATCHES": msgspec.json.encode(watches).decode() if watches else "",
         }
+        if debugger is not None:
+            settings["FAULTLINE_STOP"] = debugger.build_request(node, now_us)
         raise_open_file_limit(RECOMMENDED_OPEN_FILES)
         stdin, self._stdin = os.pipe()
         self._stdout, stdout = os.pipe()
@@ -258,17 +281,22 @@ class NodeProcess:
             stdout_bytes = len(self._output[self._stdout])
             received_bytes += self._transfer(_POLL_MS)
             if self._output[self._stdout].find(b"\n", stdout_bytes) >= 0 and (report := self._take_report()):
-                if report.type == "refused" or self._follow_step(report):
+                if report.type == "debug" and self._debugger is not None:
+                    self._input += self._debugger.respond(self._node, self._now_us, report).encode(errors="replace")
+                    busy = _BusyTime(self.pid)
+                elif report.type == "refused" or self._follow_step(report):
                     return self._end_turn(report)
                 self._input += b"\n"
                 self._write_input()
             if received_bytes > _TURN_BYTES_MAX:
                 raise self._describe_hang(f"wrote more than {_TURN_BYTES_MAX >> 20} MiB without becoming idle")
+            if self._debugger is not None and self._debugger.is_inspected:
+                continue
             if busy.measure_s(was_held=report is not None) > self._busy_limit_s:
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
         raise self._describe_exit()
 
-    def _follow_step(self, report: _Body) -> bool:
+    def _follow_step(self, report: Report) -> bool:
         """Pass a report after which the node waits to the machine. Return whether the turn is over."""
         if self._machine is None:
             return True
@@ -312,7 +340,7 @@ class NodeProcess:
         if self._input:
             self._poll.register(self._stdin, select.POLLOUT)
 
-    def _take_report(self) -> _Body | None:
+    def _take_report(self) -> Report | None:
         """Move complete lines from stdout to the turn, up to a report after which the node waits."""
         buffer = self._output[self._stdout]
         lines = bytes(buffer).split(b"\n")
@@ -330,6 +358,8 @@ class NodeProcess:
                 self._unsimulated += (report.feature,)
             elif report.type == "stall":
                 self._stalls.append(Stall(self._node, self._now_us, report.number, report.location))
+            elif report.type == "breakpoint":
+                self._skipped_breakpoint = report.location
             elif report.type == "import":
                 self._imports += map(os.fsdecode, report.paths)
             elif report.type == "watch":
@@ -344,17 +374,17 @@ class NodeProcess:
         buffer[:0] = partial
         return None
 
-    def _decode_report(self, line: bytes) -> _Body | None:
+    def _decode_report(self, line: bytes) -> Report | None:
         try:
             envelope = msgspec.json.decode(line, type=_Envelope)
         except UNDECODABLE:  # the engine reports malformed messages
             return None
         try:
-            return msgspec.json.decode(envelope.body, type=_Body) if envelope.dest == "clock" else None
+            return msgspec.json.decode(envelope.body, type=Report) if envelope.dest == "clock" else None
         except UNDECODABLE as error:
             raise self._refuse(f"{self._node} sent an invalid idle message: {error}") from None
 
-    def _end_turn(self, report: _Body) -> Turn:
+    def _end_turn(self, report: Report) -> Turn:
         if report.type == "refused":
             advice = f"; {USE_OWN}"
             if not self._has_started and any(os.path.basename(word) == "tsx" for word in self._runtime.command):
@@ -377,8 +407,18 @@ class NodeProcess:
         stalls, self._stalls = self._stalls, []
         imports, self._imports = self._imports, []
         watched, self._watched = self._watched, None
+        skipped, self._skipped_breakpoint = self._skipped_breakpoint, ""
         return Turn(
-            lines, stderr, wake, unsimulated, tuple(operations), tuple(stalls), tuple(imports), watched, is_settled
+            lines,
+            stderr,
+            wake,
+            unsimulated,
+            tuple(operations),
+            tuple(stalls),
+            tuple(imports),
+            watched,
+            is_settled,
+            skipped,
         )
 
     def _refuse(self, message: str) -> NodeRefused:
@@ -456,7 +496,7 @@ class _BusyTime:
         return self._total_s
 
 
-def _decode_operation(report: _Body) -> FileOperation:
+def _decode_operation(report: Report) -> FileOperation:
     return FileOperation(report.call, tuple(map(os.fsdecode, report.paths)))
 
 

@@ -69,6 +69,7 @@ COMMANDS_HELP = """\
   compare [a]            Compare this branch with another
   blame                  Find where an injected bug caused the violation
   experiment 1           Undo a cause of your program's failure, in a branch
+  pdb                    Stop in your Python or Node.js code at this step
   save FILE              Save this branch for sim --repro
   export FORMAT FILE     Export as shiviz, chrome, mermaid or svg
 With --live, faults and drops apply to the running cluster:
@@ -90,6 +91,7 @@ Examples:
   faultline debug 4 --calm --script pause.txt --do 'why n3 suspected'
   faultline debug repro-17.json --do 'why violation' --do blame
   faultline debug repro.json ./node.py --do 'to m7' --do drop --do compare
+  faultline debug repro.json ./node.py --do 'to m7' --do pdb
   faultline debug --live --do 'crash leader' --do 'to RequestVote'
 
 \b

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
+from tui.cli.debug.console import PdbConsole
 from tui.cli.debug.text import render_svg
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.share_options import mirror_modes
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
     from cluster.core.types import Micros
     from cluster.telemetry.events import LabOpened
     from cluster.telemetry.specs import LabSpec
+    from tui.app import FaultlineApp
     from tui.modes.debugger.state import RunSource
     from tui.modes.debugger.target import DebugTarget
     from tui.web.settings import ShareSettings
@@ -59,7 +61,12 @@ def show_debugger(
         debugger.go_to_violation()  # the screen then starts with the explanation, as for a repro
     run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
     run_source = RunSource.SIMULATION if isinstance(debugger, BranchingDebugger) else RunSource.RECORDING
-    asyncio.run(_run_debugger_screen(run, run_source, share, own_lab))
+
+    def connect_console(app: FaultlineApp) -> None:
+        if hasattr(debugger, "console"):
+            debugger.console = PdbConsole(suspend=app.suspend)
+
+    asyncio.run(_run_debugger_screen(run, run_source, share, own_lab, connect_console))
     if divergence_warning:
         return print_error(divergence_warning, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION
@@ -96,7 +103,11 @@ async def _debug_live_lab(
 
 
 async def _run_debugger_screen(
-    run: DebugTarget, source: RunSource, share: ShareSettings | None, own_lab: LabOpened | None = None
+    run: DebugTarget,
+    source: RunSource,
+    share: ShareSettings | None,
+    own_lab: LabOpened | None = None,
+    prepare: Callable[[FaultlineApp], None] = lambda app: None,
 ) -> None:
     """Show `run` in a dashboard that has only the debugger screen.
 
@@ -104,7 +115,7 @@ async def _run_debugger_screen(
     """
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import ClusterView
-    from tui.app import DashboardOptions, FaultlineApp
+    from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
     from tui.modes.debugger.mode import DebuggerMode
     from tui.modes.debugger.state import DebuggerState, RunSource
@@ -112,6 +123,7 @@ async def _run_debugger_screen(
     from tui.state import UiState
 
     def begin(app: FaultlineApp) -> None:
+        prepare(app)
         app.context.controller_for_class(DebuggerMode).enter()
 
     session = IdleSession()

@@ -20,6 +20,7 @@ from typing import Protocol
 
 import msgspec
 
+from cluster.causes.debug_commands import command_name
 from cluster.causes.debuggable_run import ReportedViolation
 from cluster.causes.debugger import CommandResult, NotReached
 from cluster.causes.export import Export
@@ -28,6 +29,7 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import build_size_error, decompress, read_text
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text, is_streamable
+from tui.cli.debug.console import PdbConsole
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 from tui.cli.help_wrapping import rewrap_help
 from tui.cli.launcher_name import with_launcher_name
@@ -85,11 +87,16 @@ def run_and_report(
             warning and no command fails, the warning is printed last and the exit code is 3 (unknown).
         extra_json: Returns more fields for the JSON report. It is called after the final checks.
     """
-    commands: Iterable[str] = chain.from_iterable(map(expand_commands, do_values))
+    # The debugger and pdb take turns reading these lines.
+    stdin_lines = read_stdin_lines()
     is_multi_command = "-" in do_values and _is_stdin_pipe()
     if not is_multi_command:
-        commands = all_commands = [*commands]
-        is_multi_command = len(all_commands) > 1
+        file_lines = [*stdin_lines] if "-" in do_values else []
+        stdin_lines = chain(file_lines, stdin_lines)
+        is_multi_command = len(file_lines) + sum(value != "-" for value in do_values) > 1
+    commands = chain.from_iterable(stdin_lines if value == "-" else [value] for value in do_values)
+    if hasattr(debugger, "console"):
+        debugger.console = PdbConsole(stdin_lines, uses_stderr=as_json)
     results, failure, code = run_commands(
         debugger, commands, echo_commands=is_multi_command and not as_json, silent=as_json
     )
@@ -129,6 +136,9 @@ def run_commands(
     """
     results: list[dict[str, object]] = []
     for line in lines:
+        echo = [f"> {line}"] if echo_commands else []
+        if echo and command_name(line) == "pdb":  # it prints while it runs
+            print(echo.pop(), flush=True)
         try:
             answer = debugger.execute(line)
         except (UsageError, OSError) as error:
@@ -140,7 +150,7 @@ def run_commands(
             output = [with_launcher_name(output_line) for output_line in answer.text]
             if not line.startswith("export"):  # exported data must not be wrapped
                 output = [_fit_to_terminal(output_line) for output_line in output]
-            print("\n".join([*([f"> {line}"] if echo_commands else []), *output]), flush=True)
+            print("\n".join([*echo, *output]), flush=True)
     return results, "", GOOD
 
 
@@ -186,13 +196,10 @@ def _answer_to_json(answer: CommandResult) -> dict[str, object]:
     return {**data, "text": "\n".join(answer.text)}
 
 
-def expand_commands(do_value: str) -> Iterable[str]:
-    """Expand one `--do` value into commands. For "-", read them from standard input unless it is a terminal."""
-    if do_value != "-":
-        return [do_value]
-    if sys.stdin.isatty():
-        return []
-    return _stream_commands() if _is_stdin_pipe() else _parse_commands(read_text("-", SCRIPT_BYTES_MAX))
+def read_stdin_lines() -> Iterator[str]:
+    """Yield the commands on standard input, unless it is a terminal."""
+    if not sys.stdin.isatty():
+        yield from _stream_commands() if _is_stdin_pipe() else _parse_commands(read_text("-", SCRIPT_BYTES_MAX))
 
 
 def _parse_commands(text: str) -> list[str]:

@@ -32,12 +32,13 @@ USAGES: Final = {
     "save": "save FILE: save this branch for faultline sim --repro",
     "blame": "blame: find the step at which an injected bug caused the violation",
     "experiment": "experiment 1: undo a cause of your program's failure in a new branch",
+    "pdb": "pdb: rerun your program, and stop in its code at this step",
     "break": "break on PATTERN | break off: set a breakpoint, or clear all breakpoints",
     "export": "export shiviz|chrome|mermaid|svg FILE [from 1] [to 9]: export the trace",
 }
 _LIVE_ONLY_COMMANDS = frozenset({"break"})
 _COMMANDS_UNSUPPORTED_LIVE = frozenset(
-    {"back", "delay", "branches", "branch", "compare", "save", "blame", "experiment"}
+    {"back", "delay", "branches", "branch", "compare", "save", "blame", "experiment", "pdb"}
 )
 _PATTERN_NAMES = pattern_names(PROTOCOLS)
 _WORDS_AFTER_VERB = {

@@ -6,13 +6,14 @@ the last command and, for each branch, the rows of a diagram of its events and m
 Invariants:
 - Commands and their output are the same as with `faultline debug --do`.
 - A command's output stays until it is replaced or cleared, or until the user switches branches.
-- The simulation advances in short slices and commands run in a thread, so neither blocks input.
+- The simulation advances in short slices and commands run in a thread, so neither blocks input. Only `pdb` blocks.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -111,7 +112,10 @@ class DebugRun:
                     blame_answer = await self._blame.run(self._debugger.run.setup)
                     if blame_answer is None:
                         return None
-                destination, answer = await asyncio.to_thread(self._execute, line, command, step, blame_answer)
+                execute = partial(self._execute, line, command, step, blame_answer)
+                # pdb takes over the terminal and its signals, which only the main thread can do.
+                is_modal = isinstance(command, debug_commands.OpenPdb)
+                destination, answer = execute() if is_modal else await asyncio.to_thread(execute)
                 await self._redraw(**answer)
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error

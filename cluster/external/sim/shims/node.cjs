@@ -740,4 +740,5 @@ installTemporaryNames();
 installWarnings();
 installRefusals();
 installEventLoop();
+if (process.env.FAULTLINE_STOP) require('./inspector.cjs');
 require('module').syncBuiltinESMExports();

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from functools import partial
 
 from cluster.causes.claims import InputHandled
+from cluster.causes.debug_commands import command_name
 from cluster.causes.debugger import WriteFile
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, HELD
 from cluster.causes.own.claims import SendCause
@@ -67,6 +68,10 @@ class ProgramDebuggerController(DebuggerController):
     """Controls the debugger for a simulated run of the user's program, in which commands create branches."""
 
     navigator_class = _UserNodeNavigator
+
+    def __init__(self, context: Context, target: DebugTarget | None) -> None:
+        super().__init__(context, target)
+        self._handlers["open-pdb"] = partial(self.run_command, "pdb")
 
     def row_text(self) -> str:
         panes = (message.rows, why.rows)
@@ -174,7 +179,8 @@ class UserNodeTimelineController(ProgramDebuggerController):
         """Run a typed line: answer a query such as `why` from the timeline, or send any other command to the lab."""
         lab = self._store.view.lab
         # The debugger of a repro's recording explains how to get branches.
-        if commands.is_query(line) or (lab is not None and lab.run == SIMULATED_RUN and not self._store.ui.has_lab):
+        is_local = commands.is_query(line) or command_name(line) == "pdb"  # the debugger says what `pdb` needs
+        if is_local or (lab is not None and lab.run == SIMULATED_RUN and not self._store.ui.has_lab):
             super().run_command(line, focus_output=focus_output)
         elif self._view.is_live:
             # A command that needs a message ID defaults to the selected message.

@@ -75,12 +75,24 @@ def _build_interception_action(
     )
 
 
+_OPEN_PDB = Action(
+    name="open-pdb",
+    scope="debugger",
+    keys=("D", "shift+d"),
+    key_label="D",
+    group="debugger",
+    label="pdb",
+    description="Rerun the program, and stop in its code at the selected step, in pdb or Node.js's inspector. "
+    "Needs faultline debug REPRO PROGRAM.",
+    keywords="source debugger, breakpoint",
+)
 # The debugger for a simulated run of the user's program has the keys for branches, and none for interception.
-PROGRAM_DEBUGGER_ACTIONS = tuple(
-    with_descriptions(
+PROGRAM_DEBUGGER_ACTIONS = (
+    *with_descriptions(
         (action for action in debugger_keys.ACTIONS if action.name != "columns-of-voters"),
         {"search-run": _DESCRIPTIONS["search-run"]},
-    )
+    ),
+    _OPEN_PDB,
 )
 ACTIONS = (
     *with_descriptions(
@@ -91,6 +103,7 @@ ACTIONS = (
         ),
         _DESCRIPTIONS,
     ),
+    _OPEN_PDB,
     _build_interception_action(
         "hold-type", ("h",), "Hold", "Hold new messages that match the selected one. The lab keeps running."
     ),

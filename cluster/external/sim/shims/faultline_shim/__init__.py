@@ -6,11 +6,12 @@ import functools
 import os
 import sys
 from collections.abc import Callable
-from types import BuiltinFunctionType, FunctionType
+from types import BuiltinFunctionType, FrameType, FunctionType
 from typing import Any
 
 # The file names of the standard library and of the shim start with one of these.
 LIBRARY_PATHS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<frozen")
+_SHIMS_DIR = os.path.dirname(os.path.dirname(__file__))
 
 
 class _Builtin(functools.partial[Any]):
@@ -30,6 +31,12 @@ def patch(owner: object, **replacements: object) -> None:
                 if original in capable:
                     capable.add(value)
         setattr(owner, name, value)
+
+
+def is_user_code(frame: FrameType) -> bool:
+    """Return whether a frame runs the program or an installed package. Generated code does not count."""
+    path = frame.f_code.co_filename
+    return not path.startswith(("<", _SHIMS_DIR)) and ("site-packages" in path or not path.startswith(LIBRARY_PATHS))
 
 
 def locate_caller() -> str:

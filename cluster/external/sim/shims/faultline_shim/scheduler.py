@@ -18,7 +18,8 @@ import random
 from _thread import allocate_lock
 from builtins import open as real_open
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from os import write as real_write
 from select import select
 from signal import SIGALRM, raise_signal
@@ -79,6 +80,8 @@ class Scheduler:
         self.on_tick: Callable[[], None] | None = None
         self.on_settled: Callable[[], None] | None = None  # called before `idle`, unless a thread is interrupted
         self._interrupted_count = 0
+        self.on_resume: Callable[[], None] | None = None  # called in each thread that has been scheduled
+        self.is_frozen = False
         self._stall_count = 0  # at `tick_us`
         self._seed = 0
         self._rng = random.Random(0)
@@ -189,6 +192,19 @@ class Scheduler:
         """Hold the calling thread until `task` is scheduled. The simulator omits parked threads from stacks."""
         task.gate.acquire()
         self.is_switching = False
+        if self.on_resume is not None:
+            self.on_resume()
+
+    @contextmanager
+    def freeze(self) -> Iterator[None]:
+        """Run code that is not part of the program. It takes no time, and cannot wait or switch threads."""
+        task = self.current
+        saved = (self.now_us, self.cpu_ns, task.cpu_ns, task.busy_calls, self.is_switching, self.is_frozen)
+        self.is_switching = self.is_frozen = True
+        try:
+            yield
+        finally:
+            self.now_us, self.cpu_ns, task.cpu_ns, task.busy_calls, self.is_switching, self.is_frozen = saved
 
     def exit_thread(self) -> None:
         self._choose_next().gate.release()
@@ -204,6 +220,8 @@ class Scheduler:
             self._startup_reports.append(body)
 
     def _suspend(self, timeout_s: float | None) -> bool:
+        if self.is_frozen:
+            raise RuntimeError("cannot wait while virtual time stands still")
         task = self.current
         if timeout_s is not None and timeout_s != math.inf:
             deadline_us = self.now_us + max(1, math.ceil(timeout_s * 1e6))
@@ -291,6 +309,11 @@ class Scheduler:
         real_write(self._reports_fd, b'{"dest":"clock","body":%b}\n' % body)
         if waits and not self._ticks.readline():
             os._exit(0)
+
+    def call_debugger(self, call: str, **fields: object) -> str:
+        """Block the whole process until the source debugger responds with a line."""
+        self.report(json.dumps({"type": "debug", "call": call, **fields}).encode())
+        return self._ticks.readline().decode(errors="replace") or os._exit(0)
 
 
 SCHEDULER = Scheduler()

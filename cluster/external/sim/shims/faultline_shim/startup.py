@@ -13,7 +13,20 @@ import os
 import signal
 import socket
 
-from . import clocks, disk, files, imports, listings, process_locks, refusals, signals, streams, threads, watches
+from . import (
+    breakpoints,
+    clocks,
+    disk,
+    files,
+    imports,
+    listings,
+    process_locks,
+    refusals,
+    signals,
+    streams,
+    threads,
+    watches,
+)
 from .scheduler import SCHEDULER
 
 _PRELOADED_MODULES = ("concurrent.futures.thread", "copy", "dataclasses", "pprint")
@@ -52,6 +65,7 @@ def start() -> None:
     imports.install()
     if os.environ["FAULTLINE_WATCHES"]:
         watches.install()
+    breakpoints.install()
     gc.freeze()
 
 

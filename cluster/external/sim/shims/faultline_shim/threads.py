@@ -18,6 +18,7 @@ from types import FrameType, SimpleNamespace
 from typing import Any
 
 from . import LIBRARY_PATHS, patch, wrap
+from .breakpoints import set_trace
 from .disk import ObservedFile, is_reporting
 from .scheduler import SCHEDULER, Task
 
@@ -182,12 +183,14 @@ def _enable_stalls() -> None:
         sys.setprofile(_stall_at_call)
 
 
-def _stall_at_call(frame: FrameType, event: str, _argument: object) -> None:
+def _stall_at_call(frame: FrameType, event: str, argument: object) -> None:
     """Offer a stall at calls into or out of the user's code.
 
     CPython can switch threads when a Python function begins, and when a C function, such as `print`, has returned.
     """
     if event != "call" and event != "c_return":
+        return
+    if argument is breakpoint or frame.f_code is set_trace.__code__:  # adding one must not shift the run
         return
     if frame.f_code.co_filename.startswith(LIBRARY_PATHS):
         caller = frame.f_back if event == "call" else None  # the frame of a C function's event is its caller's

@@ -1,0 +1,171 @@
+"""Reruns the user's program, and opens pdb or Node.js's inspector in one of its nodes.
+
+A first rerun, the *search*, traces the node and finds the *place*: the number of the best line at which to stop,
+counted from the start of the turn. The second rerun stops there. Only hindsight can tell a dispatcher from a handler.
+
+Invariants:
+- A node never gets the terminal. Its pdb sends reports, and waits for a line in response.
+- Virtual time stands still at a prompt, because the simulator is waiting for that node's turn to end.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from contextlib import AbstractContextManager, suppress
+from typing import Final, Protocol
+from urllib.parse import urlsplit
+
+import msgspec
+
+from cluster.causes.descriptions import format_seconds
+from cluster.causes.own.diagnosis import HANG
+from cluster.core.errors import UNDECODABLE, UsageError
+from cluster.core.types import Micros, NodeId
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.process import Report, Turn
+from cluster.external.sim.setup import ProgramSetup
+from cluster.external.sim.stops import Stop
+from cluster.text.plaintext import mask_controls
+
+UNAVAILABLE: Final = "pdb is not available for this program: only Python and Node.js nodes can be stopped"
+_PDB_HELP: Final = "next, step, break, p and where work; continue goes to the next breakpoint; quit leaves pdb."
+_FIELDS_MAX: Final = 16
+_FIELD_CHARS_MAX: Final = 60  # the request must fit into the environment
+
+
+class Console(Protocol):
+    """The user's terminal, or a script."""
+
+    def open(self) -> AbstractContextManager[None]:
+        """Take over the terminal. Until the context ends, Ctrl-C raises `KeyboardInterrupt`."""
+
+    def show(self, line: str) -> None: ...
+
+    def read(self, prompt: str) -> str:
+        """Return the next line. Raise `EOFError` if there is none."""
+
+
+class SoughtMessage(msgspec.Struct):
+    """What identifies a message among a program's variables. `fields` are the short scalar fields of its body."""
+
+    id: int = 0
+    src: str = ""  # if it is received
+    is_sent: bool = False
+    fields: dict[str, object] = {}
+
+
+class _Ended(Exception):
+    """Abandons a rerun."""
+
+
+class SourceDebugger:
+    """Stops the program at `stop`, and at its own breakpoints from then on.
+
+    Args:
+        locate: Returns the step of a node at a time, for the heading of a later stop.
+    """
+
+    def __init__(self, stop: Stop, console: Console, locate: Callable[[NodeId, Micros], Stop] | None = None) -> None:
+        self._stop = stop
+        self._console = console
+        self._locate = locate or (lambda node, at_us: Stop(0, node, at_us))
+        self._is_searching = False
+        self._search_until_us = sys.maxsize
+        self._place = 0
+        self._shown: tuple[NodeId, Micros] | None = None
+        self.is_inspected = False
+
+    @property
+    def has_stopped(self) -> bool:
+        return self._shown is not None
+
+    def run(self, launcher: Launcher, setup: ProgramSetup) -> str:
+        """Debug one run, and return how that ended. Raise `UsageError` if the node cannot be stopped."""
+        if launcher.runtime.name == "go":
+            raise UsageError(UNAVAILABLE)
+        launcher = launcher._replace(debugger=self)
+        with suppress(_Ended, KeyboardInterrupt, EOFError), self._console.open():
+            if self._stop.node:
+                self._search(launcher, setup)
+            outcome = run_program(launcher, setup)
+            if outcome.undecided is not None and outcome.undecided.code == HANG:
+                return f"the rerun ended {outcome.undecided.evidence}"
+            return f"the rerun ended without reaching {'another' if self.has_stopped else 'a'} breakpoint"
+        return "the rerun was stopped"
+
+    def _search(self, launcher: Launcher, setup: ProgramSetup) -> None:
+        def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
+            if now_us > self._search_until_us:
+                raise _Ended
+
+        self._is_searching = True
+        with suppress(_Ended):
+            run_program(launcher, setup, watch=watch)
+        self._is_searching = False
+        if not self._place and launcher.runtime.name == "protocol":
+            raise UsageError(UNAVAILABLE)
+        if not self._place:
+            raise UsageError(f"{self._stop.node} runs none of your code from this step on: go to an earlier step")
+
+    def build_request(self, node: NodeId, started_us: Micros) -> str:
+        stop = self._stop
+        is_target = node == stop.node and started_us <= stop.at_us
+        message = _identify_message(stop)
+        request = {
+            "from_us": sys.maxsize if self._is_searching and not is_target else stop.at_us,
+            "search": message if self._is_searching and is_target else None,
+            "place": self._place if is_target and not self._is_searching else 0,
+            "received": 0 if stop.is_sent else message.id,
+        }
+        return msgspec.json.encode(request).decode()
+
+    def respond(self, node: NodeId, now_us: Micros, report: Report) -> str:
+        if report.call == "place":
+            self._place = report.number
+            self._search_until_us = report.wake
+            return ""
+        self._show_heading(node, now_us, report)
+        *lines, last_line = (mask_controls(line.expandtabs()) for line in report.text.split("\n"))
+        for line in lines:
+            self._console.show(line)
+        if report.call == "quit":
+            raise _Ended
+        if report.call == "inspector":
+            self.is_inspected = True
+            self._console.show(f"Attach with 'node inspect {urlsplit(last_line).netloc}', or to {last_line}")
+            self._console.show("Waiting until the debugger detaches or the run ends. Ctrl+C stops the rerun.")
+        return self._console.read(last_line) if report.call == "prompt" else ""
+
+    def _show_heading(self, node: NodeId, now_us: Micros, report: Report) -> None:
+        if self._shown == (node, now_us):
+            return
+        # The handler can run a little after the delivery.
+        is_requested = not self.has_stopped and node == self._stop.node
+        stop = self._stop if is_requested else self._locate(node, now_us)
+        self._console.show(mask_controls(_describe(stop, now_us)))
+        if not self.has_stopped and report.call != "inspector":
+            self._console.show(_PDB_HELP)
+        self._shown = (node, now_us)
+
+
+def _describe(stop: Stop, now_us: Micros) -> str:
+    when = f"step {stop.step}, {format_seconds(stop.at_us)}" if stop.step else format_seconds(stop.at_us)
+    delay = f" (now {format_seconds(now_us)})" if now_us != stop.at_us else ""
+    if (message := stop.message) is None:
+        return f"{when}: in {stop.node}{delay}"
+    if stop.is_sent:
+        return f"{when}: {stop.node} sends {message.type} m{message.id} to {message.dest}{delay}"
+    return f"{when}: {stop.node} handles {message.type} m{message.id} from {message.sender}{delay}"
+
+
+def _identify_message(stop: Stop) -> SoughtMessage:
+    if (message := stop.message) is None:
+        return SoughtMessage()
+    try:
+        body = msgspec.json.decode(message.body, type=dict[str, object])
+    except UNDECODABLE:  # the body is truncated
+        body = {"type": message.type}
+    scalars = [item for item in body.items() if isinstance(item[1], int | str) and len(ascii(item)) <= _FIELD_CHARS_MAX]
+    return SoughtMessage(message.id, message.sender, stop.is_sent, dict(scalars[:_FIELDS_MAX]))

@@ -1,0 +1,77 @@
+"""Translates a step of the debugger's trace into the node, time and message at which a rerun must stop."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+from cluster.causes.own.run import ObservedRun
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
+from cluster.telemetry.observed import Delivered, Emitted
+from cluster.telemetry.traffic import MessageRecord
+from cluster.telemetry.turns import Turn
+
+_ADVICE: Final = "go to a step at which a node receives or sends a message"
+
+
+class Stop(NamedTuple):
+    """Where a rerun stops. Without a `node`, it stops only at the program's own breakpoints."""
+
+    step: int = 0
+    node: NodeId = ""
+    at_us: Micros = 0
+    message: MessageRecord | None = None
+    is_sent: bool = False
+
+
+def find_stop(run: ObservedRun, step: int, violators: Mapping[str, NodeId]) -> Stop:
+    """Return the stop for a step. Raise `UsageError`, with what to choose instead, if no node runs at that step."""
+    if step == 0:
+        return Stop()
+    for turn in run.trace.turns_at(step):
+        if turn.node not in run.opened.nodes:
+            raise UsageError(f"step {step} belongs to a client or a service: {_suggest_node_step(run, turn)}")
+        return (
+            _build_stop(turn)
+            if isinstance(turn.input, Delivered | Emitted)
+            else find_stop_at(run, turn.node, turn.at_us, step)
+        )
+    at_us = run.at_us(step)
+    events = [record.event for record in run.trace.events_at(step)]
+    is_violation = any(isinstance(event, CheckStatusChanged) for event in events)
+    if is_violation:  # an exit is a protocol violation, which has no details
+        events += [record.event for record in run.trace.events if record.event.at_us == at_us]
+    for event in events:
+        if isinstance(event, CheckStatusChanged) and (node := violators.get(event.check_name)):
+            return find_stop_at(run, node, at_us, step)
+        if isinstance(event, ProcessChanged) and event.reason == "exited":
+            return find_stop_at(run, event.node, at_us, step)
+    if is_violation:
+        raise UsageError("no single step of a node caused this violation: go to a step that 'why violation' lists")
+    for loss in run.trace.losses:
+        if loss.step == step and (message := run.trace.find_message(loss.number)):
+            raise UsageError(f"m{loss.number} is lost at step {step}: use 'to {message.sent.step}' for its sender")
+    raise UsageError(f"step {step} is a fault or a change of a process, at which no node runs: {_ADVICE}")
+
+
+def find_stop_at(run: ObservedRun, node: NodeId, at_us: Micros, step: int = 0) -> Stop:
+    """Return the stop at the first message that a node receives at a time, or else at the start of its turn."""
+    turns = [turn for turn in run.trace.turns_of(node, run.steps_available) if turn.at_us == at_us]
+    received = next((turn for turn in turns if isinstance(turn.input, Delivered)), None)
+    return Stop(step or (turns[0].step if turns else 0), node, at_us) if received is None else _build_stop(received)
+
+
+def _build_stop(turn: Turn) -> Stop:
+    assert isinstance(turn.input, Delivered | Emitted), "the turn has a message"
+    return Stop(turn.step, turn.node, turn.at_us, turn.input.message.record, isinstance(turn.input, Emitted))
+
+
+def _suggest_node_step(run: ObservedRun, turn: Turn) -> str:
+    message = run.trace.find_message(turn.sent[0].number if turn.sent else turn.trigger)
+    if message is not None and not turn.sent:
+        return f"use 'to {message.sent.step}', where {message.sent.sender} sends the message"
+    if message is not None and message.received is not None:
+        return f"use 'to {message.received.step}', where {message.received.node} receives the message"
+    return _ADVICE

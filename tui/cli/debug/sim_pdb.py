@@ -1,0 +1,26 @@
+"""`faultline sim PROGRAM --pdb`: stop at the program's own breakpoints, without a repro and without a verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cluster.core.errors import UsageError
+from cluster.external.sim.driver import BREAKPOINT_NOTE, run_program
+from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.setup import ProgramSetup
+from cluster.external.sim.source_debugger import SourceDebugger
+from cluster.external.sim.stops import Stop
+from tui.cli.debug.console import PdbConsole
+from tui.cli.debug.text import read_stdin_lines
+from tui.cli.exits import GOOD, UNKNOWN, print_error
+
+
+def stop_at_breakpoints(launcher: Launcher, setups: Iterable[ProgramSetup]) -> int:
+    """Debug the first of the runs that reaches a breakpoint, and return the exit code."""
+    if launcher.runtime.name in ("node", "go"):
+        raise UsageError("--pdb needs a Python program; for Node.js, use the pdb command of faultline debug")
+    setup = next((setup for setup in setups if BREAKPOINT_NOTE in run_program(launcher, setup).notes), None)
+    if setup is None:
+        return print_error("--pdb: no run reached a call of breakpoint() or pdb.set_trace()", UNKNOWN)
+    print(f"seed {setup.seed}: {SourceDebugger(Stop(), PdbConsole(read_stdin_lines())).run(launcher, setup)}")
+    return GOOD
