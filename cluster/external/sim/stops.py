@@ -57,10 +57,12 @@ def find_stop(run: ObservedRun, step: int, violators: Mapping[str, NodeId]) -> S
 
 
 def find_stop_at(run: ObservedRun, node: NodeId, at_us: Micros, step: int = 0) -> Stop:
-    """Return the stop at the first message that a node receives at a time, or else at the start of its turn."""
+    """Return the stop at the only message that a node receives at a time, or else at the start of its turn."""
     turns = [turn for turn in run.trace.turns_of(node, run.steps_available) if turn.at_us == at_us]
-    received = next((turn for turn in turns if isinstance(turn.input, Delivered)), None)
-    return Stop(step or (turns[0].step if turns else 0), node, at_us) if received is None else _build_stop(received)
+    received = [turn for turn in turns if isinstance(turn.input, Delivered)]
+    if len(received) == 1:
+        return _build_stop(received[0])
+    return Stop(step or (turns[0].step if turns else 0), node, at_us)
 
 
 def _build_stop(turn: Turn) -> Stop:

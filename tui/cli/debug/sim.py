@@ -193,6 +193,7 @@ class _SimCommand(ProgramCommand):
     default="",
     help="Replay a saved failure. If it no longer reproduces, search the --seeds range for the same violation.",
 )
+@click.option("--pdb", is_flag=True, help="With PROGRAM: Stop at breakpoint(), in the first seed that reaches one.")
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 @click.pass_context
 def command(
@@ -231,7 +232,7 @@ def command(
         return simulate_program(ctx, _create_engine(engine, jobs))
     _reject_options(
         ctx,
-        (*_PROGRAM_OPTIONS, "effort", "watches", "invariants"),
+        (*_PROGRAM_OPTIONS, "effort", "pdb", "watches", "invariants"),
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:

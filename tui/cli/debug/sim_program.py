@@ -22,7 +22,7 @@ from cluster.core.types import NODES_MAX
 from cluster.external.lab.options import parse_clients, parse_nodes
 from cluster.external.sim.determinism import find_divergence
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.plan import SweepPlan, build_plan
+from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.report import build_program_report, derive_sweep_verdict
 from cluster.external.sim.repro import (
     Program,
@@ -39,6 +39,7 @@ from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count
+from tui.cli.debug.sim_pdb import stop_at_breakpoints
 from tui.cli.debug.sim_program_report import add_experiment_commands, format_program_report, format_strict_command
 from tui.cli.debug.sweep_progress import Progress, derive_exit_status
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
@@ -46,7 +47,7 @@ from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_shared_options
 from tui.option_types import list_given_options
 
-_REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort")
+_REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort", "pdb")
 _STATE_OPTIONS = ("watches", "invariants")
 _SEARCH_SEEDS_MIN = 50
 
@@ -60,6 +61,8 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
     if name.endswith(".json"):
         raise UsageError(f"{name} is not a program; to replay a repro, use --repro FILE")
     state_options = parse_state_options(options["watches"], options["invariants"])
+    if options["pdb"]:
+        return _debug_breakpoints(ctx)
     if options["repro"]:
         repro = _load_repro(ctx)
         with open_program(options["program"], state_options) as program:
@@ -78,6 +81,20 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
         else format_program_report(report, options["program"])
     )
     return int(report["exit_code"])
+
+
+def _debug_breakpoints(ctx: click.Context) -> int:
+    options = ctx.params
+    if options["as_json"]:
+        raise UsageError("--pdb prints no report, so it cannot be used with --json")
+    if options["watches"] or options["invariants"]:
+        print_error("--watch and --invariant: ignored, because --pdb gives no verdict", GOOD)
+    first, last = options["seeds"]
+    with open_program(options["program"]) as program:
+        if options["repro"]:
+            return stop_at_breakpoints(program.launcher, [_load_repro(ctx).setup])
+        plan, _ = _build_plan(ctx)
+        return stop_at_breakpoints(program.launcher, (choose_setup(plan, seed) for seed in range(first, last + 1)))
 
 
 def _is_given(ctx: click.Context, name: str) -> bool:

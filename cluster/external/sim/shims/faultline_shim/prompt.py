@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import sys
 from contextlib import redirect_stderr, redirect_stdout
+from opcode import opname
 from pdb import Pdb
 from types import FrameType
 from typing import Any
@@ -47,6 +48,15 @@ class NodePdb(Pdb):
 
     def stop_here(self, frame: FrameType) -> bool:
         return is_user_code(frame) and self._task in (None, SCHEDULER.current) and super().stop_here(frame)
+
+    def dispatch_return(self, frame: FrameType, arg: Any) -> Any:
+        # The base class learns that a coroutine has ended from any StopIteration, even one in another task.
+        if frame is self.stopframe and opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN"):
+            self.set_step()
+        return super().dispatch_return(frame, arg)
+
+    def dispatch_exception(self, frame: FrameType, arg: Any) -> Any:
+        return None if arg[0] in (StopIteration, GeneratorExit) else super().dispatch_exception(frame, arg)
 
     def get_stack(self, f: FrameType | None, t: Any) -> tuple[list[tuple[FrameType, int]], int]:
         stack, index = super().get_stack(f, t)
