@@ -39,7 +39,7 @@ from cluster.external.maelstrom.leader import LeaderTracker
 from cluster.external.maelstrom.message import (
     LINE_BYTES_MAX,
     TYPE_CHARS_MAX,
-    InvalidMessage,
+    InvalidMessage, PdbOpened,
     Message,
     build_line,
     decode_body,
@@ -163,7 +163,8 @@ class Engine:
                 message = parse_line(network.next_id(), node, line)
             except InvalidMessage as error:
                 if line.strip():
-                    self._reject_line(node, "syntax", str(error))
+                    kind = ProblemKind.FATAL if isinstance(error, PdbOpened) else ProblemKind.VIOLATION
+                    self._reject_line(node, "syntax", str(error), kind)
                 else:
                     self._warn(node, "blank line", "ignored a blank line on stdout, which Maelstrom rejects")
                 continue
@@ -195,8 +196,8 @@ class Engine:
     def _warn(self, node: str, code: str, text: str) -> None:
         self.outbox.report_problem(node, code, f"{node}: {text}", ProblemKind.WARNING)
 
-    def _reject_line(self, node: NodeId, code: str, text: str) -> None:
-        self.outbox.report_problem(node, code, f"{node}: {text}")
+    def _reject_line(self, node: NodeId, code: str, text: str, kind: ProblemKind = ProblemKind.VIOLATION) -> None:
+        self.outbox.report_problem(node, code, f"{node}: {text}", kind)
         if (handshake := self._initializer.handshakes.get(node)) is not None:
             handshake.first_error = handshake.first_error or text
 

@@ -32,6 +32,10 @@ class InvalidMessage(Exception):
     """A node's output violates the protocol. The text says how, and what to change."""
 
 
+class PdbOpened(InvalidMessage):
+    """A node has stopped in pdb, which reads its messages as commands."""
+
+
 class Header(msgspec.Struct, gc=False):
     """The body fields that routing reads. Bodies between nodes are arbitrary, so the fields may have any type."""
 
@@ -129,7 +133,7 @@ def _parse_unusual_line(line: bytes) -> Body:
     except UNDECODABLE:
         if _PDB_HEADING.match(line):
             advice = "remove breakpoint(), or stop there in virtual time with faultline sim PROGRAM --pdb"
-            raise InvalidMessage(f"pdb cannot share stdin and stdout with the messages; {advice}") from None
+            raise PdbOpened(f"pdb cannot share stdin and stdout with the messages; {advice}") from None
         advice = "write each message on one line" if line.lstrip().startswith(b"{") else "log to stderr"
         raise InvalidMessage(f"invalid JSON on stdout: {quote(line)}; {advice}") from None
     if not isinstance(document, dict):

@@ -30,7 +30,7 @@ from cluster.external.sim.stops import Stop
 from cluster.text.plaintext import mask_controls
 
 UNAVAILABLE: Final = "pdb is not available for this program: only Python and Node.js nodes can be stopped"
-_PDB_HELP: Final = "next, step, break, p and where work; continue goes to the next breakpoint; quit leaves pdb."
+_PDB_HELP: Final = "Use next, step, break, p or where. continue runs to a breakpoint; quit returns."
 _FIELDS_MAX: Final = 16
 _FIELD_CHARS_MAX: Final = 60  # the request must fit into the environment
 
@@ -74,6 +74,7 @@ class SourceDebugger:
         self._is_searching = False
         self._search_until_us = sys.maxsize
         self._place = 0
+        self._is_step_shown = False
         self._shown: tuple[NodeId, Micros] | None = None
         self.is_inspected = False
 
@@ -142,7 +143,8 @@ class SourceDebugger:
         if self._shown == (node, now_us):
             return
         # The handler can run a little after the delivery.
-        is_requested = not self.has_stopped and node == self._stop.node
+        is_requested = node == self._stop.node and not self._is_step_shown
+        self._is_step_shown |= is_requested
         stop = self._stop if is_requested else self._locate(node, now_us)
         self._console.show(mask_controls(_describe(stop, now_us)))
         if not self.has_stopped and report.call != "inspector":

@@ -385,6 +385,9 @@ class DebuggerController(Controller):
         except FaultlineError as error:
             self._navigator.show_notice(str(error))
             return
+        if command_name(line) == "pdb":  # a small terminal does not show the output pane
+            self._navigator.show_notice(" ".join(self._view.output_lines))
+            self._target.clear_output()
         if destination is not None and destination.is_newest_row:
             self._navigator.go_to_end()
         elif destination is not None:

@@ -15,7 +15,6 @@ from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any
 
 from . import is_user_code, locate_caller, patch
-from .places import PlaceFinder
 from .scheduler import SCHEDULER
 
 if TYPE_CHECKING:
@@ -26,6 +25,8 @@ class _Tracer:
     """Numbers the lines that the user's code runs, in all threads, and passes their events to the finder or to pdb."""
 
     def __init__(self, request: dict[str, Any]) -> None:
+        from .places import PlaceFinder
+
         self.from_us: int = request["from_us"]
         self.finder = PlaceFinder(request["search"]) if request["search"] else None
         self._place: int = request["place"]

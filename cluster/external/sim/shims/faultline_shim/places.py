@@ -8,9 +8,11 @@ from __future__ import annotations
 from contextlib import suppress
 from enum import IntEnum
 from inspect import getattr_static
+from linecache import getline
 from types import CodeType, FrameType, MemberDescriptorType
 from typing import Any
 
+from . import is_user_code
 from .scheduler import SCHEDULER
 
 _SEARCH_US = 1_000_000  # a message can wait in the program's own buffer
@@ -38,20 +40,20 @@ class PlaceFinder:
 
     def inspect_call(self, frame: FrameType) -> None:
         code = frame.f_code
-        names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
         caller = frame.f_back
-        if caller is None or code in self._called or not any(self._matches(frame.f_locals.get(n)) for n in names):
+        if caller is None or code in self._called or not is_user_code(caller if self._message["is_sent"] else frame):
+            return
+        names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+        if not any(self._matches(frame.f_locals.get(name)) for name in names):
             return
         if self._message["is_sent"]:
             if id(caller) in self._line_numbers:
                 self._propose(_Rank.EXACT, self._line_numbers[id(caller)])
             return
         self._called.add(code)
-        source = caller.f_code
-        is_direct = code.co_name in (*source.co_names, *source.co_freevars, "__init__") or code in source.co_consts
         if _simplify(self._message["fields"].get("type")) in _simplify(code.co_name):
             self._handlers[id(frame)] = _Rank.EXACT
-        elif not is_direct:
+        elif code.co_name != "__init__" and not _is_called_by_name(code, caller):
             self._handlers[id(frame)] = _Rank.CALLBACK
 
     def inspect_line(self, frame: FrameType, number: int) -> None:
@@ -67,7 +69,7 @@ class PlaceFinder:
         is_better = rank > self._rank or rank is self._rank is _Rank.CALLBACK
         if is_better and (self._rank is _Rank.NONE or SCHEDULER.tick_us <= self._until_us):
             self._rank = rank
-            is_waiting = rank is _Rank.FIRST_LINE and self._message["id"]
+            is_waiting = rank is _Rank.FIRST_LINE and self._message["id"] and not self._message["is_sent"]
             self._until_us = SCHEDULER.tick_us + (_SEARCH_US if is_waiting else _HANDOVER_US)
             SCHEDULER.call_debugger("place", number=number, wake=self._until_us)
 
@@ -83,6 +85,12 @@ class PlaceFinder:
         value = value if body is None else body
         fields = self._message["fields"]
         return bool(fields) and all(_has(value, name, expected) for name, expected in fields.items())
+
+
+def _is_called_by_name(code: CodeType, caller: FrameType) -> bool:
+    source = caller.f_code
+    is_known = code.co_name in (*source.co_names, *source.co_freevars) or code in source.co_consts
+    return is_known and f"{code.co_name}(" in getline(source.co_filename, caller.f_lineno)
 
 
 def _simplify(name: object) -> str:
