@@ -39,8 +39,9 @@ from cluster.external.maelstrom.leader import LeaderTracker
 from cluster.external.maelstrom.message import (
     LINE_BYTES_MAX,
     TYPE_CHARS_MAX,
-    InvalidMessage, PdbOpened,
+    InvalidMessage,
     Message,
+    PdbOpened,
     build_line,
     decode_body,
     parse_line,

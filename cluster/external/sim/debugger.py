@@ -174,7 +174,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         # `to m7` leaves the debugger just before the delivery.
         step = self.step if self._current_match is None else self._current_match.step
         violations = [event for event in self.run.recorded if isinstance(event, StateViolated)]
-        return find_stop(self.run, step, {event.check_name: event.node for event in reversed(violations)})
+        return find_stop(self.run, step, {event.check_name: event for event in reversed(violations)})
 
     def _open_pdb(self, _request: debug_commands.OpenPdb) -> CommandResult:
         assert self.console is not None, "the UI layer has set it"

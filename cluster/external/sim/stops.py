@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeGuard
 
 from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
+from cluster.external.lab.checkers import PROTOCOL
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
 from cluster.telemetry.observed import Delivered, Emitted
+from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.traffic import MessageRecord
 from cluster.telemetry.turns import Turn
 
@@ -26,7 +28,7 @@ class Stop(NamedTuple):
     is_sent: bool = False
 
 
-def find_stop(run: ObservedRun, step: int, violators: Mapping[str, NodeId]) -> Stop:
+def find_stop(run: ObservedRun, step: int, violators: Mapping[str, StateViolated]) -> Stop:
     """Return the stop for a step. Raise `UsageError`, with what to choose instead, if no node runs at that step."""
     if step == 0:
         return Stop()
@@ -38,18 +40,11 @@ def find_stop(run: ObservedRun, step: int, violators: Mapping[str, NodeId]) -> S
             if isinstance(turn.input, Delivered | Emitted)
             else find_stop_at(run, turn.node, turn.at_us, step)
         )
-    at_us = run.at_us(step)
-    events = [record.event for record in run.trace.events_at(step)]
-    is_violation = any(isinstance(event, CheckStatusChanged) for event in events)
-    if is_violation:  # an exit is a protocol violation, which has no details
-        events += [record.event for record in run.trace.events if record.event.at_us == at_us]
-    for event in events:
-        if isinstance(event, CheckStatusChanged) and (node := violators.get(event.check_name)):
-            return find_stop_at(run, node, at_us, step)
-        if isinstance(event, ProcessChanged) and event.reason == "exited":
-            return find_stop_at(run, event.node, at_us, step)
-    if is_violation:
-        raise UsageError("no single step of a node caused this violation: go to a step that 'why violation' lists")
+    for event in (record.event for record in run.trace.events_at(step)):
+        if isinstance(event, CheckStatusChanged):
+            return _find_violation_stop(run, step, event.check_name, violators)
+        if _is_exit(event):
+            return find_stop_at(run, event.node, event.at_us, step)
     for loss in run.trace.losses:
         if loss.step == step and (message := run.trace.find_message(loss.number)):
             raise UsageError(f"m{loss.number} is lost at step {step}: use 'to {message.sent.step}' for its sender")
@@ -63,6 +58,18 @@ def find_stop_at(run: ObservedRun, node: NodeId, at_us: Micros, step: int = 0) -
     if len(received) == 1:
         return _build_stop(received[0])
     return Stop(step or (turns[0].step if turns else 0), node, at_us)
+
+
+def _find_violation_stop(run: ObservedRun, step: int, check: str, violators: Mapping[str, StateViolated]) -> Stop:
+    exits = (record.event for record in run.trace.events if record.step < step and _is_exit(record.event))
+    cause = next(exits, None) if check == PROTOCOL else violators.get(check)
+    if cause is None:
+        raise UsageError("no single step of a node caused this violation: go to a step that 'why violation' lists")
+    return find_stop_at(run, cause.node, cause.at_us, step)
+
+
+def _is_exit(event: object) -> TypeGuard[ProcessChanged]:
+    return isinstance(event, ProcessChanged) and event.reason == "exited"
 
 
 def _build_stop(turn: Turn) -> Stop:

@@ -7,7 +7,7 @@ import signal
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, redirect_stdout, suppress
-from typing import NoReturn
+from typing import Any, NoReturn
 
 _EXIT_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 
@@ -39,7 +39,11 @@ class PdbConsole:
             raise KeyboardInterrupt
 
         handlers = {number: end_prompt for number in _EXIT_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN}
-        replacements = {**handlers, signal.SIGINT: signal.default_int_handler, signal.SIGTSTP: signal.SIG_DFL}
+        replacements: dict[signal.Signals, Any] = {
+            **handlers,
+            signal.SIGINT: signal.default_int_handler,
+            signal.SIGTSTP: signal.SIG_DFL,
+        }
         suspension = ExitStack()  # in a `with` block, Textual would not resume after an exception
         suspension.enter_context(self._suspend())
         previous = {number: signal.signal(number, handler) for number, handler in replacements.items()}

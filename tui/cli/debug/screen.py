@@ -57,7 +57,7 @@ def show_debugger(
 
     require_terminal()
     own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
-    if own_lab is not None and debugger.run.violation is not None:
+    if own_lab is not None and debugger.run.violation is not None and not debugger.step:
         debugger.go_to_violation()  # the screen then starts with the explanation, as for a repro
     run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
     run_source = RunSource.SIMULATION if isinstance(debugger, BranchingDebugger) else RunSource.RECORDING

@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import json
-import os
 import re
-import shutil
-import signal
 import subprocess
 import sys
 import threading
 from contextlib import nullcontext
 
-import psutil
 import pytest
 from msgspec.structs import replace
 
@@ -229,7 +224,11 @@ def test_inspector_pauses_in_the_step_and_at_debugger_statements(tmp_path):
     def inspect(address):
         options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True, "bufsize": 1}
         with subprocess.Popen(["node", "inspect", address], **options) as client:
-            for awaited, command in (("break in", "exec 'id' + JSON.parse(line).id"), ("'id", "cont"), ("break in", "")):
+            for awaited, command in (
+                ("break in", "exec 'id' + JSON.parse(line).id"),
+                ("'id", "cont"),
+                ("break in", ""),
+            ):
                 seen.append(next(line for line in client.stdout if awaited in line))
                 print(command or ".exit", file=client.stdin)
 

@@ -81,7 +81,7 @@ class NodePdb(Pdb):
     def set_quit(self) -> None:
         self._console.send("quit")
 
-    def do_run(self, _argument: str) -> None:
+    def do_run(self, arg: str) -> None:
         """Not available in a simulated node."""
         self.error("cannot restart one node: type quit, and open pdb again")
 
