@@ -20,6 +20,7 @@ from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.repro import Program, ProgramRepro, identify_program
 from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.state_options import StateOptions
 from cluster.telemetry.specs import UserNodeOptions
 from tests.programs import needs
 
@@ -35,6 +36,8 @@ def answer(message):
     count += 1
     pass  # hook
     send(message, echo=message["body"]["echo"])
+def term():
+    return count % 3
 def dispatch(message):
     {"init": send, "echo": answer}[message["body"]["type"]](message)
 """
@@ -93,9 +96,9 @@ def write_node(tmp_path, loop="blocking", hook="pass"):
     return [sys.executable, str(path)]
 
 
-def open_debugger(argv, script=()):
+def open_debugger(argv, script=(), watches=()):
     runtime = resolve_runtime(argv)
-    program = Program(Launcher(runtime), identify_program(argv, runtime))
+    program = Program(Launcher(runtime, state_options=StateOptions(watches=watches)), identify_program(argv, runtime))
     options = UserNodeOptions(command=(), workload="echo", latency_us=10 * MS)
     plan = build_plan(options, ("n0",), 2, rate=40, varies_latency=False, duration_us=SECOND, faults="none")
     setup = replace(choose_setup(plan, 0), stalls_threads=True, script=script)
@@ -212,6 +215,15 @@ def test_exit_opens_in_the_handler_that_failed(tmp_path):
     _, lines = run_pdb(debugger, "p count")
     assert lines[2].endswith("answer()")
     assert lines[4] == "2"
+
+
+def test_state_violation_opens_in_the_step_that_caused_it(tmp_path):
+    debugger = open_debugger(write_node(tmp_path), watches=(("term", "term()"),))
+    assert "term" in debugger.execute("to violation").text[0]
+    result, lines = run_pdb(debugger, "p count", "break term", "continue")
+    assert lines[2].endswith("answer()")
+    assert lines[4] == "2"
+    assert result.endswith("without reaching another breakpoint")  # only the expression calls `term`
 
 
 @needs("node")
