@@ -27,7 +27,13 @@ def process_pool(jobs: int, start_method: Literal["spawn", "fork"]) -> Iterator[
     Forked workers need not import anything again, but forking is safe only if the caller has no threads.
     """
     others = set(multiprocessing.active_children())
-    with ProcessPoolExecutor(jobs, multiprocessing.get_context(start_method), _initialize_worker) as pool:
+    # The constructor starts Python's resource tracker, which inherits the mask. It must outlive a closed terminal.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
+    try:
+        pool = ProcessPoolExecutor(jobs, multiprocessing.get_context(start_method), _initialize_worker)
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    with pool:
         try:
             yield pool
         except BrokenProcessPool as error:

@@ -59,7 +59,7 @@ def summarize_experiments(diagnosis: Diagnosis) -> str:
     if diagnosis.code in (HANG, VACUOUS):
         return f"no experiments for a {'hang' if diagnosis.code == HANG else 'vacuous run'}"
     if not diagnosis.runs and (diagnosis.untested or not diagnosis.runs_max):
-        return "no experiments: the run is too large for this --effort, or the sweep was interrupted"
+        return "no experiments: the run is too large for this --effort, or the sweep did not finish"
     if not diagnosis.runs:
         return "nothing to undo: no fault, thread switch, or late or lost message"
     effort = f"{diagnosis.runs} of at most {format_count(diagnosis.runs_max, 'rerun')}"

@@ -102,6 +102,7 @@ def _describe_group(group: FailureGroup) -> dict[str, Any]:
         "minimized": group.is_minimized,
         "shrink_budget_spent": group.is_budget_spent,
         "repro": group.repro,
+        "repro_outdated": bool(group.repro) and not group.is_repro_current,
         "causes": msgspec.to_builtins(list(diagnosis.causes)) if diagnosis else [],
         "experiments": diagnosis and _describe_experiments(diagnosis),
     }

@@ -1,7 +1,7 @@
 """Minimizes a failing run of a program, by removing operations, faults, latency, thread stalls and time.
 
 Invariants:
-- The result has the same kind of finding.
+- The result has the same kind of finding, and no more operations, faults or messages than the original.
 - The budget counts runs and steps, not time, so the result is the same on every machine.
 """
 
@@ -61,7 +61,9 @@ def shrink(
             search.finish()
         # A hang is another bug, and nothing would stop the replay of a long candidate at the same point.
         unwanted = {(UNKNOWN, HANG), (UNKNOWN, _TOO_LONG)} - {kind}
-        return outcome if outcome.find(kind) and not any(map(outcome.find, unwanted)) else None
+        is_same_failure = outcome.find(kind) and not any(map(outcome.find, unwanted))
+        # Without a fault or latency, the nodes can send many more messages, and the clients more requests.
+        return outcome if is_same_failure and is_no_larger(outcome, failing) else None
 
     search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, effort * RUNS_MAX)
     if kind == (UNKNOWN, LOOP):
@@ -78,6 +80,15 @@ def shrink(
         guesses = (_shorten, _simplify_conditions, _keep_cited, _remove_fault_kinds)
         search.repeat(*guesses, _remove_faults, _keep_cited, _remove_operations, _start_earlier)
     return search
+
+
+def is_no_larger(outcome: ProgramOutcome, other: ProgramOutcome) -> bool:
+    """Return whether `outcome` has at most as many operations, faults and messages as `other`."""
+    return (
+        len(outcome.started) <= len(other.started)
+        and len(outcome.injected) <= len(other.injected)
+        and outcome.messages <= other.messages
+    )
 
 
 def _limit_growth(original: ProgramOutcome) -> TurnWatcher:

@@ -4,6 +4,7 @@ Invariants:
 - The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
   processes.
 - A vacuous seed never counts as a pass.
+- Each kind of failure has one repro file. It is named after the first seed that failed, and is only ever replaced.
 """
 
 from __future__ import annotations
@@ -48,12 +49,13 @@ from cluster.external.sim.repro import (
     identify_program,
 )
 from cluster.external.sim.runtimes import resolve_runtime
-from cluster.external.sim.shrink import shrink
+from cluster.external.sim.shrink import is_no_larger, shrink
 from cluster.external.sim.state_options import StateOptions
 from cluster.processes.cleaner import remove_on_exit
 from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
 from cluster.sweep.seeds import FAILURES_MAX, collect_outcomes
 from cluster.sweep.totals import BaseTotals
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.results import LineResult
@@ -82,9 +84,15 @@ def open_program(argv: Sequence[str], state_options: StateOptions = _NO_STATE_OP
 
 
 class FailureGroup(msgspec.Struct):
-    """The seeds with one kind of finding. `smallest` is the simplest run that has it, and `repro` is its file."""
+    """The seeds with one kind of finding.
+
+    Attributes:
+        first, smallest: The first run that had the finding, and the simplest one.
+        repro, saved: The path of the repro file, and the run and the diagnosis that it holds.
+    """
 
     kind: tuple[str, str]
+    first: ProgramOutcome
     smallest: ProgramOutcome
     seeds: list[int] = []
     count: int = 0
@@ -92,6 +100,12 @@ class FailureGroup(msgspec.Struct):
     is_budget_spent: bool = False  # by shrinking
     diagnosis: Diagnosis | None = None
     repro: str = ""
+    saved: tuple[ProgramOutcome, Diagnosis | None] | None = None
+    write_error: str = ""
+
+    @property
+    def is_repro_current(self) -> bool:
+        return self.saved == (self.smallest, self.diagnosis)
 
     @property
     def finding(self) -> Finding:
@@ -128,7 +142,6 @@ class ProgramTotals(BaseTotals):
     faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
     groups: dict[tuple[str, str], FailureGroup] = msgspec.field(default_factory=dict)
     divergence: Divergence | None = None
-    write_error: str = ""
     stopped_seeds: int = 0
     hang: str = ""
     strict_seed: int | None = None
@@ -141,11 +154,15 @@ class ProgramTotals(BaseTotals):
         return self.violating_seeds + self.stopped_seeds
 
     @property
+    def write_error(self) -> str:
+        return next((group.write_error for group in self.groups.values() if group.write_error), "")
+
+    @property
     def is_mostly_vacuous(self) -> bool:
         return VACUOUS in self.verdicts and 2 * self.verdicts[VACUOUS].count >= self.seed_count
 
     def should_stop(self, stop_after: int) -> bool:
-        return bool(self.hang) or 0 < stop_after <= self.failing_seeds
+        return bool(self.hang or self.divergence) or 0 < stop_after <= self.failing_seeds
 
     def list_groups(self, *, are_unknown: bool) -> list[FailureGroup]:
         return [group for (check, _), group in self.groups.items() if (check == UNKNOWN) == are_unknown]
@@ -184,21 +201,29 @@ class ProgramTotals(BaseTotals):
         if hang := outcome.find((UNKNOWN, HANG)):
             self.hang = format_hang(seed, hang)
             findings = (*outcome.findings, hang)
+        self._group(outcome, findings)
+
+    def _group(self, outcome: ProgramOutcome, findings: Sequence[Finding]) -> None:
+        has_new_kind = False
         for finding in findings:
-            if finding.kind in self.groups or len(self.groups) < _GROUPS_MAX:
-                group = self.groups.setdefault(finding.kind, FailureGroup(finding.kind, outcome))
-                group.count += 1
-                group.seeds += [seed] * (group.count <= FAILURES_MAX)
-                if finding.code != VACUOUS:  # the verdict quotes the first vacuous seed
-                    group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
+            kind = finding.kind
+            if kind not in self.groups:
+                if len(self.groups) >= _GROUPS_MAX:
+                    continue
+                self.groups[kind] = FailureGroup(kind, outcome, outcome)
+                has_new_kind = True
+            elif has_new_kind:  # keep the order of the findings, because an earlier one often causes the later ones
+                self.groups[kind] = self.groups.pop(kind)
+            group = self.groups[kind]
+            group.count += 1
+            group.seeds += [outcome.setup.seed] * (group.count <= FAILURES_MAX)
+            # The verdict quotes the first vacuous seed.
+            if finding.code != VACUOUS and is_no_larger(outcome, group.first):
+                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
 
 
 def _was_stopped(outcome: ProgramOutcome) -> bool:
     return outcome.undecided is not None and bool(outcome.undecided.code)
-
-
-class _Diverged(Exception):
-    pass
 
 
 def sweep_program(
@@ -213,29 +238,40 @@ def sweep_program(
     file_suffix: str = "",
     script: Sequence[ScriptLine] = (),
     progress: Callable[[ProgramTotals], None] = lambda _: None,
+    notify: Callable[[str], None] = lambda _: None,
 ) -> ProgramTotals:
     """Run the seeds. If `out` is set, shrink and diagnose one failure of each kind, and save it in that directory.
 
     `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
     start and after each seed, always with the same object. `effort` multiplies the budgets for each failure.
+    With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
     """
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
+    repros = None if out is None else _Repros(program, plan, seeds, totals, out, file_suffix, notify)
+    latest: ProgramOutcome
     is_verified = False
 
     def add(outcome: ProgramOutcome) -> None:
-        nonlocal is_verified
-        seed = outcome.setup.seed
-        if not is_verified and not _was_stopped(outcome):
-            if outcome.unusable_code and not outcome.findings:
-                raise UsageError(outcome.unusable_code)
-            totals.begin(f"repeating seed {seed}")
-            if divergence := find_divergence(program.launcher, outcome):
-                # A warning may name the cause.
-                totals.warnings = {code: SeedsWith(seed, text, 1) for code, text in outcome.warnings.items()}
-                raise _Diverged(divergence)
-            is_verified = True
+        nonlocal latest
+        if not is_verified and outcome.unusable_code and not outcome.findings and not _was_stopped(outcome):
+            raise UsageError(outcome.unusable_code)
+        latest = outcome
         totals.add(outcome)
+
+    def follow_up() -> None:
+        nonlocal is_verified
+        seed = latest.setup.seed
+        # Whether a vacuous seed is a failure depends on the other seeds.
+        found = [group for group in totals.groups.values() if group.first is latest and group.kind[1] != VACUOUS]
+        if found and repros is not None:
+            repros.save_early(found)
+            is_verified |= not _was_stopped(latest)
+        elif not is_verified and not _was_stopped(latest):
+            totals.begin(f"repeating seed {seed}")
+            totals.divergence = find_divergence(program.launcher, latest)
+            is_verified = True
         totals.begin(f"running seed {min(seed + 1, seeds[-1])}")
+        progress(totals)
 
     def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
         totals.detail = f"at {now_us / SECOND:.3f} s"
@@ -244,16 +280,11 @@ def sweep_program(
     chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
     try:
         progress(totals)
-        collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=lambda: progress(totals))
-        if len(totals.groups) > 1 or totals.interrupted or not totals.is_mostly_vacuous:
+        collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=follow_up)
+        if len(totals.groups) > 1 or totals.interrupted or totals.divergence or not totals.is_mostly_vacuous:
             totals.groups.pop((UNKNOWN, VACUOUS), None)  # a correct program has some vacuous seeds too
-        if out is not None:
-            for group in totals.groups.values():
-                repro = _build_repro(program, plan, seeds, group, totals, effort)
-                path = out / _name_repro(program, group, file_suffix)
-                totals.write_error = _save(repro, path, group) or totals.write_error
-    except _Diverged as diverged:
-        totals.divergence = diverged.args[0]
+        if repros is not None:
+            repros.finish(effort)
     except KeyboardInterrupt:
         totals.interrupted = True
     if totals.hang:
@@ -292,73 +323,123 @@ def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, se
     return outcome if loop is None else loop
 
 
-def _build_repro(
-    program: Program, plan: SweepPlan, seeds: range, group: FailureGroup, totals: ProgramTotals, effort: int
-) -> ProgramRepro:
-    """Shrink and diagnose the group's run in place. After Ctrl-C, only record the smallest run so far."""
-    launcher = program.launcher
-    seed = group.smallest.setup.seed
+class _Repros:
+    """Saves the first run of each kind of failure, and later replaces it with a shrunk and explained one."""
 
-    def keep(best: ProgramOutcome) -> None:
-        group.smallest = best
-        setup = best.setup
-        totals.detail = (
-            f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
-        )
+    def __init__(
+        self,
+        program: Program,
+        plan: SweepPlan,
+        seeds: range,
+        totals: ProgramTotals,
+        out: Path,
+        file_suffix: str,
+        notify: Callable[[str], None],
+    ) -> None:
+        self._program = program
+        self._plan = plan
+        self._seeds = seeds
+        self._totals = totals
+        self._out = out
+        self._file_suffix = file_suffix
+        self._notify = notify
 
-    def count_rerun(number: int, runs_max: int) -> None:
-        totals.detail = f"rerun {number}/{runs_max}"
+    def save_early(self, groups: Sequence[FailureGroup]) -> None:
+        """Report and save new groups, which must have the same run."""
+        outcome = groups[0].first
+        seed = outcome.setup.seed
+        for group in groups:
+            check = group.kind[0]
+            result = "could not be checked" if check == UNKNOWN else f"failed: {display_check(check)}"
+            self._notify(f"seed {seed} {result}: {group.finding.evidence}")
+        self._totals.begin(f"repeating seed {seed}")
+        if recorded := self._record(outcome):
+            for group in groups:
+                self._save(group, recorded, skip_experiments(group.finding))
+                self._notify(
+                    f"saved {group.repro} (not yet shrunk)" if group.repro else f"cannot save {group.write_error}"
+                )
 
-    # Any run becomes vacuous when its operations are removed.
-    if not totals.interrupted and group.finding.code != VACUOUS:
-        with _interruptible(totals, f"shrinking seed {seed}"):
+    def finish(self, effort: int) -> None:
+        """Shrink and explain each group. After an interrupt, only save what has been achieved."""
+        totals = self._totals
+        waiting = list(totals.groups.values())
+        try:
+            while waiting and not totals.interrupted and not totals.divergence:
+                self._refine(waiting.pop(0), effort)
+        except KeyboardInterrupt:
+            totals.interrupted = True
+        for group in waiting:
+            group.smallest = group.first  # its file is ready
+        for group in totals.groups.values():
+            is_due = totals.interrupted and not totals.divergence and not group.is_repro_current
+            if is_due and (recorded := self._record(group.smallest)):
+                self._save(group, recorded, skip_experiments(group.finding))
+
+    def _refine(self, group: FailureGroup, effort: int) -> None:
+        totals = self._totals
+        launcher = self._program.launcher
+        seed = group.smallest.setup.seed
+
+        def keep(best: ProgramOutcome) -> None:
+            group.smallest = best
+            setup = best.setup
+            totals.detail = (
+                f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
+            )
+
+        def count_rerun(number: int, runs_max: int) -> None:
+            totals.detail = f"rerun {number}/{runs_max}"
+
+        if group.finding.code != VACUOUS:  # any run becomes vacuous when its operations are removed
+            totals.begin(f"shrinking seed {seed}")
             search = shrink(launcher, group.smallest, group.kind, keep, effort)
             group.smallest = search.best
             group.is_budget_spent = search.is_finished
             group.is_minimized = True
-    recorded: list[Event | HistoryLine] = []
-    if divergence := find_divergence(launcher, group.smallest, recorded.append):
-        raise _Diverged(divergence)
-    group.diagnosis = skip_experiments(group.finding)
-    if not totals.interrupted and group.finding.code not in (VACUOUS, HANG):
-        with _interruptible(totals, f"explaining seed {seed}"):
-            group.diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
-    return ProgramRepro(
-        program=program.identity,
-        imports=hash_imports(launcher.runtime, group.smallest),
-        finding=group.finding,
-        diagnosis=group.diagnosis,
-        trace_hash=group.smallest.trace_hash,
-        plan=plan,
-        seeds=(seeds[0], seeds[-1]),
-        setup=group.smallest.setup,
-        recording=encode_recording(recorded),
-    )
+        if not (recorded := self._record(group.smallest)):
+            return
+        self._save(group, recorded, skip_experiments(group.finding))
+        if group.finding.code not in (VACUOUS, HANG):
+            totals.begin(f"explaining seed {seed}")
+            diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
+            self._save(group, recorded, diagnosis)
 
+    def _record(self, outcome: ProgramOutcome) -> list[Event | HistoryLine]:
+        """Return the events of a run. If it does not repeat exactly, set the sweep's divergence and return none."""
+        recorded: list[Event | HistoryLine] = []
+        self._totals.divergence = find_divergence(self._program.launcher, outcome, recorded.append)
+        return [] if self._totals.divergence else recorded
 
-@contextmanager
-def _interruptible(totals: ProgramTotals, activity: str) -> Iterator[None]:
-    totals.begin(activity)
-    try:
-        yield
-    except KeyboardInterrupt:
-        totals.interrupted = True
+    def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:
+        group.diagnosis = diagnosis
+        repro = ProgramRepro(
+            program=self._program.identity,
+            imports=hash_imports(self._program.launcher.runtime, group.smallest),
+            finding=group.finding,
+            diagnosis=diagnosis,
+            trace_hash=group.smallest.trace_hash,
+            plan=self._plan,
+            seeds=(self._seeds[0], self._seeds[-1]),
+            setup=group.smallest.setup,
+            recording=encode_recording(recorded),
+        )
+        path = Path(group.repro) if group.repro else self._choose_path(group)
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            write_atomically(path, encode_program_repro(repro))
+        except OSError as error:
+            group.write_error = f"{path}: {error.strerror}"
+        else:
+            group.repro = str(path)
+            group.saved = (group.smallest, diagnosis)
+            group.write_error = ""
 
-
-def _save(repro: ProgramRepro, path: Path, group: FailureGroup) -> str:
-    """Write the group's repro. Return the error, or ""."""
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        write_atomically(path, encode_program_repro(repro))
-    except OSError as error:
-        return f"{path}: {error.strerror}"
-    group.repro = str(path)
-    return ""
-
-
-def _name_repro(program: Program, group: FailureGroup, suffix: str) -> str:
-    check, code = group.kind
-    name = (
-        f"repro {Path(program.launcher.runtime.program).stem[:40]} {code or check} {group.smallest.setup.seed} {suffix}"
-    )
-    return "-".join(re.findall(r"\w+", name, re.ASCII)) + ".json"
+    def _choose_path(self, group: FailureGroup) -> Path:
+        check, code = group.kind
+        stem = Path(self._program.launcher.runtime.program).stem[:40]
+        name = f"repro {stem} {code or check} {group.first.setup.seed} {self._file_suffix}"
+        path = self._out / ("-".join(re.findall(r"\w+", name, re.ASCII)) + ".json")
+        while any(str(path) == other.repro for other in self._totals.groups.values()):
+            path = path.with_stem(f"{path.stem}-2")  # two kinds can differ only in the characters that a name omits
+        return path

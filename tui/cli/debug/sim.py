@@ -40,7 +40,7 @@ from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.debug.sim_repro import replay_repro
-from tui.cli.debug.sweep_progress import Progress, derive_exit_status
+from tui.cli.debug.sweep_progress import Progress, derive_exit_status, interrupt_on_termination
 from tui.cli.exits import ENVIRONMENT, GOOD, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own import own
@@ -223,6 +223,7 @@ def command(
     Each seed is one deterministic run. Failing runs are saved as repro files; the first failure of each check is
     minimized. For a PROGRAM, experiments then find the messages and faults that cause it.
     """
+    ctx.with_resource(interrupt_on_termination())
     if engine and jobs > 1 and (program or not repro):
         print_error("--jobs: ignored, because --engine uses the scheduler's workers", GOOD)
     if program:

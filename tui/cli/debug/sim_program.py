@@ -151,7 +151,8 @@ def _sweep(
         counts = f"{totals.seed_count}/{len(seeds)} seeds, {totals.failing_seeds} failing"
         return ", ".join(filter(None, (counts, f"{time.monotonic() - began_s:.0f} s", totals.activity, totals.detail)))
 
-    with Progress(len(seeds)).refresh(describe_progress):
+    progress = Progress(len(seeds))
+    with progress.refresh(describe_progress):
         totals = sweep_program(
             program,
             plan,
@@ -163,6 +164,7 @@ def _sweep(
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
             script=script,
             progress=follow,
+            notify=progress.notify,
         )
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)

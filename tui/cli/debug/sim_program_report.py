@@ -115,7 +115,8 @@ def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
         *_list_rows(witness_label, failure["witness"], _WITNESS_LINES_MAX),
         *_cause_rows(failure),
     ]
-    return [*rows, ("  repro", failure["repro"] or "not written")] if is_sweep else rows
+    outdated = " (an earlier version, which could not be replaced)" if failure["repro_outdated"] else ""
+    return [*rows, ("  repro", (failure["repro"] or "not written") + outdated)] if is_sweep else rows
 
 
 def _cause_rows(failure: Mapping[str, Any]) -> list[Row]:
@@ -143,6 +144,8 @@ def add_experiment_commands(report: Mapping[str, Any], argv: Sequence[str]) -> N
     replay = report.get("replay")
     for failure in (*report["violations"], *report["unknowns"]):
         repro = replay["file"] if replay and not replay["swept"] else failure["repro"]
+        if failure["repro_outdated"]:
+            repro = ""
         debug = f"{with_launcher_name('faultline debug')} {quote_path(repro)}"
         for number, cause in enumerate(failure["causes"], 1):
             cause["command"] = f"{debug} --do 'experiment {number}' {_quote_program(report, argv)}" if repro else ""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+import signal
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from cluster.runtime import native
 from cluster.sweep.totals import BaseTotals
@@ -16,6 +17,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 
 _PROGRESS_INTERVAL_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
+_REPEATED_SIGNAL_S = 1.0
 # Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. The compiled simulator is up to
 # twice as fast, so it can then save more time than compiling takes.
 SUGGEST_COMPILE_REMAINING_S = 240.0
@@ -30,6 +32,7 @@ class Progress:
         self._line_shown = False
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
+        self._lock = threading.Lock()  # `refresh` writes from another thread
 
     def _is_due(self) -> bool:
         return time.monotonic() - self._shown_s >= (
@@ -58,9 +61,21 @@ class Progress:
         if not self._is_due():
             return
         self._shown_s = time.monotonic()
-        self._line_shown = self._is_terminal
-        sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
-        sys.stderr.flush()
+        with suppress(OSError, ValueError):  # a line that has wrapped cannot be overwritten
+            if columns := os.get_terminal_size(sys.stderr.fileno()).columns:
+                line = line[: columns - 1]
+        with self._lock:
+            self._line_shown = self._is_terminal
+            sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
+            sys.stderr.flush()
+
+    def notify(self, text: str) -> None:
+        """Print a message that stays, in place of the progress line."""
+        with self._lock:
+            if self._line_shown:
+                self._line_shown = False
+                sys.stderr.write("\r\x1b[K")
+            print_error(text, GOOD)
 
     @contextmanager
     def refresh(self, describe: Callable[[], str]) -> Iterator[None]:
@@ -84,6 +99,28 @@ class Progress:
         if self._line_shown:
             self._line_shown = False
             sys.stderr.write(os.linesep)
+
+
+@contextmanager
+def interrupt_on_termination() -> Iterator[None]:
+    """Treat SIGTERM and SIGHUP like Ctrl-C, unless they are ignored, as under `nohup`."""
+    received_s = -_REPEATED_SIGNAL_S
+
+    def interrupt(_number: int, _frame: object) -> None:
+        nonlocal received_s
+        # `timeout` and a closing terminal send their signal twice, and a second interrupt would stop the saving.
+        if time.monotonic() - received_s >= _REPEATED_SIGNAL_S:
+            received_s = time.monotonic()
+            raise KeyboardInterrupt
+
+    numbers = [each for each in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(each) is signal.SIG_DFL]
+    for number in numbers:
+        signal.signal(number, interrupt)
+    try:
+        yield
+    finally:
+        for number in numbers:
+            signal.signal(number, signal.SIG_DFL)
 
 
 def derive_exit_status(totals: BaseTotals, verdict: RunVerdict, seed_count: int) -> tuple[int, str]:

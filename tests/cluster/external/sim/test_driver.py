@@ -12,7 +12,7 @@ from cluster.external.sim.driver import Output, run_program
 from cluster.external.sim.plan import FAULT_KINDS, build_plan, choose_setup
 from cluster.external.sim.repro import encode_recording
 from cluster.external.sim.setup import MessageOverride, check_setup, parse_commands
-from cluster.external.sim.sweep import open_program, sweep_program
+from cluster.external.sim.sweep import ProgramTotals, open_program, sweep_program
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
@@ -155,6 +155,27 @@ def test_surge_with_thread_stalls_is_reported_as_the_loop_that_it_is_without_the
     with open_planted("storm") as program:
         (group,) = sweep_program(program, plan, range(seed, seed + 1)).groups.values()
     assert (group.finding.code, group.smallest.setup.stalls_threads) == ("loop", False)
+
+
+def test_shrinking_keeps_a_fault_without_which_the_run_has_more_messages(monkeypatch):
+    monkeypatch.setattr(shrink, "RUNS_MAX", 1)
+    plan = make_plan(script="at 0.5 expect leader within 100ms", duration_us=SECOND)
+    setup = replace(choose_setup(plan, 0), stalls_threads=False, faults=("at 0 pause all for 1s",))
+    with open_planted() as program:
+        failing = run_program(program.launcher, setup)
+        without = run_program(program.launcher, replace(setup, faults=()))
+        best = shrink.shrink(program.launcher, failing, failing.findings[0].kind, lambda _: None).best
+    assert without.find(failing.findings[0].kind)
+    assert best.messages <= failing.messages < without.messages
+
+
+def test_kinds_of_failure_keep_the_order_of_the_findings(correct):
+    outcome = run_program(correct, choose_setup(make_plan(duration_us=MS), 0))
+    cause, effect = driver.Finding("log matching", "", ""), driver.Finding("linearizable", "", "")
+    totals = ProgramTotals()
+    for findings in ((effect,), (cause, effect)):
+        totals.add(replace(outcome, verdict="violation", findings=findings))
+    assert list(totals.groups) == [cause.kind, effect.kind]
 
 
 @pytest.mark.exhaustive

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import itertools
 import json
 import os
 import shlex
@@ -52,11 +54,12 @@ def sim(capsys):
 
 
 def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypatch):
-    code, out, _ = sim(*NODE, "no retry", *SMALL, "--seeds", "0..2", "--json")
+    code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..2", "--json")
     (failure,) = json.loads(out)["violations"]
     assert (code, failure["monitor"], failure["seeds"]) == (1, "g-counter", [0, 1, 2])
     assert (failure["operations"], len(failure["faults"])) == (1, 1)
     repro = failure["repro"]
+    assert (os.listdir(), f"saved {repro} " in err, failure["repro_outdated"]) == ([repro], True, False)
     assert [cause["kind"] for cause in failure["causes"]] == ["lost", "fault"]
     assert run(shlex.split(failure["causes"][0]["command"])[1:]) == 0
 
@@ -257,7 +260,7 @@ def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     variables = environment(tmp_path) | {"TMPDIR": str(temporary)}
     pipe = subprocess.PIPE
     with subprocess.Popen(command, env=variables, stdout=pipe, stderr=pipe, text=True, start_new_session=True) as sweep:
-        assert "running seed" in next(line for line in sweep.stderr if not line.startswith("0/1000000"))
+        assert any("running seed" in line and not line.startswith("0/1000000") for line in sweep.stderr)
         descendants = psutil.Process(sweep.pid).children(recursive=True)
         assert list(temporary.glob("faultline-sim-*"))
         (os.kill if ending == signal.SIGKILL else os.killpg)(sweep.pid, ending)
@@ -267,6 +270,43 @@ def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     _, alive = psutil.wait_procs(descendants, timeout=120)
     assert not alive
     assert not list(temporary.glob("faultline-sim-*"))
+
+
+@pytest.mark.parametrize(("ending", "jobs"), [(signal.SIGTERM, "1"), (signal.SIGHUP, "2")])
+def test_failure_is_saved_at_once_and_reported_in_full_after_a_signal(sim, tmp_path, ending, jobs):
+    arguments = ["sim", *NODE, "no retry", *SMALL, "--seeds", "0..999999", "--stop", "0", "--jobs", jobs, "--json"]
+    command = [sys.executable, "-P", "-c", "from tui.cli import main; main()", *arguments]
+    pipe = subprocess.PIPE
+    options = {"env": environment(tmp_path), "stdout": pipe, "stderr": pipe, "text": True, "start_new_session": True}
+    with subprocess.Popen(command, **options) as sweep:
+        try:
+            found, saved = itertools.islice((line for line in sweep.stderr if line.startswith("faultline: ")), 2)
+            replay = sim("--repro", saved.split()[2], *NODE, "no retry")
+        finally:
+            os.kill(sweep.pid, ending)
+            os.killpg(sweep.pid, ending)  # as `timeout` does
+        out, err = sweep.communicate()
+    (failure,) = json.loads(out)["violations"]
+    assert (sweep.returncode, "Traceback" in err) == (130, False)
+    assert found == f"faultline: seed 0 failed: g-counter: {failure['evidence']}\n"
+    assert (replay[0], f"the same run as {failure['repro']}\n" in replay[1]) == (1, True)
+
+
+@pytest.mark.parametrize("successes", [0, 1])
+def test_report_says_which_repro_could_not_be_written(sim, monkeypatch, successes):
+    writes = itertools.count()
+
+    def write_until_full(path, data):
+        if next(writes) >= successes:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        path.write_bytes(data)
+
+    monkeypatch.setattr("cluster.external.sim.sweep.write_atomically", write_until_full)
+    monkeypatch.setattr(shrink, "RUNS_MAX", 3)
+    code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0")
+    assert (code, err.count("faultline: saved "), "No space left" in err) == (1, successes, True)
+    assert ("(an earlier version" if successes else "not written") in out
+    assert "experiment 1" not in out
 
 
 def test_own_suggests_simulating_with_the_same_checks():

@@ -24,3 +24,13 @@ def test_long_sweep_suggests_compiling(
         progress._shown_s = float("-inf")
         progress.show(totals)
     assert capsys.readouterr().err.count("faultline compile") == told
+
+
+def test_notice_replaces_the_progress_line(monkeypatch, capsys):
+    monkeypatch.setattr("sys.stderr.isatty", lambda: True)
+    monkeypatch.setattr(sweep_progress, "_TERMINAL_INTERVAL_S", 0)
+    progress = sweep_progress.Progress(9)
+    progress.show_line("1/9 seeds")
+    progress.notify("seed 1 failed")
+    progress.end()
+    assert capsys.readouterr().err == "\r1/9 seeds\x1b[K\r\x1b[Kfaultline: seed 1 failed\n"
