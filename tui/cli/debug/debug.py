@@ -59,7 +59,8 @@ COMMANDS_HELP = """\
                          'by n1' to choose the observer
   why rumor [at n7]      Show how a rumor spread, and what delayed it
   find PATTERN           List the matches after this step
-  show [NODES] [PART]    Show node state: log, progress, store, phi or gossip
+  show [NODES] [PART]    Show node state: log, progress, store, phi, gossip
+                         or a field, such as term
   show m906              Show a message, with its whole body
   drop [m906]            Drop a message in a new branch
   delay [m906] 80ms      Delay a message in a new branch
@@ -80,7 +81,8 @@ A PATTERN matches a message or an event:
   RequestVote from n4 to n1, Heartbeat lost, AppendEntries with term > 1
   role leader of n4, term 2, vote, rejected, commit 21 of n1, truncate,
   n3 suspected by n1, n3 cleared, rumor at n7,
-  timer, disk, request, get k0, start, crash, pause, fault, partition"""
+  timer, disk, request, get k0, start, crash, pause, fault, partition
+If your own nodes report state, also any field: total, total 7, n1 total > 7"""
 EPILOG = f"""\b
 Examples:
   faultline debug 4 --calm          Open the message timeline of seed 4

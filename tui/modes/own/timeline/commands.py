@@ -18,9 +18,9 @@ from tui.state import PreviewLine, hints
 
 QUERY_USAGES: Final = {
     "to": USAGES["to"],
-    "find": "find 17 | 17 lost | gossip from n1 | leader …: list the matches after this step",
+    "find": "find 17 | 17 lost | gossip from n1 | leader | term > 3 …: list the matches after this step",
     "why": "why [m906 | lost 17 | leader | violation]: list the causes",
-    "show": "show [n1] [stderr] | m906: show process states, stderr or a whole message",
+    "show": "show [n1|all] [stderr|log|FIELD] | m906: show node state, stderr or a whole message",
     "export": USAGES["export"],
 }
 _MESSAGE_VERBS: Final = ("deliver", "drop", "dup", "delay", "late", "edit")
@@ -60,7 +60,9 @@ def complete_query(text: str, branch: Branch) -> list[str]:
     if name == "export":
         words = debug_commands.EXPORT_FORMATS if len(stem.split()) == 1 else ()
     elif name == "show" or stem.split()[-1] in ("from", "to"):
-        words = (*branch.nodes, *(["stderr"] if name == "show" else []))
+        protocols = branch.trace.protocols
+        parts = (*protocols.explainer_by_listing, *protocols.state_fields) if name == "show" else ()
+        words = (*branch.nodes, *parts)
     else:
         words = (*pattern_names(branch.trace.protocols), "lost", "violation")
     return [f"{stem} {word}" for word in words if word.startswith(last)]

@@ -22,6 +22,7 @@ from cluster.session.recorded_trace import END_OF_TIME_US, load_observed_run
 from cluster.session.recording import Recording
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, ProcessChanged, RoleReported
+from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun
@@ -137,7 +138,11 @@ def _create_run_from_view(view: ClusterView) -> ObservedRun:
         for term in view.leader_terms
         if not term.ended_us
     ]
-    events += view.checks.values()
+    events += [
+        StateReported(state.at_us, node, state.epoch, state.fields, state.log)
+        for node, state in view.traffic.states.items()
+    ]
+    events += [*view.traffic.state_violations, *view.checks.values()]
     events += [traffic.StderrLogged(view.now_us, lines) for lines in view.traffic.stderr.values()]
     records = {**view.traffic.messages, **view.traffic.held}
     events.append(
