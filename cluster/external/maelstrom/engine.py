@@ -114,6 +114,7 @@ class Engine:
         self._interceptor = Interceptor(self.network, clock, self.outbox)
         self._leaders = LeaderTracker(len(spec.nodes), options.leader_type, options.leader_field, clock, self.outbox)
         self.states = NodeStates(spec.nodes, invariants, self._leaders, clock, self.outbox)
+        self.states.listeners.append(self._interceptor.observe_state)
         self._hangs = HangDetector(spec.nodes, self._clients, clock, self.outbox)
         self._sampler = TrafficSampler(self.network)
         self._finish_request: int | None = None

@@ -8,11 +8,11 @@ after a node reports a matching change of its state.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
+from cluster.check.states.fields import DOCUMENTED_FIELDS
 from cluster.commands.state_conditions import StateCondition, includes_field, parse_state_condition
 from cluster.commands.targets import Targets, is_client_name
 from cluster.commands.verbs import user_nodes
@@ -28,8 +28,6 @@ from cluster.telemetry.reported_state import ReportedState, StateReported
 from cluster.telemetry.traffic import InterceptionChanged
 
 RULES_MAX = 32
-# A breakpoint on one of these can be set before a node reports it.
-_DOCUMENTED_FIELDS: Final = ("role", "term", "voted_for", "commit", "last_index", "voters", "suspects")
 
 
 @dataclass(slots=True)
@@ -166,7 +164,8 @@ class Interceptor:
             reported = {name for state in self._states.values() for name in list_field_names(state)}
             if not includes_field(reported, active.condition.field):
                 note = " (no node has reported this field yet)"
-            active.condition.check_field({*reported, *_DOCUMENTED_FIELDS})
+            # A breakpoint on a documented field can be set before a node reports it.
+            active.condition.check_field({*reported, *DOCUMENTED_FIELDS, "last_index"} - {"log"})
         self._rules.append(active)
         self._publish_state()
         return rule.canonical() + note

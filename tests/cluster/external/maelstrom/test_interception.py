@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from cluster.commands.dialect import USER_NODE_LAB
@@ -167,3 +169,51 @@ def test_held_client_does_not_block_the_other_clients_of_its_node():
 def test_only_rules_accept_a_client_as_a_target():
     with pytest.raises(UsageError, match="c2"):
         parse("crash c2", USER_NODE_LAB)
+
+
+def report(lab, node, **fields):
+    lab.engine.states.receive_line(node, f"faultline-state {json.dumps(fields)}")
+    lab.settle()
+    return lab.engine.network.is_frozen
+
+
+@pytest.mark.parametrize(
+    ("condition", "other", "matching"),
+    [
+        ("role leader", {"role": "candidate"}, {"role": "leader"}),
+        ("leader", {"role": "candidate"}, {"role": "leader"}),
+        ("term 4 of n1", {"term": 3}, {"term": 4}),
+        ("total>=7 times 1", {"total": 6}, {"total": 7.5}),
+        ("commit 2", {"commit": 1}, {"commit": 3}),
+        ("vote", {"term": 2}, {"voted_for": "n0"}),
+        ("truncate", {"log": [1, 1, 1, 1]}, {"log": [1, 1, 1]}),
+    ],
+)
+def test_breakpoint_on_state_freezes_the_lab_once_its_condition_becomes_true(condition, other, matching):
+    lab = Harness()
+    report(lab, "n1", role="follower", term=1, voted_for=None, commit=0, total=0, log=[1, 1, 1])
+    command = parse(f"break on {condition}", USER_NODE_LAB)
+    assert parse(command.canonical(), USER_NODE_LAB) == command
+    assert lab.command(command.canonical()).is_ok
+    assert not report(lab, "n1", **other)
+    assert report(lab, "n1", **matching)
+    assert BreakpointHit() in lab.reports
+    lab.engine.set_frozen(False)
+    assert not report(lab, "n1", unrelated=1)
+
+
+def test_breakpoint_on_state_ignores_other_nodes_and_yields_to_a_message_type():
+    lab = Harness()
+    report(lab, "n0", term=1, voted_for=None)
+    lab.write("n0", "n1", {"type": "vote"})
+    assert lab.command("break on term 2 of n1").is_ok
+    assert lab.command("break on vote").is_ok
+    assert not report(lab, "n0", term=2, voted_for="n1")
+
+
+def test_breakpoint_on_an_unknown_field_lists_the_known_ones():
+    lab = Harness()
+    report(lab, "n0", total=1)
+    response = lab.command("break on totl > 3")
+    assert not response.is_ok
+    assert "term, total, voted_for" in response.text
