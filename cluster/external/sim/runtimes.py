@@ -111,11 +111,14 @@ def list_arguments(argv: Sequence[str], runtime: Runtime) -> list[str]:
 def build_environment(runtime: Runtime, node: str) -> dict[str, str]:
     """Return a node's environment. It loads the Python or Node.js shim, even if a wrapper starts the interpreter."""
     node_options = "--trace-sigint"  # prints the stack of a hung node
-    if runtime.name != "go":
+    inherited = dict(os.environ)
+    if runtime.name == "go":
+        inherited.pop("NODE_EXTRA_CA_CERTS", None)  # with it, Node.js parses all root certificates at every start
+    else:
         node_shim = msgspec.json.encode(str(SHIMS_DIR / "node.cjs")).decode()
         node_options += f" --require {node_shim} {os.environ.get('NODE_OPTIONS', '')}"
     return {
-        **os.environ,
+        **inherited,
         "FAULTLINE_NODE": node,
         "PYTHONPATH": os.pathsep.join(filter(None, (str(SHIMS_DIR), os.fsdecode(user_python_path())))),
         # Real processes hash strings differently, and one shared value would hide bugs in sharding.

@@ -5,6 +5,7 @@
 'use strict';
 
 const { readFileSync } = require('fs');
+const { setFlagsFromString } = require('v8');
 const simulator = require('./simulator.cjs');
 
 const { state } = simulator;
@@ -161,6 +162,10 @@ const calls = {
   },
 };
 
+// A typical run needs less than a second of CPU time, and V8's optimizing compiler would triple that. These flags make
+// V8 compile each function once, on its first call. On the command line, they would slow the startup of Node.js.
+setFlagsFromString('--no-opt --no-wasm-dynamic-tiering --no-wasm-tier-up');
+setFlagsFromString('--wasm-lazy-compilation --wasm-lazy-validation');
 const program = new WebAssembly.Module(readFileSync(process.argv[2]));
 for (const { name } of WebAssembly.Module.imports(program)) {
   const call = calls[name] ?? (() => simulator.refuse(`the WASI call ${name}`));
