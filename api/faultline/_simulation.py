@@ -54,6 +54,8 @@ def simulate(
     rate: float | None = None,
     duration: float | None = None,
     ordered: bool = False,
+    watch: Mapping[str, str] | None = None,
+    invariants: StrPath | Sequence[StrPath] | None = None,
 ) -> SimulationReport:
     """Simulate one run per seed, and check its invariants. Raise `UsageError` for an invalid option.
 
@@ -77,6 +79,8 @@ def simulate(
         rate: The workload's operations per second. By default, each seed chooses a rate.
         duration: The simulated seconds for which the workload runs.
         ordered: Whether each link delivers its messages in order, as for `--ordered`.
+        watch: The Python expression that reads each field of a node's state, as for `--watch`.
+        invariants: Python files whose functions check the nodes' states, as for `--invariant`.
     """
     options = {name: value for name, value in locals().items() if name != "seeds"}  # the other arguments
     options |= {"calm": bool(calm), "gossip": bool(gossip), "ordered": bool(ordered), "bugs": bugs or ()}

@@ -17,6 +17,7 @@ from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.sim.plan import build_plan
 from cluster.external.sim.report import build_program_report
 from cluster.external.sim.setup import parse_commands
+from cluster.external.sim.state_options import parse_state_options
 from cluster.external.sim.sweep import open_program, sweep_program
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.shrink import RUNS_MAX
@@ -55,6 +56,8 @@ class _Options:
     rate: float | None
     duration: float | None
     ordered: bool
+    watch: Mapping[str, str] | None
+    invariants: str | Sequence[str] | None
 
     @property
     def fault_list(self) -> str | None:
@@ -71,7 +74,8 @@ def simulate(first: int, last: int, options: Mapping[str, object]) -> Simulation
 
 
 def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationReport:
-    reject_options(options, "the built-in cluster", "workload", "consistency", "rate", "duration", "ordered")
+    program_options = ("workload", "consistency", "rate", "duration", "ordered", "watch", "invariants")
+    reject_options(options, "the built-in cluster", *program_options)
     template = build_template(
         nodes=options.nodes,
         steps=options.steps,
@@ -121,7 +125,8 @@ def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> S
         script=lines,
     )
     out = None if options.repro_dir is None else Path(options.repro_dir)
-    with open_program(argv) as program:
+    watches = [f"{name}={expression}" for name, expression in (options.watch or {}).items()]
+    with open_program(argv, parse_state_options(watches, as_names(options.invariants or ()))) as program:
         totals = sweep_program(program, plan, seeds, stop_after=options.stop_after, out=out, script=lines)
     _require_complete(totals.interrupted, totals.error_message)
     details = build_program_report(program.identity, plan, totals)

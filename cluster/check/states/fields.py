@@ -21,7 +21,7 @@ VALUE_BYTES_MAX: Final = 64 * 1024
 FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}")
 
 # A logger may put a timestamp first. A traceback that quotes the program's own source must not match.
-_MARKER = re.compile(r"^\W*?(?<![\"'`])faultline[-_]state\b:?|\sfaultline[-_]state:?\s*(?=\{\s*\")", re.IGNORECASE)
+_MARKER = re.compile(r"""^[\s\ufeff]*faultline[-_]state\b:?|(?<!["'`])faultline[-_]state:?\s*(?=\{)""", re.IGNORECASE)
 _ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
 
 

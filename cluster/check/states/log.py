@@ -1,6 +1,7 @@
 """`StateLog`: a node's Raft log, built from reports of the whole log or of its changes.
 
 [1, 1, {"term": 2, "op": "x"}]     The whole log, from index 1. An entry is a term, or an object that has one.
+[{"term": 2, "index": 21}]         The whole log, from the index that its first entry has.
 {"from": 7, "entries": [3]}        Replaces the entries from index 7 on.
 {"first": 21, "entries": [3]}      The whole log. The entries before index 21 are in a snapshot.
 {"first": 21}                      Discards the entries before index 21.
@@ -111,8 +112,10 @@ def update_log(log: StateLog | None, report: Any) -> StateLog:
 def _parse_report(report: Any) -> tuple[int | None, int | None, list[Any] | None]:
     """Return the values of "first", "from" and "entries"."""
     if isinstance(report, list):
-        own_index = _find_key(report[0], "index") if report else None
-        return max(1, own_index) if is_number(own_index) else 1, None, report[own_index == 0 :]
+        index = _find_key(report[0], "index") if report else 1
+        if index == 0:  # a placeholder, which many programs keep so that the first real entry is `log[1]`
+            return 1, None, report[1:]
+        return index if is_number(index) else 1, None, report
     if not isinstance(report, dict) or not report or not report.keys() <= set(_REPORT_KEYS):
         raise InvalidState(f'expected a list, or "entries" with "from" or "first", got {format_value(report)}')
     first, start, entries = map(report.get, _REPORT_KEYS)

@@ -52,7 +52,7 @@ def _load_functions(path: str) -> dict[str, Callable[[States], object]]:
         raise UsageError(_describe_error(error, path)) from None
     finally:
         sys.path.pop()
-    functions = {
+    functions: dict[str, Any] = {
         name: value
         for name, value in vars(module).items()
         if inspect.isfunction(value) and value.__module__ == _MODULE_NAME and not name.startswith("_")

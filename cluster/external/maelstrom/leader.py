@@ -41,6 +41,7 @@ _DEFAULT_LEADER_MESSAGE_TYPES = frozenset(
 )
 _TERM_MAX = 2**62
 _NEVER_US: Micros = 2**62
+_RAFT_ROLES = frozenset(map(str, Role))
 _REPORTED = "reported by the node"
 
 
@@ -88,7 +89,7 @@ class LeaderTracker:
 
     def observe(self, message: Message) -> None:
         """Record a message between two nodes. The caller must check that its type is in `leader_message_types`."""
-        if message.sender in self._reported:
+        if self._has_reported_term(message.sender):
             return
         if message.header.in_reply_to is not None:
             return  # a follower's response may have the same type as the request
@@ -105,7 +106,8 @@ class LeaderTracker:
 
     def report_role(self, node: NodeId, role: str, term: int) -> None:
         """Record the role that a node reports. The checks of its state decide whether a term has two leaders."""
-        if self._reported.get(node) == (role, term):
+        # A program with other roles, such as "primary", may still have leader messages.
+        if self._reported.get(node) == (role, term) or (role not in _RAFT_ROLES and node not in self._reported):
             return
         self._reported[node] = (role, term)
         had_claim = node in self._claims
@@ -116,6 +118,9 @@ class LeaderTracker:
         elif had_claim or role == Role.CANDIDATE:
             shown = Role.CANDIDATE if role == Role.CANDIDATE else Role.FOLLOWER
             self._outbox.emit(RoleReported(node, self._clock.machine_us, shown.value, term, None, _REPORTED))
+
+    def _has_reported_term(self, node: NodeId) -> bool:
+        return node in self._reported and self._reported[node][1] > 0
 
     def _read_term(self, message: Message) -> int:
         try:
@@ -130,7 +135,7 @@ class LeaderTracker:
             return
         # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
         is_second = term and term == self._term and node != self._leader_of_term
-        if is_second and self._node_count > 2 and node not in self._reported:
+        if is_second and self._node_count > 2 and not self._has_reported_term(node):
             text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
             self._outbox.report_problem(node, "two-leaders", text, ProblemKind.TWO_LEADERS)
         self.leader = self._leader_of_term = node

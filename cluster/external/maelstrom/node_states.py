@@ -97,19 +97,19 @@ class NodeStates:
             self._warn(node, "state line", f"ignored a malformed faultline-state line: {error}")
             self._processes[node].state = ProgramState()  # the line may have changed any field
             return False
-        for name, error in self._apply(node, update).items():
+        for name, reason in self._apply(node, update).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
-            self._warn(node, code, f"ignored {name!r} in a faultline-state line: {error}")
+            self._warn(node, code, f"ignored {name!r} in a faultline-state line: {reason}")
         return True
 
     def read_watches(self, node: NodeId, text: str, errors: Mapping[str, str]) -> None:
         """Apply the changed values of `--watch` expressions. Those in `errors` have raised an exception."""
         process = self._processes[node]
-        for name, error in errors.items():
+        for name, reason in errors.items():
             if name not in self._watched:
-                self._watch_errors[name] = error
+                self._watch_errors[name] = reason
             elif process.state.has(name):  # until then, the process may still be starting
-                self._warn(node, f"watch {name}", f"--watch {name} failed: {error}")
+                self._warn(node, f"watch {name}", f"--watch {name} failed: {reason}")
             process.state = process.state.without(name)
         try:
             values = parse_update(text)
@@ -117,10 +117,10 @@ class NodeStates:
             self._warn(node, "watch", f"ignored the values of --watch: {error}")
             process.state = ProgramState()
             return
-        for name, error in self._apply(node, values).items():
-            self._warn(node, f"watch {name}", f"ignored the value of --watch {name}: {error}")
+        for name, reason in self._apply(node, values).items():
+            self._warn(node, f"watch {name}", f"ignored the value of --watch {name}: {reason}")
             if name not in self._watched:
-                self._watch_errors[name] = error
+                self._watch_errors[name] = reason
         for name in filter(process.state.has, values):
             self._watched.add(name)
             self.raft.prompt_fields.add(name)
@@ -179,7 +179,7 @@ class NodeStates:
         self._emit(node)
         if not is_settled or (process.state is checked.state and was_settled):
             return
-        if was_settled and checked.has_sent | had_input and not checked.is_recovering:
+        if was_settled and not checked.is_recovering:
             self._classify_reports(node, had_input)
         self._check_raft(node)
         if all(each.is_settled or not each.is_running for each in self._processes.values()):

@@ -63,9 +63,9 @@ class StderrLog:
             self._report_truncation(node, f"cannot write to {self._directory}: {error.strerror}")
         if node in self._unreported:
             return
-        text = self._partial.pop(node, b"") + data
-        *lines, partial = text.split(b"\n")
-        take_state_line = self.take_state_line if b"faultline" in text.lower() else None
+        output = self._partial.pop(node, b"") + data
+        *lines, partial = output.split(b"\n")
+        take_state_line = self.take_state_line if b"faultline" in output.lower() else None
         if take_state_line is not None:  # not for the unfinished line of a process that was killed
             lines = [line for line in lines if not take_state_line(node, line)]
         if data:

@@ -80,7 +80,7 @@ def test_raft_keeps_its_data_when_every_node_crashes(own, tmp_path):
 
 @slow
 def test_raft_with_the_ack_bug_is_not_linearizable(own, tmp_path):
-    report = own(install_node(tmp_path, "raft.py"), "--nemesis partition --for 120s -- --ack-bug")
+    report = own(install_node(tmp_path, "raft.py"), "--nemesis partition --for 120s -- --ack-bug --no-state")
     assert report["violated"] == ["linearizable"]
 
 

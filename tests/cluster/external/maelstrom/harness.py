@@ -32,13 +32,15 @@ def acknowledge_setup(message):
 class Harness:
     """`create_node` returns a function from a message to the node's response, or to None."""
 
-    def __init__(self, create_node=lambda: acknowledge_setup, nodes=3, clients=3, seed=1, **options):
+    def __init__(self, create_node=lambda: acknowledge_setup, nodes=3, clients=3, seed=1, invariants=(), **options):
         self.names = tuple(f"n{number}" for number in range(nodes))
         self.options = UserNodeOptions(command=(b"node",), **options)
         self.clock = Clock()
         self.clock.lab_us = self.clock.machine_us = SECOND
         spec = control.RouterSpec(options=self.options, nodes=self.names, clients=clients, seed=seed)
-        self.engine = Engine(spec, self.clock, Outbox(self.clock), lambda name: random.Random(f"{seed} {name}"))
+        self.engine = Engine(
+            spec, self.clock, Outbox(self.clock), lambda name: random.Random(f"{seed} {name}"), invariants=invariants
+        )
         self.nodes = {name: create_node() for name in self.names}
         self.not_reading = set()
         self.pipes = PipeState()

@@ -28,21 +28,24 @@ _SEARCHES_MAX = 20  # of the whole heap, for one name
 _UNSET: Any = object()
 
 
-def _is_user_file(path: str) -> bool:
-    return "site-packages" in path or not path.startswith(LIBRARY_PATHS)
+def _is_user_file(path: str | None) -> bool:
+    return path is not None and ("site-packages" in path or not path.startswith(LIBRARY_PATHS))
 
 
 def _list_frames() -> Iterator[FrameType]:
     """Yield the frames of the user's functions that are running or suspended, outermost first in each thread."""
+    loops = []
     for innermost in reversed(sys._current_frames().values()):  # the main thread is the last
         frames = []
         frame: FrameType | None = innermost
         while frame is not None:
             frames.append(frame)
+            if frame.f_code.co_name == "run_forever" and frame.f_code.co_filename.endswith("base_events.py"):
+                loops.append(frame.f_locals["self"])
             frame = frame.f_back
         yield from (each for each in reversed(frames) if _is_user_file(each.f_code.co_filename))
-    loop = sys.modules["asyncio"]._get_running_loop()
-    for task in sys.modules["asyncio"].all_tasks(loop) if loop else ():
+    tasks = [task for loop in loops for task in sys.modules["asyncio"].all_tasks(loop)]
+    for task in sorted(tasks, key=lambda task: (len(task.get_name()), task.get_name())):  # Task-1 is the main one
         coroutine = task.get_coro()
         while getattr(coroutine, "cr_frame", None):
             if _is_user_file(coroutine.cr_code.co_filename):
@@ -101,7 +104,7 @@ def _list_user_objects() -> list[Any]:
         kind
         for kind in set(map(type, objects))
         if kind.__weakrefoffset__ and not issubclass(kind, (enum.Enum, BaseException, type))
-        if _is_user_file(getattr(sys.modules.get(kind.__module__), "__file__", None) or LIBRARY_PATHS[0])
+        if kind.__module__ == "__main__" or _is_user_file(getattr(sys.modules.get(kind.__module__), "__file__", None))
     }
     return [each for each in objects if type(each) in kinds]
 

@@ -1,0 +1,286 @@
+"""The checks of reported state: each catches a planted bug, and none fails what correct nodes do.
+
+A transcript has one step per line: `NODE FIELD=JSON ...`, `NODE > RECEIVER TYPE`, `NODE restart` or `NODE wipe`. A step
+had input, unless it has the word `timer`. `stalled` ends a step in the middle of a change.
+"""
+
+import json
+import textwrap
+
+import pytest
+
+from cluster.check.states.custom import CONFIRM_US
+from cluster.check.states.raft import FIELDS_BY_MONITOR
+from cluster.core.errors import UsageError
+from cluster.core.types import MS
+from cluster.external.maelstrom.invariant_files import load_invariants
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import FaultBegan, RoleReported
+from cluster.telemetry.reported_state import ReportedState, StateReported, StateViolated
+from tests.cluster.external.maelstrom.harness import Harness
+
+# n0 leads term 1 with the vote of n1. Both hold two entries, of which the first is committed.
+ELECTED = """
+n0 role="follower" term=0 voted_for=null commit=0 log=[]
+n1 role="follower" term=0 voted_for=null commit=0 log=[]
+n2 role="follower" term=0 voted_for=null commit=0 log=[]
+n0 timer role="candidate" term=1 voted_for="n0"
+n1 role="follower" term=1 voted_for="n0"
+n1 > n0 request_vote_res
+n0 role="leader" log=[1,1]
+n1 log=[1,1]
+n0 commit=1
+n1 commit=1
+"""
+
+
+class Cluster(Harness):
+    def __init__(self, *, is_simulated=True, **options):
+        super().__init__(**options)
+        self.states = self.engine.states
+        self.is_simulated = is_simulated
+        self.times = []
+
+    def play(self, transcript):
+        for line in filter(None, map(str.strip, transcript.splitlines())):
+            self.clock.lab_us = self.clock.machine_us = self.clock.lab_us + MS
+            self.times.append(self.clock.lab_us)
+            node, *words = line.split()
+            if words[0] == ">":
+                self.write(node, words[1], {"type": words[2]})
+            elif words == ["restart"]:
+                self.engine.disconnect(node)
+                self.engine.forget_process(node)
+                self.engine.connect(node, self.states.raft.nodes[node].epoch + 1, 0)
+            elif words == ["wipe"]:
+                self.states.raft.forget_disks(FaultBegan(0, 1, "wipe", "", "", (node,), 0, ""))
+            else:
+                self._report(node, words)
+            self.settle()
+        return self
+
+    def _report(self, node, words):
+        fields = {name: json.loads(value) for name, _, value in (word.partition("=") for word in words) if value}
+        line = f"faultline-state {json.dumps(fields)}"
+        if self.is_simulated:
+            self.states.read_line(node, line)
+            self.states.end_step(node, had_input="timer" not in words, is_settled="stalled" not in words)
+        else:
+            self.states.receive_line(node, line)
+
+    @property
+    def violations(self):
+        """The check, the node and the step of each violation. The last step is -1."""
+        return [
+            (display_check(each.check_name), each.node, self.times.index(each.at_us) - len(self.times))
+            for each in self.of_type(StateViolated)
+        ]
+
+
+BROKEN = {
+    "election safety": ("n2", -1, 'n2 role="leader" term=1'),
+    "monotonic term": ("n1", -1, "n1 term=0"),
+    "one vote per term": ("n1", -1, 'n1 voted_for="n2"'),
+    "leader append-only": ("n0", -1, "n0 log=[1]"),
+    "commit durability": ("n1", -1, "n1 term=2 log=[2]"),
+    "log matching": ("n2", -1, "n0 term=2 log=[1,1,2] \n n2 term=2 log=[1,2]"),
+    "state-machine safety": ("n2", -1, 'n2 term=1 commit=1 log=[{"term":1,"op":"other"}]'),
+    "leader completeness": ("n2", -1, 'n2 role="leader" term=2'),
+    "election quorum": ("n1", -1, 'n1 role="leader" term=2 voted_for="n1"'),
+    "election restriction": ("n1", -1, 'n2 role="candidate" term=2 voted_for="n2" \n n1 term=2 voted_for="n2"'),
+    "commit quorum": ("n0", -1, "n0 log=[1,1,1] commit=3"),
+    "monotonic commit index": ("n1", -1, "n1 commit=0"),
+    "applied ≤ commit ≤ last": ("n2", -1, "n2 commit=1"),
+}
+NEED_VIRTUAL_TIME = ("election quorum", "election restriction", "commit quorum")
+
+
+def test_every_check_has_a_planted_bug():
+    assert set(BROKEN) == {display_check(kind.name) for kind in FIELDS_BY_MONITOR}
+
+
+@pytest.mark.parametrize("is_simulated", [True, False])
+@pytest.mark.parametrize("check", BROKEN)
+def test_planted_bug_is_reported_at_its_step(check, is_simulated):
+    node, step, transcript = BROKEN[check]
+    expected = [(check, node, step)] if is_simulated or check not in NEED_VIRTUAL_TIME else []
+    assert Cluster(is_simulated=is_simulated).play(ELECTED + transcript).violations == expected
+
+
+@pytest.mark.parametrize(
+    ("transcript", "expected"),
+    [
+        (
+            "n1 restart \n n1 term=1 voted_for=null commit=0 log=[1,1] \n n1 > n0 append_res \n n1 commit=1",
+            [("one vote per term", "n1", -3)],
+        ),
+        ("n0 restart \n n0 term=0 \n n0 > n1 hello \n n0 commit=0", [("monotonic term", "n0", -3)]),
+        ("n1 log=[1] \n n0 commit=2", [("commit quorum", "n1", -2)]),
+        ("n1 commit=0 \n n1 term=0 \n n0 log=[]", [("monotonic commit index", "n1", -3), ("monotonic term", "n1", -2)]),
+    ],
+    ids=["forgotten vote", "forgotten term", "deleted copy", "only a minor violation lets the checks continue"],
+)
+def test_violation_is_dated_at_the_step_that_went_wrong(transcript, expected):
+    assert Cluster().play(ELECTED + transcript).violations == expected
+
+
+CORRECT = {
+    "snapshot": 'n0 commit=2 log={"first":3} \n n2 term=1 commit=2 log={"first":3,"entries":[]}',
+    "commit restarts at zero": 'n1 restart \n n1 > n0 x \n n1 term=1 voted_for="n0" commit=0 log=[1,1]',
+    "defaults before recovery": 'n0 restart \n n0 term=0 \n n0 term=1 voted_for=null \n n0 voted_for="n0" \n n0 > n1 x',
+    "unsent vote is lost": """
+        n2 term=1 voted_for="n0"
+        n2 > n0 forwarded_write
+        n2 > n0 pre_vote_res
+        n2 restart
+        n2 > n0 x
+        n2 term=1 voted_for=null
+        n2 voted_for="n1"
+    """,
+    "wiped node": "n0 wipe \n n0 restart \n n0 > n1 x \n n0 term=0 voted_for=null",
+    "term before role and vote": """
+        n1 role="candidate" term=2 voted_for="n1"
+        n2 term=2 voted_for="n1"
+        n1 role="leader"
+        n0 term=2
+        n0 voted_for=null
+        n0 role="follower"
+        n0 voted_for="n1"
+    """,
+    "uncommitted entry is overwritten": 'n1 term=2 log={"from":2,"entries":[2]}',
+    "entry gains a field": 'n0 log={"from":2,"entries":[{"term":1,"acks":2}]}',
+    "learners": 'n1 role="learner" \n n2 role="learner" \n n0 log=[1,1,1] commit=3',
+    "smaller configuration": 'n0 voters=["n0"] log=[1,1,1] commit=3',
+    "follower reports on a timer": "n0 log=[1,1,1,1] \n n1 timer log=[1,1,1] \n n0 commit=4",
+    "follower is stalled": "n0 log=[1,1,1] \n n1 stalled \n n0 commit=3",
+    "follower crashed before its report": "n0 log=[1,1,1] \n n1 restart \n n0 commit=3",
+    "voter has moved on": 'n1 role="candidate" term=2 voted_for="n1" \n n2 term=3 \n n1 role="leader"',
+}
+
+
+@pytest.mark.parametrize("is_simulated", [True, False])
+@pytest.mark.parametrize("name", CORRECT)
+def test_correct_behavior_is_no_violation(name, is_simulated):
+    cluster = Cluster(is_simulated=is_simulated).play(ELECTED + CORRECT[name])
+    assert (cluster.violations, cluster.problems) == ([], [])
+
+
+def test_stale_follower_may_lose_an_entry_that_a_later_term_committed():
+    """Figure 8 of the Raft paper, in which n1 has not heard of term 4 when the deposed n4 reaches it."""
+    transcript = """
+        n1 term=2 commit=0 log=[1,2]
+        n0 role="leader" term=4 commit=3 log=[1,2,4]
+        n1 term=3 log=[1,3]
+    """
+    assert Cluster(nodes=5, is_simulated=False).play(transcript).violations == []
+    late = transcript.replace("n1 term=3 log=[1,3]", "n1 term=4 log=[1,3]")
+    assert Cluster(nodes=5, is_simulated=False).play(late).violations == [("commit durability", "n1", -1)]
+
+
+def test_reports_may_arrive_in_any_order_of_nodes_in_real_time():
+    lines = [line for line in (ELECTED + CORRECT["term before role and vote"]).splitlines() if line.strip()]
+    for order in ("012", "021", "102", "120", "201", "210"):
+        delayed = sorted(lines, key=lambda line: order.index(line.strip()[1]))
+        assert Cluster(is_simulated=False).play("\n".join(delayed)).violations == []
+
+
+def test_state_of_a_stalled_node_is_checked_once_it_has_settled():
+    assert Cluster().play(ELECTED + "n1 stalled log=[] \n n1 log=[1,1]").violations == []
+    assert Cluster().play(ELECTED + "n1 stalled log=[] \n n1 timer").violations == [("commit durability", "n1", -1)]
+
+
+def test_only_the_checks_with_enough_fields_are_listed():
+    cluster = Cluster().play('n0 role="leader" term=1 \n n1 role="primary" size=3')
+    assert set(map(display_check, cluster.engine.count_traffic().state_checks)) == {"election safety", "monotonic term"}
+
+
+def test_malformed_line_is_a_warning_and_causes_no_violation():
+    cluster = Cluster().play(ELECTED + "n0 log=[1,1,1]")
+    assert not cluster.states.read_line("n1", "faultline-state {'log': [1, 1, 1]}")
+    cluster.play('n1 term="1" \n n0 commit=3')
+    assert [(problem.kind, problem.text[:50]) for problem in cluster.problems] == [
+        ("warning", "n1: ignored a malformed faultline-state line: JSON"),
+        ("warning", "n1: ignored 'term' in a faultline-state line: expe"),
+    ]
+    assert cluster.violations == []
+
+
+def test_reported_role_replaces_the_inferred_one():
+    cluster = Cluster().play(ELECTED + 'n0 role="follower" \n n0 > n1 append_entries \n n0 > n2 append_entries')
+    roles = [(each.node, each.role, each.term) for each in cluster.of_type(RoleReported)]
+    assert roles == [("n0", "candidate", 1), ("n0", "leader", 1), ("n0", "follower", 1)]
+
+
+def test_flood_of_lines_is_checked_whole_and_shown_in_few_events():
+    cluster = Cluster(is_simulated=False)
+    cluster.play("".join(f"n0 term={term}\n" for term in (*range(500), 7, 600)))
+    cluster.run(10 * MS)
+    events = cluster.of_type(StateReported)
+    assert len(events) < 30
+    assert ReportedState().updated(events[-1]).value("term") == 600
+    assert cluster.violations == [("monotonic term", "n0", -2)]
+
+
+# ---- the user's own invariants ---------------------------------------------------------------------------------------
+
+
+def load(tmp_path, source):
+    path = tmp_path / "rules.py"
+    path.write_text(textwrap.dedent(source))
+    return load_invariants([str(path)])
+
+
+@pytest.mark.parametrize(
+    ("body", "evidence"),
+    [
+        ("assert total <= 3, f'total is {total}'", "total is 4"),
+        ("assert total <= 3", "rules.py:3: assert total <= 3"),
+        ("return total <= 3", "it returned False"),
+        ("return 'too much' if total > 3 else None", "too much"),
+    ],
+)
+def test_invariant_fails_at_the_step_that_breaks_it(tmp_path, body, evidence):
+    source = f"def bounded(states):\n    total = sum(each['x'] for each in states.values())\n    {body}"
+    cluster = Cluster(invariants=load(tmp_path, source)).play("n0 y=1 \n n0 x=2 \n n1 x=2 \n n1 x=1")
+    assert cluster.violations == [("invariant bounded", "n1", -2)]
+    assert cluster.of_type(StateViolated)[0].evidence == evidence
+
+
+def test_invariant_must_stay_violated_in_real_time(tmp_path):
+    source = "def one_primary(states): return sum(each['primary'] for each in states.values()) <= 1"
+    cluster = Cluster(is_simulated=False, invariants=load(tmp_path, source))
+    cluster.play("n0 primary=true \n n1 primary=true").run(CONFIRM_US // 2)
+    cluster.play("n0 primary=false").run(CONFIRM_US)
+    assert not cluster.of_type(StateViolated)
+    cluster.play("n0 primary=true").run(2 * CONFIRM_US)
+    assert [each.check_name for each in cluster.of_type(StateViolated)] == ["invariant one_primary"]
+
+
+@pytest.mark.parametrize(
+    ("body", "transcript", "cause"),
+    [
+        ("return states['n0']['typo']", "n0 x=1", "failed in 1 of 1 calls: {path}:1: KeyError: 'typo'"),
+        ("return 1 / states['n0']['x'] > 0", "n0 x=1 \n n0 x=2 \n n0 x=0", "ZeroDivisionError"),
+        ("return list(states)", "n0 x=1", "it returned a value of type list"),
+        ("return True", "", "never ran, because no node reported any state"),
+    ],
+)
+def test_invariant_that_did_not_work_is_reported(tmp_path, body, transcript, cause):
+    cluster = Cluster(invariants=load(tmp_path, f"def rule(states): {body}")).play(transcript)
+    assert cause.format(path=tmp_path / "rules.py") in cluster.states.describe_unusable_code()
+
+
+@pytest.mark.parametrize(
+    ("source", "cause"),
+    [
+        ("def rule(states:", "rules.py:1: "),
+        ("import missing_module", "rules.py:1: ModuleNotFoundError"),
+        ("raise SystemExit", "rules.py:1: SystemExit"),
+        ("from json import dumps", "has no invariant"),
+        ("def helper(a, b): pass", "start a helper's name with an underscore"),
+        ("def rule(states): yield False", "a plain function"),
+    ],
+)
+def test_invalid_invariant_file_is_a_usage_error(tmp_path, source, cause):
+    with pytest.raises(UsageError, match=cause):
+        load(tmp_path, source)

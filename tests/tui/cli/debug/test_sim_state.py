@@ -1,0 +1,146 @@
+"""Node state from end to end: state lines, `--watch` and `--invariant`, in sweeps, in repros and in real time."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+
+from tests.cluster.external.sim.programs import PYTHON
+from tests.e2e import cli_process
+from tests.e2e.conftest import runtime  # noqa: F401 - fixture
+from tests.programs import needs
+from tui.cli import run
+
+pytestmark = pytest.mark.processes
+
+# Each node takes the third echo request for its election as the leader of term 1.
+USURPER = """
+import json, sys
+class EchoServer:
+    served = 0
+    def run(self):
+        for line in sys.stdin:
+            request = json.loads(line)
+            body = request["body"]
+            self.served += body["type"] == "echo"
+            self.role = "leader" if self.served >= 3 else "follower"
+            if "report" in sys.argv:
+                print("faultline-state", json.dumps({"role": self.role, "term": 1}), file=sys.stderr)
+            body = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+            print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
+EchoServer().run()
+"""
+USURPER_JS = """
+require("readline").createInterface({ input: process.stdin }).on("line", (line) => {
+  const { src, dest, body } = JSON.parse(line);
+  console.error("faultline-state", JSON.stringify({ role: "leader", term: 1 }));
+  const response = { ...body, type: `${body.type}_ok`, in_reply_to: body.msg_id };
+  console.log(JSON.stringify({ src: dest, dest: src, body: response }));
+});
+"""
+RULES = """
+from pathlib import Path
+Path(__file__).with_name("loaded").touch()
+def few_requests(states):
+    assert sum(state["served"] for state in states.values()) < 4, "four requests"
+"""
+NODE = (PYTHON, "node.py")
+SMALL = ("-w", "echo", "-n", "2", "--rate", "20", "--for", "1s", "--calm", "--faults", "none", "--seeds", "0..0")
+WATCHES = ("--watch", "role=echo.role", "--watch", "term=1")
+
+
+@pytest.fixture(autouse=True)
+def _in_folder_with_program(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("node.py").write_text(USURPER)
+    Path("rules.py").write_text(RULES)
+
+
+@pytest.fixture
+def cli(capsys):
+    def run_command(*arguments):
+        return run(list(arguments)), *capsys.readouterr()
+
+    return run_command
+
+
+def sweep(cli, *arguments):
+    code, out, _ = cli("sim", "--json", *arguments)
+    return code, json.loads(out)
+
+
+def test_watch_finds_a_violation_without_changing_the_run(cli):
+    code, plain = sweep(cli, *NODE, *SMALL)
+    assert (code, plain["state_checks"]) == (0, [])
+    for program in ((*NODE, *WATCHES), (*NODE, "report")):
+        code, report = sweep(cli, *program, *SMALL)
+        (failure,) = report["violations"]
+        assert (code, failure["monitor"], failure["operations"]) == (1, "election safety", 6)
+        assert [row.split(": ")[1] for row in failure["witness"]] == ["is leader in term 1"] * 2
+        assert sorted(report["state_checks"]) == ["election safety", "term never falls"]
+        assert report["trace_hash"] == plain["trace_hash"]
+
+
+def test_repro_runs_no_expression_or_file_by_itself(cli):
+    options = ("--watch", "served=self.served", "--invariant", "rules.py")
+    code, out, _ = cli("sim", *NODE, *SMALL, *options)
+    rows = dict(line.strip().split(None, 1) for line in out.splitlines() if line.startswith(("recheck", "  repro")))
+    assert code == 1
+    assert "violation  invariant few_requests: four requests" in out
+    assert "seed 0: 4 operations" in out
+    Path("loaded").unlink()
+
+    assert "four requests" in cli("debug", rows["repro"], "--do", "why violation")[1]
+    for command in (("sim", "--repro", rows["repro"], *NODE), ("debug", rows["repro"], *NODE, "--do", "show")):
+        code, _, err = cli(*command)
+        assert (code, shlex.join(options) in err) == (2, True)
+    assert not Path("loaded").exists()
+
+    code, out, _ = cli(*shlex.split(rows["recheck"])[1:])
+    assert (code, "the same run as" in out) == (1, True)
+
+
+def test_watch_reads_an_existing_repro(cli):
+    _, report = sweep(cli, *NODE, "report", *SMALL)
+    repro = report["violations"][0]["repro"]
+    _, out, err = cli("debug", repro, *NODE, "report", "--watch", "served=self.served", "--do", "show all served")
+    assert (out.count("served 3"), "differs" in err) == (2, False)
+
+
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [
+        (("--watch", "self.role"), "expected NAME=EXPRESSION"),
+        (("--watch", "role=self."), "is not a Python expression"),
+        (("--watch", "role=self.rol"), "--watch role never had a valid value: AttributeError"),
+        (("--watch", "role=self.served"), 'expected a word such as "leader"'),
+        (("--watch", "x=sys.stdout.write('\\n')"), "a --watch expression changes the run"),
+        (("--invariant", "missing.py"), "missing.py is not a file"),
+        (("--invariant", "rules.py"), "no node reported any state"),
+        (("--invariant", "rules.py", "--watch", "term=1"), "rules.py:5: KeyError: 'served'"),
+    ],
+)
+def test_unusable_option_is_a_one_line_error(cli, options, cause):
+    code, _, err = cli("sim", *NODE, *SMALL, *options)
+    assert (code, cause in err, err.count("\n")) == (2, True, 1), err
+
+
+@needs("node")
+def test_javascript_node_reports_its_state(cli):
+    Path("node.js").write_text(USURPER_JS)
+    assert sweep(cli, "node.js", *SMALL)[1]["violations"][0]["monitor"] == "election safety"
+    assert "--watch needs a Python program" in cli("sim", "node.js", *SMALL, *WATCHES)[2]
+
+
+def test_state_is_checked_in_real_time(runtime, tmp_path):  # noqa: F811
+    rules = tmp_path / "roles.py"
+    rules.write_text("def nobody_leads(states): return all(each['role'] != 'leader' for each in states.values())")
+    options = ("-w", "echo", "-n", "2", "--rate", "200", "--for", "2s", "--json", "--invariant", str(rules))
+    done = cli_process.faultline(runtime, "own", PYTHON, str(tmp_path / "node.py"), "report", *options, within_s=100)
+    report = json.loads(done.stdout)
+    states = {name: check["state"] for name, check in report["checks"].items()}
+    assert done.returncode == 1
+    assert states.items() >= {("election safety", "violated"), ("invariant nobody_leads", "violated")}
+    assert states["term never falls"] == "ok"
+    assert sum(row.endswith("is leader in term 1") for row in report["state_witness"]) == 2
