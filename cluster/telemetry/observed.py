@@ -119,10 +119,15 @@ ObservedInput = Delivered | Emitted | RoleInferred | StateObserved
 
 
 class StateChanged(msgspec.Struct, frozen=True, gc=False):
-    """A node's reported state before and after a turn."""
+    """A node's reported state before and after a turn.
+
+    A simulated node reports once for all messages that arrive together. The turn receives the last of them, and
+    `earlier_message_count` counts the others.
+    """
 
     before: ReportedState
     after: ReportedState
+    earlier_message_count: int = 0
 
     @property
     def changes(self) -> FieldChanges:

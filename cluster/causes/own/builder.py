@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
@@ -295,7 +296,10 @@ class TraceBuilder:
         if event.node in self._restarting and event.epoch != self._current_state(event.node).epoch:
             self._add_restart(event.at_us, event.node)
         before = self._current_state(event.node)
-        return StateChanged(before, before.updated(event))
+        turns = self.trace.turns_back_from(event.node, self.times.last_step)
+        at_us = event.at_us - self._opened_host_us
+        earlier_count = sum(bool(turn.sender) for turn in takewhile(lambda turn: turn.at_us == at_us, turns))
+        return StateChanged(before, before.updated(event), earlier_count if self._evidence.is_simulated else 0)
 
     def _infer_input_kind(self, event: StateReported) -> str:
         """Return the input of a turn without a message. In a simulated run, only a timer wakes a running node."""

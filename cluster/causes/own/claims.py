@@ -71,6 +71,7 @@ class StateEffects(Effects, frozen=True):
         fields: The name, old value and new value of each changed field.
         deleted, appended, compacted: The first and last index of the affected log entries.
         restored: The last index of a log that was unknown before, as after a restart.
+        earlier_message_count: The other messages that arrived at the same time, and may have caused the change.
     """
 
     fields: tuple[tuple[str, FieldValue, FieldValue], ...] = ()
@@ -78,6 +79,7 @@ class StateEffects(Effects, frozen=True):
     appended: tuple[int, int] | None = None
     compacted: tuple[int, int] | None = None
     restored: int | None = None
+    earlier_message_count: int = 0
 
 
 class Leadership(Effects, frozen=True):

@@ -43,7 +43,7 @@ def explain_election(trace: RunTrace, turn: Turn, find_cause: Callable[[Turn], T
     candidacy = trace.change_before(turn, "role")
     if role.before in _CAMPAIGN_ROLES and isinstance(candidacy, Turn):
         start = candidacy
-        campaign = [*(each for each in campaign if each.step > start.step), start]
+        campaign = [*(each for each in campaign if each.step > start.step and not each.sent), start]
     return [*(build_turn_or_gap_claim(trace, each) for each in campaign), *_explain_silence(trace, turn, start)]
 
 

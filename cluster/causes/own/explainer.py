@@ -222,6 +222,9 @@ def _find_cause(trace: RunTrace, turn: Turn) -> Turn | None:
     if not isinstance(turn.input, Emitted):
         return trace.cause_of(turn)
     record = turn.input.message.record
+    last_input = next((each for each in trace.turns_before(turn) if not each.sent or each.at_us < turn.at_us), turn)
+    if last_input.input_kind == TIMER and last_input.at_us == turn.at_us and record.cause_kind in ("input", "timer"):
+        return last_input  # a change of state has revealed the timer
     cause = trace.handling_turn if record.cause_kind in _CAUSED_BY_INPUT else trace.sending_turn
     return _cause_if_earlier(cause(record.cause), turn) if record.cause else None
 

@@ -100,7 +100,10 @@ def list_log_phrases(effects: StateEffects) -> list[str]:
 @list_effect_phrases.register
 def _render_state_effects(effects: StateEffects) -> list[str]:
     fields = ", ".join(format_field_change(*change) for change in effects.fields)
-    return [*([f"sets {fields}"] if fields else []), *list_log_phrases(effects)]
+    phrases = [*([f"sets {fields}"] if fields else []), *list_log_phrases(effects)]
+    if phrases and effects.earlier_message_count:
+        phrases[-1] += f" (after {effects.earlier_message_count + 1} messages that arrived together)"
+    return phrases
 
 
 @format_input.register

@@ -81,6 +81,7 @@ class ObservedRun(LoggedRun):
         self._steps_max = steps_max
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
+        self._violated_state_checks: set[str] = set()
         self._reports: list[tuple[NodeId, StateReported | CheckStatusChanged]] = []  # not in `_queue` yet
 
     @property
@@ -142,10 +143,11 @@ class ObservedRun(LoggedRun):
         if self.violation is None or event.at_us < self.violation.at_us:
             self.violation = RecordedViolation(event.check_name, event.evidence, event.at_us)
         proof = self._evidence.state_violations.get(event.check_name)
-        if proof is not None and proof.at_us == self.to_trace_time(event.at_us):
-            self._reports.append((proof.node, event))
-        else:
+        if proof is None:
             self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
+        elif event.check_name not in self._violated_state_checks:  # later reports only update the check's counts
+            self._violated_state_checks.add(event.check_name)
+            self._reports.append((proof.node, replace(event, at_us=self.opened.at_us + proof.at_us)))
 
     def _queue_reports(self) -> None:
         """Queue each report after the last message that its node received at that time, and before those it sent."""

@@ -9,6 +9,8 @@ from bisect import bisect_right
 from operator import attrgetter
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.causes.own.claims import StateEffects
 from cluster.causes.trace import RunTrace
 from cluster.commands.state_conditions import FieldValue
@@ -64,14 +66,15 @@ def build_state_effects(change: StateChanged) -> StateEffects:
         for name in after.fields | before.fields
         if before.fields.get(name) != after.fields.get(name)
     )
+    effects = StateEffects(fields, earlier_message_count=change.earlier_message_count)
     log = change.changed_log
     if log is None:
-        return StateEffects(fields)
+        return effects
     if before.log is None:
-        return StateEffects(fields, restored=log.last_index)
+        return replace(effects, restored=log.last_index)
     appended = (log.changed_index, log.last_index) if 0 < log.changed_index <= log.last_index else None
     compacted = (before.log.first_index, log.first_index - 1) if log.first_index > before.log.first_index else None
-    return StateEffects(fields, change.deleted_range, appended, compacted)
+    return replace(effects, deleted=change.deleted_range, appended=appended, compacted=compacted)
 
 
 def list_log(trace: RunTrace, node: NodeId, step: int) -> list[str]:

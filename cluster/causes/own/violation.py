@@ -122,10 +122,15 @@ def _cite_states(trace: RunTrace, evidence: Evidence, proof: StateViolated, step
     claims: list[Claim] = []
     if (turn := find_state_turn(trace, proof.node, proof.at_us, step, delay_max_us)) is not None:
         claims = [build_turn_or_gap_claim(trace, turn)]
-        claims += list_stderr(trace, evidence.stderr, proof.node, Period(turn.step, turn.step))
+        if evidence.is_simulated:
+            lines = find_turn_stderr(trace, evidence.stderr, turn)
+            shown = lines[:_CAUSE_STDERR_LINES_LISTED]
+            claims += build_stderr_claims(trace, shown, len(lines) - len(shown))
+        else:
+            claims += list_stderr(trace, evidence.stderr, proof.node, Period(turn.step, turn.step))
     for fact in proof.facts:
         reported = find_state_turn(trace, fact.node, fact.at_us, step, delay_max_us)
-        fact_step = find_step(trace, fact.at_us) if reported is None else reported.step
+        fact_step = min(step, find_step(trace, fact.at_us)) if reported is None else reported.step
         claims.append(StateCited(fact_step, mask_controls(fact.node), mask_controls(fact.text), fact.at_us))
     return claims
 

@@ -9,6 +9,7 @@ from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import build_rows
 from cluster.causes.own.run import ObservedRun
 from cluster.causes.own.states import state_at
+from cluster.causes.violations import list_violations
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
 from cluster.telemetry import events as e
@@ -57,6 +58,7 @@ def overwritten_log():
     lab.add(StateViolated(lab.now_us, "n2", "state machine safety", (committed, StateFact(lab.now_us, "n2", "lost"))))
     lab.add(e.CheckStatusChanged(lab.now_us, "state machine safety", "violated", "entry 2 changed", 1))
     lab.send("n2", "n1", {"type": "ack"}, sent_us=lab.now_us, cause=3)
+    lab.add(e.CheckStatusChanged(lab.tick(), "state machine safety", "violated", "entry 2 changed", 9))
     lab.add(e.CheckStatusChanged(lab.tick(), "linearizable", "violated", "stale read", 2))
     return lab
 
@@ -110,6 +112,7 @@ def test_violation_is_at_the_turn_that_caused_it_and_cites_each_fact_at_its_step
     assert turn["step"] == lab.run().violation_step
     assert (turn["effects"]["deleted"], turn["effects"]["appended"]) == ([2, 3], [2, 4])
     assert checked["state_cited"] == 2
+    assert len(list_violations(lab.run().trace)) == 2
     assert [each["invariant"] for each in of_type(claims, "also_violated")] == ["linearizable"]
 
 
@@ -191,3 +194,14 @@ def test_election_is_traced_to_the_partition_and_not_to_a_clients_read(reports_s
     assert vote in cited
     assert not cited & {read, later_read}
     assert verify(lab, "why leader of n1")[1]["leader_silent"] == 1
+
+
+def test_change_after_simultaneous_messages_is_not_attributed_to_the_last_alone():
+    lab = simulated_lab()
+    arrival_us = lab.now_us + 10 * MS
+    for sender in ("n0", "n2"):
+        lab.send(sender, "n1", {"type": "append"}, changed_us=arrival_us)
+    lab.now_us = arrival_us
+    lab.report("n1", term=2)
+    claims, _ = verify(lab, "why term 2")
+    assert claims[0]["effects"]["earlier_message_count"] == 1

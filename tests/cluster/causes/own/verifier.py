@@ -122,6 +122,7 @@ class RawRun:
         inputs = [each["id"] for each in delivered if (each["dest"], each["changed_us"]) == (claim["node"], at_us)]
         if claim["input"]["type"] != "state_input":
             assert claim["input"].get("message", {}).get("id") == max(inputs, default=None)
+            assert effects.get("earlier_message_count", 0) == len(inputs[1:])
 
     def check_state_cited(self, claim):
         at_us = self.opened_us + self.time_of_step(claim["step"])
