@@ -24,7 +24,7 @@ from cluster.commands import display_command, model
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from cluster.external.sim.changes import RunChanges
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import Output, run_program
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.repro import Program, ProgramRepro, encode_program_repro, encode_recording, hash_imports
 from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
@@ -50,7 +50,8 @@ class ProgramBranch(ObservedRun):
 
     def __init__(self, launcher: Launcher, setup: ProgramSetup) -> None:
         self.recorded: list[Event | HistoryLine] = []
-        self.outcome = run_program(launcher, setup, self.recorded.append)
+        self.outputs: list[Output] = []
+        self.outcome = run_program(launcher, setup, self.recorded.append, self.outputs)
         opened, *events = (event for event in self.recorded if not isinstance(event, HistoryLine))
         assert isinstance(opened, LabOpened), "a run begins with this event"
         super().__init__(opened, over=True)
@@ -179,7 +180,8 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
     def _open_pdb(self, _request: debug_commands.OpenPdb) -> CommandResult:
         assert self.console is not None, "the UI layer has set it"
         debugger = SourceDebugger(self.find_stop(), self.console, partial(find_stop_at, self.run))
-        return self._build_result(f"back at step {self.step}: {debugger.run(self._launcher, self.run.outcome.setup)}")
+        ending = debugger.run(self._launcher, self.run.outcome.setup, self.run.outputs)
+        return self._build_result(f"back at step {self.step}: {ending}")
 
     def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
         if isinstance(request.command, model.Expect | model.Repeat):

@@ -11,7 +11,7 @@ Invariants:
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from typing import Final, Protocol
 from urllib.parse import urlsplit
@@ -22,7 +22,7 @@ from cluster.causes.descriptions import format_seconds
 from cluster.causes.own.diagnosis import HANG
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import Output, run_program
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.process import Report, Turn
 from cluster.external.sim.setup import ProgramSetup
@@ -82,29 +82,36 @@ class SourceDebugger:
     def has_stopped(self) -> bool:
         return self._shown is not None
 
-    def run(self, launcher: Launcher, setup: ProgramSetup) -> str:
-        """Debug one run, and return how that ended. Raise `UsageError` if the node cannot be stopped."""
-        if launcher.runtime.name == "go":
-            raise UsageError(UNAVAILABLE)
+    def run(self, launcher: Launcher, setup: ProgramSetup, expected: Sequence[Output] = ()) -> str:
+        """Debug one run, and return how that ended. `expected` is the output of the run that has the step.
+
+        Raise `UsageError` if the node cannot be stopped there.
+        """
+        if launcher.runtime.name == "node" and not self._stop.node:
+            raise UsageError("the inspector opens in one node: go to a step at which that node receives a message")
         launcher = launcher._replace(debugger=self)
         with suppress(_Ended, KeyboardInterrupt, EOFError), self._console.open():
             if self._stop.node:
-                self._search(launcher, setup)
+                self._search(launcher, setup, expected)
             outcome = run_program(launcher, setup)
             if outcome.undecided is not None and outcome.undecided.code == HANG:
                 return f"the rerun ended {outcome.undecided.evidence}"
             return f"the rerun ended without reaching {'another' if self.has_stopped else 'a'} breakpoint"
         return "the rerun was stopped"
 
-    def _search(self, launcher: Launcher, setup: ProgramSetup) -> None:
+    def _search(self, launcher: Launcher, setup: ProgramSetup, expected: Sequence[Output]) -> None:
         def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
             if now_us > self._search_until_us:
                 raise _Ended
 
+        outputs: list[Output] = []
         self._is_searching = True
         with suppress(_Ended):
-            run_program(launcher, setup, watch=watch)
+            run_program(launcher, setup, outputs=outputs, watch=watch)
         self._is_searching = False
+        actual, original = ([line for line in each if line.at_us < self._stop.at_us] for each in (outputs, expected))
+        if actual != original:
+            raise UsageError("the rerun differs before this step: the program was edited, or is not deterministic")
         if not self._place and launcher.runtime.name == "protocol":
             raise UsageError(UNAVAILABLE)
         if not self._place:

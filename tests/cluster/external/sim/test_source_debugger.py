@@ -209,6 +209,16 @@ def test_step_without_a_node_names_an_alternative(tmp_path):
         run_pdb(debugger)
 
 
+def test_edit_may_add_a_breakpoint_but_not_change_the_run(tmp_path):
+    debugger = open_debugger(write_node(tmp_path))
+    go_to_third_echo(debugger)
+    write_node(tmp_path, hook="breakpoint()")
+    assert run_pdb(debugger, "continue")[1][-2].endswith("node.py(12)answer()")
+    write_node(tmp_path, hook="time.sleep(0.001)")
+    with pytest.raises(UsageError, match="the rerun differs before this step"):
+        run_pdb(debugger)
+
+
 def test_exit_opens_in_the_handler_that_failed(tmp_path):
     debugger = open_debugger(write_node(tmp_path, hook="assert count < 3"))
     debugger.execute("to violation")
