@@ -52,10 +52,13 @@ def find_stop(run: ObservedRun, step: int, violators: Mapping[str, StateViolated
 
 
 def find_stop_at(run: ObservedRun, node: NodeId, at_us: Micros, step: int = 0) -> Stop:
-    """Return the stop at the only message that a node receives at a time, or else at the start of its turn."""
+    """Return the stop at the first message that a node receives at a time, or else at the start of its turn.
+
+    Without `step`, the node has already stopped, and it is unknown which of several messages it is handling.
+    """
     turns = [turn for turn in run.trace.turns_of(node, run.steps_available) if turn.at_us == at_us]
     received = [turn for turn in turns if isinstance(turn.input, Delivered)]
-    if len(received) == 1:
+    if len(received) == 1 or (received and step):
         return _build_stop(received[0])
     return Stop(step or (turns[0].step if turns else 0), node, at_us)
 
