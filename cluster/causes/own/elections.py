@@ -124,7 +124,7 @@ def conclude_election(trace: RunTrace, chain: Sequence[Claim]) -> str:
         return f"{text}; the trace {'shows no earlier leader' if is_first else 'does not show why'}"
     duration = f"{silence.silent_us // MS:,} ms"
     if not silence.cause:
-        return f"{text}, in a campaign that began {duration} after the last message from leader {silence.leader}"
+        return f"{text} after it had received nothing from the previous leader, {silence.leader}, for {duration}"
     blocker = Blocker(silence.cause, silence.stopped_node, silence.fault)
     cause = blocker.describe(f"the messages of leader {silence.leader}")
     return f"{text} after {cause}, and {first.node} had received nothing from {silence.leader} for {duration}"
