@@ -98,7 +98,7 @@ class RawRun:
             and contains(each, claim["values"])
         ]
 
-    def check_input_handled(self, claim):
+    def check_handled(self, claim):
         """A change of state matches the node's reports, and its input is a message that arrived at that time."""
         effects = claim["effects"] or {}
         if not effects.keys() & {"fields", "appended", "deleted"}:

@@ -67,6 +67,7 @@ def test_violation_opens_at_the_message_that_made_the_second_leader(run):
     assert (turn["step"], turn["node"], turn["input"]["message"]["kind"]) == (run.violation_step, "n1", "grant")
     assert turn["effects"]["fields"] == [["role", "candidate", "leader"]]
     assert checked["state_cited"] == 2
+    assert checked["handled"]
 
 
 def test_campaign_is_traced_to_a_timer(run):
