@@ -9,16 +9,8 @@ from collections.abc import Sequence
 from functools import cache
 
 from cluster.external.lab.options import PYTHON_NAME, add_interpreter, advise_on_typescript
+from cluster.external.maelstrom.stderr_errors import ERROR_LINE
 
-# Matches the first line of an error message in Python, Go, Rust, JavaScript, Java, C# and Ruby, but not the lines of a
-# stack trace. It also matches Go's errors for command-line flags, which the usage text would otherwise hide.
-_ERROR_LINE = re.compile(
-    r"""(?:[\w.$]*(?:error|exception)(?:\ \[\w+\])?(?::|$)
-      | panic: | fatal\ error: | thread\ .*\ panicked | exception\ in\ thread | unhandled\ exception | caused\ by:
-      | flag\ provided\ but\ not\ defined: | invalid\ .*value\ .*\ for\ (?:flag\ )?-
-      | \S.*\(\w+Error\)$)""",
-    re.IGNORECASE | re.VERBOSE,
-)
 # These match a fatal JSON log record and its message fields. The record is not parsed as JSON, because a long stack
 # trace at its end may have been truncated.
 _FATAL_RECORD = re.compile(r'\{.*"level": ?"(?:fatal|panic)"', re.IGNORECASE)
@@ -35,7 +27,7 @@ def find_error(lines: Sequence[str]) -> str:
     for number in reversed(range(len(lines))):
         if _FATAL_RECORD.match(lines[number]) and (texts := _RECORD_TEXT.findall(lines[number])):
             return ": ".join(texts).replace('\\"', '"')
-        if _ERROR_LINE.match(lines[number]):
+        if ERROR_LINE.match(lines[number]):
             is_continued = lines[number].endswith(":")  # Rust prints the message on the next line
             return " ".join(lines[number : number + 1 + is_continued])
     return lines[-1].strip() if lines else ""

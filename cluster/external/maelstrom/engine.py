@@ -54,6 +54,7 @@ from cluster.external.maelstrom.ordering import check_ordered_command
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.maelstrom.services import create_services, is_rejection
 from cluster.external.maelstrom.statistics import TrafficSampler
+from cluster.external.maelstrom.stderr_errors import LastError
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.traffic import ALL_CLIENTS, TrafficCounted
 
@@ -128,6 +129,7 @@ class Engine:
         """Attach a node's new process, and start its `init` handshake. `epoch` counts the node's starts."""
         self.network.set_connected(node, True)
         self.states.start_process(node, epoch)
+        self._hangs.errors[node] = LastError()
         self._initializer.begin_handshake(node, epoch, pid)
 
     @property
@@ -146,6 +148,9 @@ class Engine:
         self._initializer.cancel_handshake(node)
         self.states.end_process(node)
         self._hangs.stdout_closed_us.pop(node, None)
+
+    def receive_stderr(self, node: NodeId, line: str) -> None:
+        self._hangs.errors[node].feed(line)
 
     def receive(self, node: NodeId, lines: list[bytes | None]) -> None:
         """Route the lines that a node wrote. None stands for a line that was too long."""

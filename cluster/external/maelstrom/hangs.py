@@ -14,6 +14,7 @@ from cluster.external.maelstrom.clients import Clients
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.maelstrom.stderr_errors import LastError
 
 # Shorter than the usual client timeout, so that a hang just before the end of a run is still reported.
 HANG_THRESHOLD_US: Final[Micros] = 4 * SECOND
@@ -28,6 +29,7 @@ class HangDetector:
     Attributes:
         stdout_closed_us: For each node whose stdout has ended but whose process has not exited, the time on `clock` at
             which stdout ended. The caller maintains it.
+        errors: Follows the stderr of each node's current process. The caller maintains it too.
     """
 
     def __init__(self, nodes: Sequence[NodeId], clients: Clients, clock: Clock, outbox: Outbox) -> None:
@@ -38,6 +40,7 @@ class HangDetector:
         self._hung: set[NodeId] = set()
         self._due_us: Micros = 0
         self.stdout_closed_us: dict[NodeId, Micros] = {}
+        self.errors = {node: LastError() for node in nodes}
 
     def check(self, exempt: Collection[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Report new hangs. Skip the `exempt` nodes, which are not expected to make progress, such as paused nodes."""
@@ -52,7 +55,9 @@ class HangDetector:
                 self._hung.discard(node)
             elif node not in self._hung:
                 self._hung.add(node)
-                self._outbox.report_problem(node, "hang", f"{node} {symptom}", ProblemKind.WARNING)
+                # Reports show only the first warning of each code.
+                code = "hang after error" if self.errors[node].text else "hang"
+                self._outbox.report_problem(node, code, f"{node} {symptom}", ProblemKind.WARNING)
 
     def _is_overdue(self, since_us: Micros | None, limit_us: Micros = HANG_THRESHOLD_US) -> bool:
         return since_us is not None and self._clock.lab_us - since_us >= limit_us
@@ -65,13 +70,14 @@ class HangDetector:
             return ""
         pipes = inspect_pipes(node)
         duration = f"{HANG_THRESHOLD_US // SECOND} s"
+        error = self.errors[node].text and f"its last error was {self.errors[node].text}"
         if pipes.unread_age_us >= HANG_THRESHOLD_US:
-            return f"has not read its pending input for {duration}; it is blocked or overloaded"
+            return f"has not read its pending input for {duration}; {error or 'it is blocked or overloaded'}"
         if not self._is_overdue(self._clients.silent_since_us.get(node)):
             return ""
         cause = (
             "its last output does not end with a newline"
             if pipes.partial_output
-            else "it is blocked or has not flushed stdout"
+            else error or "it is blocked, waits for a message, or has not flushed stdout"
         )
         return f"has sent nothing for {duration} after a client request; {cause}"

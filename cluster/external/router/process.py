@@ -46,6 +46,7 @@ class MessageRouter:
         invariants = load_invariants(router.spec.options.invariant_files)
         self._engine = Engine(router.spec, router.clock, router.outbox, router.create_rng, invariants=invariants)
         router.stderr_log.take_state_line = self._take_state_line
+        router.stderr_log.on_line = self._engine.receive_stderr
         self._network = self._engine.network
         self._pipes: dict[NodeId, NodePipes] = {}  # of the connected processes
         self._throttled: set[NodeId] = set()  # their stdout is not watched

@@ -32,6 +32,7 @@ class StderrLog:
 
     Attributes:
         take_state_line: Receives each line that may report a node's state. If it returns true, the line is only saved.
+        on_line: Receives each reported line that is not blank.
     """
 
     def __init__(
@@ -53,6 +54,7 @@ class StderrLog:
         self._second = 0
         self._lines_this_second = Counter[NodeId]()
         self.take_state_line: Callable[[NodeId, bytes], bool] | None = None
+        self.on_line: Callable[[NodeId, str], None] = lambda _node, _line: None
         self.last_lines: dict[NodeId, str] = {}  # each running process's last reported line that is not blank
 
     def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
@@ -83,6 +85,7 @@ class StderrLog:
             self._lines.append(StderrLine(now_us, node, text))
             if text:
                 self.last_lines[node] = text
+                self.on_line(node, text)
         if not data:
             self.last_lines.pop(node, None)
 

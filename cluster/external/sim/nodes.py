@@ -186,6 +186,8 @@ class SimulatedNodes:
         if turn.stderr:
             turn = turn._replace(stderr=[line for line in turn.stderr if not states.read_line(node, line)])
             self._stderr_tails[node] = (self._stderr_tails[node] + turn.stderr)[-_STDERR_TAIL_LINES:]
+            for line in turn.stderr:
+                self._engine.receive_stderr(node, line)
         self._on_turn(node, turn)
         self._log_disk(node, turn.operations)
         if states.is_active:

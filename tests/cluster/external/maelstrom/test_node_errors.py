@@ -153,3 +153,26 @@ def test_peer_messages_wait_until_a_new_process_has_handled_init(waits_for_peer)
         lab.write("n1", "c0", {"type": "init_ok", "in_reply_to": 1})
     assert [body["type"] for body in lab.bodies("n1")] == ["init", "gossip"]
     assert lab.engine.network.inboxes["n1"].queued == 0
+
+
+TRACEBACK = 'Traceback (most recent call last):\n  File "/src/node.py", line 8, in work\n    inbox.get_nowait()\n'
+GROUP = "".join(f"    | {line}\n" for line in f"{TRACEBACK}KeyError: 3".splitlines())
+
+
+@pytest.mark.parametrize(
+    ("stderr", "error"),
+    [
+        (f"Exception in thread Thread-1:\n{TRACEBACK}_queue.Empty\nERROR: slow", "_queue.Empty (node.py, line 8)"),
+        (f"ERROR:asyncio:Task exception was never retrieved\n{TRACEBACK}Full: 20", "Full: 20 (node.py, line 8)"),
+        (f"  + Exception Group Traceback (most recent call last):\n{GROUP}", "KeyError: 3 (node.py, line 8)"),
+        ("thread 'io' panicked at main.rs:3:5:\nno peer\nnote: run", "thread 'io' panicked at main.rs:3:5: no peer"),
+        ("node.rb:3:in `work': no peer (KeyError)\n\tfrom node.rb:9", "node.rb:3:in `work': no peer (KeyError)"),
+    ],
+)
+def test_hang_warning_shows_the_last_error_on_stderr(stderr, error):
+    lab = Harness(nodes=1)
+    for line in [*stderr.splitlines(), *["received a request"] * 1_000]:
+        lab.engine.receive_stderr("n0", line)
+    run_clients(lab)
+    (problem,) = lab.problems
+    assert problem.text.endswith(f"its last error was {error}")
