@@ -12,6 +12,8 @@ from cluster.text.phrases import format_count
 # The codes of two kinds of run that cannot be checked, and get no experiments.
 HANG: Final = "hang"
 VACUOUS: Final = "vacuous"
+# The code of a run that is vacuous because the service stopped working for good.
+UNRECOVERED: Final = "unrecovered"
 
 CauseKind = Literal["overtaken", "late", "lost", "duplicated", "fault", "thread-switch", "unsynced-write"]
 

@@ -100,7 +100,7 @@ class UserNodeCheckers(Checkers):
         self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
         self._healthy_timeouts = 0
         self._recovered_us: Micros = 0  # in lab time
-        self._recovery = RecoveryCheck()
+        self.recovery = RecoveryCheck()
         self._were_messages_manipulated = False
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
@@ -119,7 +119,7 @@ class UserNodeCheckers(Checkers):
                 self._feed_check(in_lab_time)
                 self._successes.feed(line)
                 is_excused = self._were_messages_manipulated or self._has_recent_fault(line.at_us)
-                self._recovery.feed(in_lab_time, is_excused=is_excused or line.is_final)
+                self.recovery.feed(in_lab_time, is_excused=is_excused or line.is_final)
             if not line.is_final and line.f != "assign":
                 self.stats.count(line)
                 self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
@@ -169,6 +169,7 @@ class UserNodeCheckers(Checkers):
             case FaultEnded():
                 self._active_fault_ids.discard(event.id)
                 self._recovered_us = self._clock.past_lab_time(event.at_us) + _RECOVERY_US
+                self.recovery.healed_us = self._clock.past_lab_time(event.at_us) - self._opened_us
                 self._partitions.record_ended(event.id)
                 self.idle_faults.record_ended(event.id)
 
@@ -255,7 +256,7 @@ class UserNodeCheckers(Checkers):
         return result
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
-        warnings = [*self.idle_faults.describe(), *self._recovery.describe(), *result.warnings]
+        warnings = [*self.idle_faults.describe(), *self.recovery.describe(), *result.warnings]
         if self._options.is_strict:  # a warning would fail the run
             notes = [*self._missed_clients.describe(), *notes]
         else:
@@ -275,10 +276,13 @@ class UserNodeCheckers(Checkers):
         if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
             notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
         is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())
+        vacuous_reason = "" if is_violated else self._explain_vacuity(result.vacuous_reason)
+        if vacuous_reason and not self._active_fault_ids and not self._were_messages_manipulated:
+            vacuous_reason = self.recovery.describe_downtime() or vacuous_reason
         self._publish(
             RunChecked(
                 now,
-                vacuous_reason="" if is_violated else self._explain_vacuity(result.vacuous_reason)[:LINE_CHARS_MAX],
+                vacuous_reason=vacuous_reason[:LINE_CHARS_MAX],
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
                 notes=(*result.notes, *self._build_notes(), *notes),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
@@ -353,7 +357,8 @@ class UserNodeCheckers(Checkers):
                 "a system without checksums can fail because of this, even if it tolerates all other faults"
             )
         invoked = self.stats.counts["invoke"]
-        if self._healthy_timeouts > max(SUCCESSES_MIN, _OVERLOAD_RATIO * invoked):
+        is_down_since_fault = self.recovery.healed_us and self.recovery.downtime_us  # a lower rate would not help
+        if self._healthy_timeouts > max(SUCCESSES_MIN, _OVERLOAD_RATIO * invoked) and not is_down_since_fault:
             notes.append(
                 f"{self._healthy_timeouts} of {invoked} operations timed out while no fault was active; "
                 "timeouts can hide bugs, so try a lower --rate"

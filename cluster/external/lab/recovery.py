@@ -1,14 +1,17 @@
-"""Finds the operation types that succeeded at first, and then failed until the end of the run without a fault."""
+"""Finds a service, or some of its operation types, that worked at first and then failed until the end of the run."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass
+from typing import Final
 
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.text.phrases import join_words
 
+# A correct service can need several rounds of backoff to recover, but not this long.
+RECOVERY_MAX_US: Final[Micros] = 60 * SECOND
 _OUTAGE_MIN_US: Micros = 3 * SECOND  # an election without a fault is shorter
 _CHANCE_MAX = 0.001
 
@@ -35,15 +38,23 @@ class _Results:
 
 
 class RecoveryCheck:
+    """The caller sets `healed_us`, the time at which the last fault ended, on the scale of the lines."""
+
     def __init__(self) -> None:
         self._results: defaultdict[str, _Results] = defaultdict(_Results)
+        self._last_final: HistoryLine | None = None
+        self._has_final_success = False
+        self.healed_us: Micros = 0
 
     def feed(self, line: HistoryLine, *, is_excused: bool) -> None:
         """Count a line that is in lab time. Set `is_excused` if a current or recent fault can explain a failure."""
-        if line.kind == "invoke":
+        if line.kind == "invoke" or line.f == "assign":  # `assign` sends no request
             return
         results = self._results[line.f]
+        if line.is_final:
+            self._last_final = line
         if line.kind == "ok" or line.error == NOT_SWAPPED:
+            self._has_final_success |= line.is_final
             results.successes += 1
             results.last_success_us = line.at_us
             results.outage = None
@@ -53,6 +64,22 @@ class RecoveryCheck:
             results.outage = results.outage or _Outage(line.at_us, line)
             results.outage.last_failure = line
             results.outage.chance *= results.failures / (results.failures + results.successes)
+
+    @property
+    def downtime_us(self) -> Micros:
+        """The time since the last success or fault if all final reads failed, but earlier reads did not. Else 0."""
+        last = self._last_final
+        if last is None or self._has_final_success or not self._results[last.f].successes:
+            return 0
+        return max(0, last.at_us - max(self.healed_us, *(each.last_success_us for each in self._results.values())))
+
+    def describe_downtime(self) -> str:
+        """Describe a downtime that is too long for a slow recovery, or return ""."""
+        if self._last_final is None or self.downtime_us < RECOVERY_MAX_US:
+            return ""
+        summary = "never recovered after the faults ended" if self.healed_us else "stopped working without any fault"
+        wait = f"{self.downtime_us // SECOND} s without a fault or a success"
+        return f"the service {summary}: after {wait}, every final read failed ({self._last_final.error})"
 
     def describe(self) -> list[str]:
         """Return one warning for all the operation types that never recovered, or none."""

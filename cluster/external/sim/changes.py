@@ -15,7 +15,8 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import Cause, CauseKind
+from cluster.causes.own.diagnosis import UNRECOVERED, Cause, CauseKind
+from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.commands.targets import is_client_name
@@ -24,7 +25,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.external.sim.driver import HOP_US, ProgramOutcome
 from cluster.external.sim.pins import Pin
 from cluster.external.sim.setup import ProgramSetup, parse_lines
-from cluster.telemetry.events import Event, FaultBegan
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.script.schedule import executed_command
@@ -38,7 +39,10 @@ Edit = Callable[[ProgramSetup], ProgramSetup]
 
 
 class Change(NamedTuple):
-    """How to undo one event. `control` disturbs the run at the same point, but leaves the event in place."""
+    """How to undo one event. `control` disturbs the run at the same point, but leaves the event in place.
+
+    The text of `cause` lacks the experiment's result.
+    """
 
     cause: Cause
     undo: Edit
@@ -68,6 +72,7 @@ class RunChanges:
         delays_us = [_delay_us(each) for each in self._sent if each.state == MESSAGE_DELIVERED and not each.fault]
         self._usual_delay_us = median_low(delays_us or [HOP_US + outcome.setup.options.latency_us])
         began = [event for event in recorded if isinstance(event, FaultBegan) and not event.changed_us]
+        self._healed_us = max((event.at_us for event in recorded if isinstance(event, FaultEnded)), default=0)
         self._unmatched = list(zip(began, outcome.injected, strict=True))
         self._fault_changes: list[Change] = []
         self.setup = replace(
@@ -152,8 +157,16 @@ class RunChanges:
     def _list_losses(self) -> Iterator[Change]:
         """List the lost messages, the rarest types first."""
         counts = Counter(record.type for record in self._sent)
+        is_unrecovered = self._outcome.find((UNKNOWN, UNRECOVERED))
         for record in sorted(self._sent, key=lambda record: counts[record.type]):
-            if record.reason in ("partition", "loss", "throttle"):
+            if record.reason not in ("partition", "loss", "throttle"):
+                continue
+            if is_unrecovered:  # deliver it as a retry would, because the same fault can also drop the response
+                delay_us = self._healed_us - record.sent_us + self._usual_delay_us
+                yield Change(
+                    _cite("lost", "was lost; delivered after the faults", record), self._deliver(record, delay_us)
+                )
+            else:
                 yield Change(_cite("lost", "was lost; delivered", record), self._deliver(record, self._usual_delay_us))
 
     def _list_duplicates(self) -> Iterator[Change]:
@@ -187,18 +200,18 @@ class RunChanges:
         if named:
             text += f" affected {join_words([_name(record) for record in named])}"
         ids = tuple(record.id for record in named)
-        return Cause("fault", began.id, began.at_us, "", f"{text}; without it, the check passes", ids)
+        return Cause("fault", began.id, began.at_us, "", f"{text}; without it", ids)
 
     def _list_thread_switches(self) -> Iterator[Change]:
         for stall in reversed(self._outcome.stalls):
-            text = f"{stall.node} switched threads at {stall.location}; without the switch, the check passes"
+            text = f"{stall.node} switched threads at {stall.location}; without the switch"
             cause = Cause("thread-switch", stall.number, stall.at_us, stall.node, text)
             yield Change(cause, partial(_append, "skipped_stalls", stall))
 
     def _list_unsynced_writes(self) -> Iterator[Change]:
         # The oldest is first, because keeping a write also keeps the earlier ones of its file.
         for lost in self._outcome.lost_changes:
-            text = f"{lost.node} lost the unsynced '{lost.text}' of {lost.at_us / SECOND:.3f} s; kept, the check passes"
+            text = f"{lost.node} lost the unsynced '{lost.text}' of {lost.at_us / SECOND:.3f} s; kept"
             cause = Cause("unsynced-write", lost.number, lost.at_us, lost.node, text)
             yield Change(cause, partial(_append, "kept_changes", lost))
 
@@ -213,7 +226,7 @@ def _name(record: MessageRecord) -> str:
 
 def _cite(kind: CauseKind, predicate: str, *records: MessageRecord) -> Cause:
     first = records[0]
-    text = f"{_name(first)} {predicate}, the check passes"
+    text = f"{_name(first)} {predicate}"
     return Cause(kind, first.id, first.sent_us, first.dest, text, tuple(record.id for record in records))
 
 

@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import HANG, VACUOUS
+from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.clock.lab_clock import LabClock
 from cluster.commands.script import ScriptLine
@@ -32,6 +32,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
 from cluster.external.lab.final_result import FinalResult
+from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.invariant_files import load_invariants
@@ -121,6 +122,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         lost_changes: The file operations that a power loss discarded or tore.
         crash_details: Where each crash inside a step struck, and what each power loss discarded.
         imports: The paths of the files that the nodes imported, apart from the standard library.
+        downtime_us: See `RecoveryCheck.downtime_us`.
         state_checks: The checks of the nodes' reported state that examined anything.
         unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
     """
@@ -151,12 +153,14 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     lost_changes: tuple[FileChange, ...] = ()
     crash_details: tuple[str, ...] = ()
     imports: tuple[str, ...] = ()
+    downtime_us: Micros = 0
     state_checks: tuple[str, ...] = ()
     unusable_code: str = ""
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
-        if kind == (UNKNOWN, VACUOUS) and self.verdict == VACUOUS:
+        is_unrecovered = kind == (UNKNOWN, UNRECOVERED) and self.downtime_us >= RECOVERY_MAX_US
+        if self.verdict == VACUOUS and (kind == (UNKNOWN, VACUOUS) or is_unrecovered):
             return Finding(*kind, self.reason)
         return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
 
@@ -501,6 +505,7 @@ class _Run:
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
             imports=tuple(sorted(self._imports)),
+            downtime_us=self._checkers.recovery.downtime_us,
             state_checks=tuple(self._engine.states.count_checked()),
             unusable_code=self._engine.states.describe_unusable_code(),
         )

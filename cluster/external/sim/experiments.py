@@ -14,13 +14,15 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import Cause, Diagnosis
+from cluster.causes.own.diagnosis import UNRECOVERED, Cause, Diagnosis
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.core.errors import EnvironmentFailed
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
+from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.sim.changes import Change, Edit, RunChanges, list_records
 from cluster.external.sim.driver import Finding, ProgramOutcome, run_program
 from cluster.external.sim.nodes import Launcher
+from cluster.external.sim.setup import DURATION_MAX_US, ProgramSetup
 from cluster.telemetry.events import CheckStatusChanged, Event, FaultEnded
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged, RunChecked
@@ -67,6 +69,13 @@ def diagnose(
     return _Experiments(launcher, outcome, recorded, finding, progress, effort).run()
 
 
+def wait_for_recovery(launcher: Launcher, setup: ProgramSetup) -> ProgramOutcome:
+    """Repeat a run, but leave the nodes alone for a long time between the end of the faults and the final reads."""
+    heal = f"at {setup.duration_us / SECOND:.6f} heal"
+    duration_us = min(setup.duration_us + RECOVERY_MAX_US, DURATION_MAX_US)
+    return run_program(launcher, replace(setup, faults=(*setup.faults, heal), duration_us=duration_us))
+
+
 def skip_experiments(finding: Finding) -> Diagnosis:
     """Return what is known about a finding without any rerun."""
     unknown = (finding.evidence, *finding.witness) if finding.check == UNKNOWN else ()
@@ -111,9 +120,12 @@ class _Experiments:
                 self._search(family, self._runs + (self._runs_max - self._runs) // (len(families) - index))
             for family in families:
                 self._search(family, self._runs_max)
+        causes = _rank([family.found for family in families], self._early_faults)
+        if self._finding.code == UNRECOVERED:  # the likely bug is a missing retry
+            causes.sort(key=lambda cause: cause.kind != "lost")
         return replace(
             skip_experiments(self._finding),
-            causes=_rank([family.found for family in families], self._early_faults),
+            causes=tuple(causes[:_CAUSES_MAX]),
             runs=self._runs,
             runs_max=self._runs_max,
             untested=sum(len(batch) for family in families if not family.is_done for batch in family.batches),
@@ -131,7 +143,9 @@ class _Experiments:
             if middle := len(batch) // 2:
                 batches[:0] = [batch[:middle], batch[middle:]]
             elif rerun.passes and (change.control is None or self._rerun([change.control]).has_failure):
-                family.found.append(self._narrow(change, runs_max).cause)
+                cause = self._narrow(change, runs_max).cause
+                result = "the service works" if self._finding.code == UNRECOVERED else "the check passes"
+                family.found.append(replace(cause, text=f"{cause.text}, {result}"))
 
     def _narrow(self, change: Change, runs_max: int) -> Change:
         """Bisect for the smallest variant of a decisive change that still passes."""
@@ -157,6 +171,7 @@ class _Experiments:
         self._cost_left -= outcome.cost
         passes = (
             outcome.undecided is None
+            and not (self._finding.code == UNRECOVERED and outcome.downtime_us)
             and all(each.check != self._finding.check and self._outcome.find(each.kind) for each in outcome.findings)
             and self._witness <= set(_list_completed(recorded).values())
         )
@@ -188,7 +203,7 @@ def _list_early_faults(recorded: Sequence[Event | HistoryLine], cited: set[int])
     return {event.id for event in recorded if isinstance(event, FaultEnded) and event.at_us < first_us}
 
 
-def _rank(found: Sequence[Sequence[Cause]], early_faults: set[int]) -> tuple[Cause, ...]:
+def _rank(found: Sequence[Sequence[Cause]], early_faults: set[int]) -> list[Cause]:
     """Order the causes: the first single event of each family, the faults, and then the rest."""
     events = [family for family in found if family and family[0].kind != "fault"]
     first = sorted((family[0] for family in events), key=lambda cause: cause.kind == "lost")
@@ -197,4 +212,4 @@ def _rank(found: Sequence[Sequence[Cause]], early_faults: set[int]) -> tuple[Cau
     # Early faults often only decide who leads, and later ones only expose the damage. A fault adds little if its
     # message is already listed.
     faults.sort(key=lambda cause: (not named.isdisjoint(cause.messages), cause.number in early_faults, cause.at_us))
-    return (*first, *faults, *(cause for family in events for cause in family[1:]))[:_CAUSES_MAX]
+    return [*first, *faults, *(cause for family in events for cause in family[1:])]

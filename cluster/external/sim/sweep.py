@@ -20,7 +20,7 @@ from tempfile import mkdtemp
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
+from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
@@ -35,7 +35,7 @@ from cluster.external.sim.driver import (
     format_hang,
     run_program,
 )
-from cluster.external.sim.experiments import diagnose, skip_experiments
+from cluster.external.sim.experiments import diagnose, skip_experiments, wait_for_recovery
 from cluster.external.sim.loops import LOOP
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, choose_setup
@@ -49,6 +49,7 @@ from cluster.external.sim.repro import (
     identify_program,
 )
 from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.setup import ProgramSetup
 from cluster.external.sim.shrink import is_no_larger, shrink
 from cluster.external.sim.state_options import StateOptions
 from cluster.processes.cleaner import remove_on_exit
@@ -65,6 +66,8 @@ from cluster.text.phrases import format_count
 _NO_STATE_OPTIONS = StateOptions()
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
+_OUTAGES_TESTED_MAX = 3
+_VACUOUS_KINDS = ((UNKNOWN, UNRECOVERED), (UNKNOWN, VACUOUS))  # the more specific one first
 _SURGE_MESSAGES_PER_NODE_S = 500
 
 
@@ -129,6 +132,7 @@ class ProgramTotals(BaseTotals):
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
         state_checks: The checks of the nodes' reported state that examined anything.
+        outages: The first vacuous runs that ended while the service was down.
         strict_seed: The first seed that only `--strict` would fail.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
@@ -144,6 +148,7 @@ class ProgramTotals(BaseTotals):
     divergence: Divergence | None = None
     stopped_seeds: int = 0
     hang: str = ""
+    outages: list[ProgramSetup] = msgspec.field(default_factory=list)
     strict_seed: int | None = None
     state_checks: tuple[str, ...] = ()
     activity: str = ""
@@ -166,6 +171,10 @@ class ProgramTotals(BaseTotals):
 
     def list_groups(self, *, are_unknown: bool) -> list[FailureGroup]:
         return [group for (check, _), group in self.groups.items() if (check == UNKNOWN) == are_unknown]
+
+    def quote_vacuous(self, outcome: ProgramOutcome) -> None:
+        """Make this run the report's example of the vacuous seeds."""
+        self.verdicts[VACUOUS] = SeedsWith(outcome.setup.seed, outcome.reason, self.verdicts[VACUOUS].count)
 
     def begin(self, activity: str) -> None:
         self.activity = activity
@@ -196,8 +205,10 @@ class ProgramTotals(BaseTotals):
         if outcome.verdict == UNKNOWN and outcome.undecided is not None:
             findings = (outcome.undecided,)
             self.stopped_seeds += _was_stopped(outcome)
-        elif vacuous := outcome.find((UNKNOWN, VACUOUS)):
+        elif vacuous := next(filter(None, map(outcome.find, _VACUOUS_KINDS)), None):
             findings = (vacuous,)
+            if outcome.downtime_us and len(self.outages) < _OUTAGES_TESTED_MAX:
+                self.outages.append(outcome.setup)
         if hang := outcome.find((UNKNOWN, HANG)):
             self.hang = format_hang(seed, hang)
             findings = (*outcome.findings, hang)
@@ -262,7 +273,7 @@ def sweep_program(
         nonlocal is_verified
         seed = latest.setup.seed
         # Whether a vacuous seed is a failure depends on the other seeds.
-        found = [group for group in totals.groups.values() if group.first is latest and group.kind[1] != VACUOUS]
+        found = [group for kind, group in totals.groups.items() if group.first is latest and kind not in _VACUOUS_KINDS]
         if found and repros is not None:
             repros.save_early(found)
             is_verified |= not _was_stopped(latest)
@@ -281,16 +292,38 @@ def sweep_program(
     try:
         progress(totals)
         collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=follow_up)
-        if len(totals.groups) > 1 or totals.interrupted or totals.divergence or not totals.is_mostly_vacuous:
-            totals.groups.pop((UNKNOWN, VACUOUS), None)  # a correct program has some vacuous seeds too
+        vacuous = _settle_vacuous_seeds(program.launcher, totals)
         if repros is not None:
+            if vacuous is not None and vacuous.finding.code == UNRECOVERED:
+                repros.save_early([vacuous])
             repros.finish(effort)
+        if vacuous is not None:
+            totals.quote_vacuous(vacuous.smallest)
     except KeyboardInterrupt:
         totals.interrupted = True
     if totals.hang:
         totals.interrupted = True
         totals.error_message = totals.hang
     return totals
+
+
+def _settle_vacuous_seeds(launcher: Launcher, totals: ProgramTotals) -> FailureGroup | None:
+    """Keep and return one group of vacuous seeds if they decide the verdict. A correct program has some too."""
+    groups = [totals.groups.pop(kind) for kind in _VACUOUS_KINDS if kind in totals.groups]
+    if not groups or totals.groups or totals.interrupted or totals.divergence:
+        return None
+    group = groups[0]
+    for setup in totals.outages if group.finding.code == VACUOUS else ():
+        totals.begin(f"testing whether seed {setup.seed} recovers")
+        longer = wait_for_recovery(launcher, setup)
+        if finding := longer.find((UNKNOWN, UNRECOVERED)):
+            group = FailureGroup(finding.kind, longer, longer, seeds=[setup.seed], count=1)
+            break
+    totals.quote_vacuous(group.first)
+    if not totals.is_mostly_vacuous:
+        return None
+    totals.groups[group.kind] = group
+    return group
 
 
 def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, seed: int) -> ProgramOutcome:
@@ -350,8 +383,8 @@ class _Repros:
         seed = outcome.setup.seed
         for group in groups:
             check = group.kind[0]
-            result = "could not be checked" if check == UNKNOWN else f"failed: {display_check(check)}"
-            self._notify(f"seed {seed} {result}: {group.finding.evidence}")
+            result = "" if check == UNKNOWN else f" failed: {display_check(check)}"
+            self._notify(f"seed {seed}{result}: {group.finding.evidence}")
         self._totals.begin(f"repeating seed {seed}")
         if recorded := self._record(outcome):
             for group in groups:

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from cluster.causes.own.diagnosis import HANG, VACUOUS
+from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.check_names import display_check
@@ -87,7 +87,7 @@ def _failure_rows(failure: Mapping[str, Any], is_sweep: bool) -> list[Row]:
     witness_label = "  witness"
     if failure["monitor"] == violation.UNKNOWN:
         witness_label = "  stack" if failure["code"] == HANG else "  cycle"
-        rows = [(VACUOUS if failure["code"] == VACUOUS else "unknown", failure["evidence"])]
+        rows = [(VACUOUS if failure["code"] in (VACUOUS, UNRECOVERED) else "unknown", failure["evidence"])]
     else:
         rows = [("violation", f"{display_check(failure['monitor'])}: {failure['evidence']}")]
     if is_sweep:

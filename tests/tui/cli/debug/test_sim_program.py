@@ -37,6 +37,54 @@ for number, line in enumerate(sys.stdin):
     body = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
 """
+# Serves a request only after a round trip to the other node, one at a time, and retries after argv[1] seconds.
+CONFIRMING_IDS = """
+import json, os, select, sys, time
+waiting, count, sent_s = [], 0, 0
+def send(dest, **body):
+    print(json.dumps({"src": me, "dest": dest, "body": body}), flush=True)
+def confirm():
+    global sent_s
+    sent_s = time.monotonic()
+    send("n1", type="confirm", count=count)
+while True:
+    if not select.select([0], [], [], max(0, sent_s + float(sys.argv[1]) - time.monotonic()) if waiting else None)[0]:
+        confirm()
+        continue
+    for message in map(json.loads, os.read(0, 1 << 20).splitlines()):
+        me, body = message["dest"], message["body"]
+        if body["type"] == "init":
+            send(message["src"], type="init_ok", in_reply_to=body["msg_id"])
+        elif body["type"] == "confirm":
+            send("n0", type="confirmed", count=body["count"])
+        elif body["type"] == "generate" and me == "n1":
+            send(message["src"], type="error", code=11, in_reply_to=body["msg_id"])
+        elif body["type"] == "generate":
+            waiting.append(message)
+            if len(waiting) == 1:
+                confirm()
+        elif body["count"] == count:
+            count += 1
+            request = waiting.pop(0)
+            send(request["src"], type="generate_ok", id=count, in_reply_to=request["body"]["msg_id"])
+            if waiting:
+                confirm()
+"""
+# Its worker thread dies at its third request.
+DYING_WORKER = """
+import json, queue, sys, threading
+inbox = queue.Queue()
+def work():
+    slots = [0, 1, 2]
+    while True:
+        request = inbox.get()
+        slots.pop()
+        body = {**request["body"], "type": request["body"]["type"] + "_ok", "in_reply_to": request["body"]["msg_id"]}
+        print(json.dumps({"src": "n0", "dest": request["src"], "body": body}), flush=True)
+threading.Thread(target=work, daemon=True).start()
+for line in sys.stdin:
+    inbox.put(json.loads(line))
+"""
 
 
 @pytest.fixture(autouse=True)
@@ -190,6 +238,41 @@ def test_sweep_in_which_no_write_succeeds_is_vacuous_and_saves_a_run(sim, capsys
     code, out, _ = sim(*NODE, "unavailable", "--repro", repro, "--json")
     replay = json.loads(out)["replay"]
     assert (code, replay["reproduced"], replay["swept"]) == (3, True, False)
+
+
+def sweep_with_lost_confirmation(sim, retry_s):
+    Path("node.py").write_text(CONFIRMING_IDS, encoding="utf-8")
+    Path("faults.txt").write_text("at 0.5 isolate n1", encoding="utf-8")
+    options = ("-w", "unique-ids", "-n", "2", "--rate", "10", "--for", "2s", "--calm", "--script", "faults.txt")
+    code, out, _ = sim(PYTHON, "node.py", retry_s, *options, "--seeds", "0..0", "--json")
+    (failure,) = json.loads(out)["unknowns"]
+    return code, failure
+
+
+def test_service_that_never_recovers_is_shrunk_and_blamed_on_the_lost_message(sim, capsys):
+    code, failure = sweep_with_lost_confirmation(sim, "9999")
+    assert (code, failure["code"], failure["operations"]) == (3, "unrecovered", 2)  # one succeeds, and one is stuck
+    assert failure["evidence"].startswith("the service never recovered after the faults ended")
+    assert [cause["kind"] for cause in failure["causes"]] == ["lost", "fault"]
+    run(["debug", failure["repro"], "--do", "why violation"])
+    assert "(confirm n0 → n1) was lost" in capsys.readouterr().out
+
+
+def test_service_that_recovers_slowly_is_only_vacuous(sim):
+    code, failure = sweep_with_lost_confirmation(sim, "45")
+    assert (code, failure["code"]) == (3, "vacuous")
+
+
+@pytest.mark.parametrize(
+    "command",
+    [("sim", "--seeds", "0..0", "--faults", "none"), pytest.param(("own", "--headless"), marks=pytest.mark.exhaustive)],
+)
+def test_hang_warning_shows_the_exception_of_a_dead_thread(tmp_path, command):
+    Path("node.py").write_text(DYING_WORKER, encoding="utf-8")
+    arguments = [*command, PYTHON, "node.py", "-w", "echo", "-n", "1", "--rate", "40", "--for", "1s"]
+    main = [sys.executable, "-P", "-c", "from tui.cli import main; main()"]
+    result = subprocess.run([*main, *arguments], env=environment(tmp_path), capture_output=True, text=True, check=False)
+    assert "its last error was IndexError: pop from empty list (node.py, line 8)" in result.stdout
 
 
 @pytest.mark.exhaustive
