@@ -42,6 +42,7 @@ ALLOWED = {
         "cluster/processes/limits.py",
         "cluster/external/lab/crash_logs.py",
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
+        "cluster/external/maelstrom/stderr_errors.py",
         "cluster/external/servers/redis_client.py",
         "cluster/external/sim/process.py",
         "cluster/external/sim/runtimes.py: go: downloading",

@@ -160,7 +160,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
         is_unrecovered = kind == (UNKNOWN, UNRECOVERED) and self.downtime_us >= RECOVERY_MAX_US
-        if self.verdict == VACUOUS and (kind == (UNKNOWN, VACUOUS) or is_unrecovered):
+        if (kind == (UNKNOWN, VACUOUS) or is_unrecovered) and self.verdict == VACUOUS:
             return Finding(*kind, self.reason)
         return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
 
