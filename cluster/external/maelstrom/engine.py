@@ -27,7 +27,7 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
-from cluster.core.types import Micros, NodeId, Rng, sorted_by_number
+from cluster.core.types import Micros, NodeId, Rng, Role, sorted_by_number
 from cluster.external.maelstrom.clients import SETUP_CLIENT, Clients
 from cluster.external.maelstrom.control import ProblemKind, Response, RouterSpec, RunCommand
 from cluster.external.maelstrom.errors import ErrorCode, error_body
@@ -135,6 +135,10 @@ class Engine:
     @property
     def has_sent_init(self) -> bool:
         return self._initializer.has_sent_init
+
+    def is_candidate(self, node: NodeId) -> bool:
+        """Return whether a node itself reports that it is a candidate."""
+        return self._leaders.find_reported_role(node) == Role.CANDIDATE
 
     def disconnect(self, node: NodeId) -> None:
         """Handle the end of a node's stdout. Its process may still be running."""

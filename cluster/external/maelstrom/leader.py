@@ -119,6 +119,9 @@ class LeaderTracker:
             shown = Role.CANDIDATE if role == Role.CANDIDATE else Role.FOLLOWER
             self._outbox.emit(RoleReported(node, self._clock.machine_us, shown.value, term, None, _REPORTED))
 
+    def find_reported_role(self, node: NodeId) -> str:
+        return self._reported[node][0] if node in self._reported else ""
+
     def _has_reported_term(self, node: NodeId) -> bool:
         return node in self._reported and self._reported[node][1] > 0
 

@@ -93,7 +93,7 @@ class CommandRunner:
         self._waiting_crashes: list[_WaitingCrash] = []
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
-        self.striker = Striker(setup, self._inject_strike, self._end_strike)
+        self.striker = Striker(setup, self._inject_strike, self._end_strike, engine.is_candidate)
         self._is_striking = False
         checkers.stats.write_listeners.append(self._record_write)
 

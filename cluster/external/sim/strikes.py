@@ -5,7 +5,8 @@ A fault at a random time rarely hits the few milliseconds in which a protocol is
 - A *round* ends when the nodes have acknowledged a few writes. The busiest node, which is usually the leader, is then
   cut off, and the previous round's target returns with its stale state. Because a round needs progress, the rounds
   adapt to the program's timeouts.
-- A message is *rare* if its sender has sent none of its type for a while, as in an election.
+- A message is *rare* if its sender has sent none of its type for a while, as in an election. If the sender reports
+  that it is a candidate, a strike can also split the vote.
 
 Invariants:
 - Each strike is recorded as a timed fault, and a setup with these faults gives the same run. Shrinking and repros
@@ -38,6 +39,7 @@ _ROUND_MIN_US: Micros = 500 * MS
 _ROUNDS_MAX = 200
 _RARE_AFTER_US: Micros = SECOND
 _RARE_STRIKES_PER_ROUND = 2
+_SPLIT_VOTE_CHANCE = 0.3
 _RECENT_SENDERS = 12
 # Nodes may already have received messages in the current microsecond, so a replay could not start most faults in it.
 _NEXT_STEP_US: Micros = 1
@@ -60,6 +62,7 @@ _ROUND_TACTICS = (
     _Tactic("late_copies", ("dup", "latency")),
     _Tactic("restart", ("crash",), needs_peer_message=False),
 )
+_SPLIT_VOTE = _Tactic("split_vote", ("latency",))
 _RARE_TACTICS = (
     _Tactic("hold", ("latency",)),
     _Tactic("slow_receiver", ("latency",)),
@@ -77,14 +80,20 @@ class Striker:
     Args:
         inject: Begins a fault, and returns its ID.
         end_early: Ends the fault with this ID, if it is still active.
+        is_candidate: Returns whether a node has reported that role.
     """
 
     def __init__(
-        self, setup: ProgramSetup, inject: Callable[[ScriptLine], int], end_early: Callable[[int], None]
+        self,
+        setup: ProgramSetup,
+        inject: Callable[[ScriptLine], int],
+        end_early: Callable[[int], None],
+        is_candidate: Callable[[NodeId], bool] = lambda _: False,
     ) -> None:
         self._setup = setup
         self._inject = inject
         self._end_early = end_early
+        self._is_candidate = is_candidate
         self._rng = SeededRng(setup.seed, "strikes")
         self._round_tactics = self._list_allowed(_ROUND_TACTICS)
         self._rare_tactics = self._list_allowed(_RARE_TACTICS)
@@ -152,9 +161,16 @@ class Striker:
         if tactic and (is_to_peer or not tactic.needs_peer_message) and sender == self._find_busiest():
             self._begin_round()
             self._strike(tactic, message)
+        elif is_rare and self._rare_strikes_left and self._should_split_vote(sender):
+            self._rare_strikes_left -= 1
+            self._strike(_SPLIT_VOTE, message)
         elif is_rare and self._rare_strikes_left and self._rng.chance(self._rare_chance):
             self._rare_strikes_left -= 1
             self._strike(self._rng.choice(self._rare_tactics), message)
+
+    def _should_split_vote(self, sender: NodeId) -> bool:
+        is_possible = len(self._setup.nodes) > 2 and self._is_candidate(sender) and self._list_allowed([_SPLIT_VOTE])
+        return bool(is_possible) and self._rng.chance(_SPLIT_VOTE_CHANCE)
 
     def _record_peer_message(self, message: Message) -> bool:
         """Return whether the message is rare."""
@@ -204,6 +220,11 @@ class Striker:
             case "slow_receiver":
                 self._schedule(0, f"latency {node} > {message.dest} {long_ms}ms for 1us")
                 self._schedule(_NEXT_STEP_US, f"latency {message.dest} {long_ms}ms for {long_ms}ms")
+            case "split_vote":
+                # The nodes that miss the request start an election in the same term, before the candidate can win.
+                others = [other for other in self._setup.nodes if other not in (node, message.dest)]
+                self._schedule(0, f"latency {node} > {','.join(others)} {long_ms}ms for 1ms")
+                self._schedule(_NEXT_STEP_US, f"latency rest > {node} {long_ms}ms for {short_ms}ms")
             case "late_copies":
                 self._schedule(_NEXT_STEP_US, f"dup rest > {node} 100% for {long_ms}ms")
                 self._schedule(_NEXT_STEP_US, f"latency rest > {node} {short_ms}ms ±{short_ms}ms for {long_ms}ms")

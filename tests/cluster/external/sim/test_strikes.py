@@ -52,6 +52,19 @@ def test_cluster_without_progress_gets_at_most_two_strikes(response):
     assert max(len({line.at_us // MS for line in lines}) for lines in strikes) == 2
 
 
+def test_only_a_reported_candidate_gets_a_split_vote():
+    def list_first_strikes(is_candidate):
+        strikes = set()
+        for seed in range(20):
+            setup = replace(choose_timed_setup(PLAN, seed), faults=(), strike_kinds=("latency",))
+            striker = Striker(setup, lambda _: 0, lambda _: None, lambda _: is_candidate)
+            striker.observe(parse_line(1, "n0", build_line("n0", "n1", {"type": "request_vote"})), MS)
+            strikes.update(" ".join(text.split()[2:6]) for text in striker.resolve_setup().faults)
+        return strikes
+
+    assert list_first_strikes(True) - list_first_strikes(False) == {"latency n0 > n2"}
+
+
 @pytest.mark.parametrize(
     "changes",
     [
