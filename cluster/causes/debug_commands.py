@@ -347,9 +347,10 @@ def _read_show(line: WordReader, protocols: ProtocolSet) -> Show | ShowMessage:
         return Show(nodes)
     word = line.take("")
     if word.key not in (*protocols.explainer_by_listing, *protocols.state_fields):
+        fields = f"({', '.join(protocols.state_fields)})" if protocols.has_user_nodes else "such as term"
         raise invalid_word(
             word,
-            f"{', '.join(protocols.explainer_by_listing)} or a field such as term",
+            f"{', '.join(protocols.explainer_by_listing)} or a field {fields}",
             (*protocols.explainer_by_listing, *protocols.state_fields),
         )
     return Show(nodes, word.key)

@@ -20,10 +20,11 @@ from cluster.causes.claim_builders import build_node_status_claims
 from cluster.causes.claims import Claim, ProofItem
 from cluster.causes.conclusions import conclude
 from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
-from cluster.causes.descriptions import format_seconds
+from cluster.causes.descriptions import describe_turn, format_seconds
 from cluster.causes.export import Export
 from cluster.causes.export_notes import export_hints
 from cluster.causes.mermaid import export_mermaid
+from cluster.causes.participants import is_node
 from cluster.causes.pattern_parser import ROLES
 from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Match, Pattern, event_types, resolve_targets
 from cluster.causes.reasons import Reason, in_time_order, render_reasons
@@ -103,6 +104,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         }
         self.read_only_reason = ""  # replaces the default explanation of why a recording has no branches
         self._step = 0
+        self._has_gone_to_violation = False
         self._current_match: Match | None = None  # the match that the user went to, which a bare `why` explains
         self._current_pattern: Pattern | None = None  # the pattern that led to the current step
 
@@ -201,7 +203,9 @@ class ReadOnlyDebugger(Generic[RunT]):
                 run.finish()
                 return self._go_to_step(run.steps_available, f"end of the run{self._violation_suffix()}")
             case "violation":
-                return self.go_to_violation()
+                result = self.go_to_violation()
+                self._has_gone_to_violation = True
+                return result
             case "message":
                 return self._go_to_message(position.number)
             case "time":
@@ -238,8 +242,13 @@ class ReadOnlyDebugger(Generic[RunT]):
         if self.run.violation is None:
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
         if violations := list_violations(self.run.trace):
-            step, violation = next((entry for entry in violations if entry[0] > self.step), violations[-1])
-            return self._go_to_step(step, format_violation(violation.check_name, violation.evidence))
+            # A program's repro opens at its first violation, which the first `to violation` must not skip.
+            is_first = self.run.trace.protocols.has_user_nodes and not self._has_gone_to_violation
+            step, violation = next((entry for entry in violations if entry[0] > self.step - is_first), violations[-1])
+            result = self._go_to_step(step, format_violation(violation.check_name, violation.evidence))
+            trace = self.run.trace
+            turns = [f"  {describe_turn(trace, turn)}" for turn in trace.turns_at(step) if turn.is_observed]
+            return msgspec.structs.replace(result, text=(*result.text, *turns))
         return self._go_to_step(
             self.run.violation_step, format_violation(self.run.violation.check_name, self.run.violation.evidence)
         )
@@ -338,7 +347,7 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def _explain_step(self, step: int) -> list[Claim]:
         trace = self.run.trace
-        # For user-supplied nodes, the report of a violation is a step of its own, with nothing else to explain.
+        # For user-supplied nodes, the answer about a violation includes the turn that caused it.
         if trace.protocols.has_user_nodes and (violation := dict(list_violations(trace)).get(step)) is not None:
             return explain_violation(trace, violation, step, self.run.nodes, self.run.injected_bugs)
         return explain_step(trace, step)
@@ -420,6 +429,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         members = self.run.nodes
         trace = self.run.trace
         nodes = resolve_targets(trace, command.nodes, members, self.step) if command.nodes else members
+        nodes = [node for node in nodes if is_node(node) or command.nodes]  # clients and services have no state
         if command.part in trace.protocols.state_fields:
             return self._build_result(*(self._field_text(node, command.part) for node in nodes))
         if command.part:

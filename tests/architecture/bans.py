@@ -40,7 +40,7 @@ DETERMINISTIC = (*PURE, "cluster/sim/")
 
 # Files whose job is to run code that the user names on the command line.
 RUNS_USER_CODE = (
-    "cluster/external/maelstrom/invariant_files.py",
+    "cluster/external/router/invariant_files.py",
     "cluster/external/sim/shims/faultline_shim/watches.py",
 )
 # Files that may create a task outside a TaskGroup, with the reason.

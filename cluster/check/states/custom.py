@@ -12,7 +12,6 @@ from cluster.core.types import MS, Micros, NodeId
 
 States = dict[NodeId, dict[str, Any]]
 
-CHECK_PREFIX: Final = "invariant "
 # In real time, one node's report can be older than another's. The states then show a moment that never existed.
 CONFIRM_US: Final[Micros] = 500 * MS
 _SHOWN_CHARS_MAX: Final = 200
@@ -34,7 +33,7 @@ class CustomInvariant:
     """
 
     def __init__(self, function_name: str, evaluate: Callable[[States], str]) -> None:
-        self.name = CHECK_PREFIX + function_name
+        self.name = f"invariant {function_name}"
         self.checked = 0
         self._evaluate = evaluate
         self._skipped = 0

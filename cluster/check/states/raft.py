@@ -24,7 +24,6 @@ from cluster.check.invariants.monotonic_commit import MonotonicCommit
 from cluster.check.invariants.monotonic_term import MonotonicTerm
 from cluster.check.invariants.state_machine_safety import DIGESTS_KEPT_MAX, StateMachineSafety
 from cluster.check.invariants.vote_once import VoteOnce
-from cluster.check.states.custom import CHECK_PREFIX
 from cluster.check.states.fields import ProgramState
 from cluster.check.states.log import format_value
 from cluster.check.states.quorums import CommitQuorum, Committed, Elected, ElectionQuorum, ElectionRestriction, Voted
@@ -57,11 +56,6 @@ FIELDS_BY_MONITOR: Final[Mapping[type[Monitor], tuple[str, ...]]] = {
 }
 # A program can break these rules without harm, so they must not hide a later violation.
 _MINOR_MONITORS: Final = (MonotonicCommit, LogOrder)
-
-
-def is_state_check(name: str) -> bool:
-    """Return whether the check with this name reads the nodes' states."""
-    return name.startswith(CHECK_PREFIX) or any(kind.name == name for kind in FIELDS_BY_MONITOR)
 
 
 class RaftChecks:

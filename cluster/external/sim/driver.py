@@ -35,9 +35,9 @@ from cluster.external.lab.final_result import FinalResult
 from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
-from cluster.external.maelstrom.invariant_files import load_invariants
 from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.router.invariant_files import load_invariants
 from cluster.external.sim.commands import CommandRunner
 from cluster.external.sim.loops import LOOP, LoopDetector
 from cluster.external.sim.nodes import Launcher, SimulatedNodes
@@ -96,6 +96,7 @@ class Finding(msgspec.Struct, frozen=True):
     evidence: str
     witness: tuple[str, ...] = ()
     node: NodeId = ""  # that hung
+    is_of_state: bool = False  # whether the check reads the state that the nodes report
 
     @property
     def kind(self) -> tuple[str, str]:
@@ -524,7 +525,7 @@ class _Run:
         # A wrong state comes before the wrong responses that it causes.
         of_states = {each.check_name: each for each in self._events.view.traffic.state_violations}
         findings = [
-            Finding(name, _name_state_check(name), each.evidence, format_facts(each.facts))
+            Finding(name, _name_state_check(name), each.evidence, format_facts(each.facts), is_of_state=True)
             for name, each in of_states.items()
         ]
         for name, check in self._events.view.checks.items():

@@ -20,7 +20,6 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Diagnosis
-from cluster.check.states.raft import is_state_check
 from cluster.core.errors import UsageError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.driver import Finding, ProgramOutcome
@@ -107,7 +106,7 @@ def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome)
     """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
     options = repro.program.options
     check = repro.finding.check
-    is_omitted = options and options != program.identity.options and is_state_check(check)
+    is_omitted = options and options != program.identity.options and repro.finding.is_of_state
     if is_omitted and check not in outcome.state_checks and not outcome.find(repro.finding.kind):
         raise UsageError(
             f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "

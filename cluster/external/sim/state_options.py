@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from cluster.check.states.fields import FIELD_NAME, normalize_name
 from cluster.core.errors import UsageError
-from cluster.external.maelstrom.invariant_files import load_invariants
+from cluster.external.router.invariant_files import load_invariants
 from cluster.telemetry.reported_state import FIELDS_MAX
 
 _WATCH_BYTES_MAX: Final = 8_000  # of all expressions, which are part of a request to the fork server

@@ -108,7 +108,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
     command = resolve_command([*filter(None, [options["binary"]]), *options["program"]])
     own = parse_shared_options(options, command)
     if options["invariants"]:
-        from cluster.external.maelstrom.invariant_files import load_invariants
+        from cluster.external.router.invariant_files import load_invariants
 
         load_invariants(options["invariants"])  # so that a mistake in a file is reported before any node starts
         own = replace(own, invariant_files=tuple(map(os.path.abspath, dict.fromkeys(options["invariants"]))))

@@ -13,6 +13,7 @@ from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.output_files import write_atomically
 
 FAULTY_LINE_MARK: Final = "the faulty line runs"
+_FAULTY_PLACE = "\0"
 _EXAMPLES = Path(__file__).parents[3] / "cluster" / "examples"
 
 
@@ -45,11 +46,13 @@ class PlantedBug(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         With `marks_faulty_line`, the program writes `FAULTY_LINE_MARK` to stderr whenever it runs that line.
         """
         source = (_EXAMPLES / self.program).read_text(encoding="utf-8")
-        for old, new in self.edits:
+        for index, (old, new) in enumerate(self.edits):
             assert source.count(old) == 1, f"{self.program} must contain {old!r} exactly once"
-            source = source.replace(old, new)
+            source = source.replace(old, _FAULTY_PLACE + new if index == self.faulty_edit else new)
+        offset = source.index(_FAULTY_PLACE)
+        source = source.replace(_FAULTY_PLACE, "")
         if marks_faulty_line:
-            source = _mark_statement(source, source.index(self.edits[self.faulty_edit][1]))
+            source = _mark_statement(source, offset)
         write_atomically(directory / "node.py", (_EXAMPLES / "node.py").read_bytes())
         path = directory / self.program
         write_atomically(path, source.encode())

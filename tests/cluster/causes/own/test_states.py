@@ -205,3 +205,21 @@ def test_change_after_simultaneous_messages_is_not_attributed_to_the_last_alone(
     lab.report("n1", term=2)
     claims, _ = verify(lab, "why term 2")
     assert claims[0]["effects"]["earlier_message_count"] == 1
+
+
+def test_to_violation_shows_the_turn_and_does_not_skip_the_violation_at_which_the_run_opened():
+    lab = overwritten_log()
+    debugger = ReadOnlyDebugger(lab.run(), lambda name, data: None)
+    opened = debugger.go_to_violation()
+    first = debugger.execute("to violation")
+    assert first.step == opened.step
+    assert "deletes entries 2–3" in first.text[1]
+    assert debugger.execute("to violation").step > first.step
+
+
+def test_show_omits_the_clients_and_lists_the_known_fields():
+    lab = overwritten_log()
+    lab.send("c1", "n0", {"type": "read"})
+    assert [line.split()[0] for line in ask(lab, "show all term").text] == ["n0", "n1", "n2"]
+    with pytest.raises(UsageError, match="queuelength"):
+        ask(lab, "show n1 nothing")

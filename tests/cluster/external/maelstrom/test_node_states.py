@@ -13,7 +13,7 @@ from cluster.check.states.custom import CONFIRM_US
 from cluster.check.states.raft import FIELDS_BY_MONITOR
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
-from cluster.external.maelstrom.invariant_files import load_invariants
+from cluster.external.router.invariant_files import load_invariants
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import FaultBegan, RoleReported
 from cluster.telemetry.reported_state import ReportedState, StateReported, StateViolated

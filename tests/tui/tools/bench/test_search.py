@@ -2,7 +2,7 @@
 
 import pytest
 
-from tui.tools.bench.planted_bugs import load_bugs
+from tui.tools.bench.planted_bugs import FAULTY_LINE_MARK, load_bugs
 from tui.tools.bench.suites.search import SearchResult, build_report, measure
 
 
@@ -12,6 +12,9 @@ def test_planted_bug_applies_to_its_example(name, tmp_path):
     source = bug.write_program(tmp_path).read_text()
     compile(source, name, "exec")
     assert all(new in source for _, new in bug.edits)
+    marked = bug.write_program(tmp_path, marks_faulty_line=True).read_text()
+    compile(marked, name, "exec")
+    assert bug.edits[bug.faulty_edit][1] in marked.partition(FAULTY_LINE_MARK)[2]
 
 
 def test_report_counts_unfinished_searches_and_lost_bugs():
@@ -28,5 +31,12 @@ def test_report_counts_unfinished_searches_and_lost_bugs():
 
 @pytest.mark.exhaustive
 def test_default_schedule_finds_a_bug_that_timed_faults_miss():
-    report = measure(lambda _: None, ("coarse-epoch",), seeds=1, first_seed=2)
+    report = measure(lambda _: None, ("coarse-epoch",), seeds=1, first_seed=2, searches=("timed", "default"))
     assert report.document["found"] == {"timed": 0, "default": 1}
+
+
+@pytest.mark.exhaustive
+def test_state_finds_a_bug_at_its_faulty_line():
+    report = measure(lambda _: None, ("optimistic-ack",), seeds=3, first_seed=0, searches=("state",))
+    result = report.document["bugs"]["optimistic-ack"]["state"]
+    assert (result["check"], result["is_at_faulty_line"]) == ("commit quorum", True)

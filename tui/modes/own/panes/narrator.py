@@ -56,9 +56,11 @@ def _narrate_freeze(view: ClusterView) -> Narration | None:
         return None
     stopped_at = view.traffic.interception.stopped_at
     where = f" at a breakpoint, before m{stopped_at}" if stopped_at else ""
+    if stopped_by := view.traffic.interception.stopped_by:
+        where = f" at a breakpoint: {stopped_by}"
     text = f"The lab is frozen{where}. On resume, overdue {node_noun(view)} timers fire immediately."
     step = "" if view.servers else " To step, press 4, then s."
-    remove = " Type :break off to remove breakpoints." if stopped_at else ""
+    remove = " Type :break off to remove breakpoints." if where else ""
     return Narration(text, "warn", f"Press f to resume.{step}{remove}")
 
 
