@@ -134,6 +134,8 @@ def _ask_about_episode(view: ClusterView, episode: Sequence[LogLine], screen: st
 
 def _ask_about_event(view: ClusterView, line: LogLine) -> Question:
     topic, text = (template.format(node=line.node, subject=line.subject) for template in _EVENT_QUESTIONS[line.kind])
+    if view.has_user_nodes and line.subject:
+        topic = f"suspects of {line.node}"
     # Start before the faults that may have caused the event.
     faults = (fault for fault in view.log if fault.kind == "FAULT")
     ages_s = (lab_duration_us(view, fault.at_us, line.at_us) // SECOND for fault in faults)
@@ -188,6 +190,8 @@ def _ask_about_violation(view: ClusterView) -> Iterator[Question]:
 def _ask_about_pair(view: ClusterView, pair: NodePair) -> Question:
     """Ask why the observer did or did not suspect the peer in its latest outage, or else about the present."""
     observer, peer = pair
+    if view.has_user_nodes:
+        return Question(f"suspects of {observer}", f"which peers {observer} suspects")
     outages = peer_outages(view, observer, peer)
     for line in reversed(view.log):
         if outages and line.at_us < outages[-1].began_us:
