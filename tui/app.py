@@ -222,7 +222,9 @@ class FaultlineApp(App[None]):
         view = self.store.view
         ui = self.store.ui
         if ui.screen != self._current_screen_name() and self._can_switch_screen:
-            self.run_worker(self._show_screen(), name="screen", exclusive=True, group="screen")
+            # Canceling a switch in progress would end the app. That switch requests another frame when it is done.
+            if all(worker.group != "screen" or worker.is_finished for worker in self.workers):
+                self.run_worker(self._show_screen(), name="screen", group="screen")
             return
         for screen in self.screen_stack:
             if isinstance(screen, ModeScreen):
