@@ -9,7 +9,7 @@ from typing import Final
 from cluster.causes.participants import is_node
 from cluster.causes.picture.clip import Clip, Footage
 from cluster.causes.picture.focus import RUMOUR, SUSPICION, Focus
-from cluster.causes.picture.observed import ObservedFocus
+from cluster.causes.picture.observed import ObservedFocus, list_new_suspects
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
@@ -95,7 +95,11 @@ def clip_observed_step(run: Footage, step: int, message_id: int = 0) -> Clip:
     times_us += [
         turn.at_us for turn in earlier if isinstance(turn.input, Emitted) and not turn.input.message.is_routine
     ]
-    numbers = [message_id, *(turn.trigger for turn in run.trace.turns_at(step))]
+    numbers = [message_id]
+    for turn in run.trace.turns_at(step):
+        suspects = list_new_suspects(turn)
+        last_heard = (each.trigger for each in run.trace.turns_before(turn) if each.sender in suspects)
+        numbers += [turn.trigger, next(last_heard, 0) if suspects else 0]
     for message in filter(None, map(run.trace.find_message, numbers)):
         times_us += [each.at_us for each in (message.sent, message.received, message.lost) if each is not None]
     since_us = max(min(times_us), at_us - _EPISODE_MAX_US) - _MARGIN_US

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import ClassVar, Final
 
-from cluster.causes.own.states import find_state_change, state_at
+from cluster.causes.own.states import find_state_change
 from cluster.causes.participants import is_node
 from cluster.causes.picture.focus import RUMOUR, Focus, Label, Weight
 from cluster.causes.raft.log_replay import LogState
@@ -80,6 +80,11 @@ def read_suspects(state: ReportedState) -> tuple[NodeId, ...]:
     )
 
 
+def list_new_suspects(turn: Turn) -> list[NodeId]:
+    change = find_state_change(turn)
+    return [peer for peer in read_suspects(change.after) if peer not in read_suspects(change.before)] if change else []
+
+
 def describe_observed_turn(trace: RunTrace, turn: Turn) -> Iterator[tuple[str, bool]]:
     """Yield what the node did in a turn, and whether that is trouble."""
     role = turn.change("role")
@@ -92,12 +97,12 @@ def describe_observed_turn(trace: RunTrace, turn: Turn) -> Iterator[tuple[str, b
         yield f"{verb} term {term}" if isinstance(term, int) and term else f"becomes {now}", False
     if (change := find_state_change(turn)) is None:
         return
-    vote = state_at(trace, turn.node, turn.step).value("voted_for")
+    vote = change.after.value("voted_for")
     if vote not in (None, turn.node) and change.before.fields and (turn.change("voted_for") or turn.change("term")):
         yield f"votes for {mask_controls(str(vote))}", False
-    before, after = read_suspects(change.before), read_suspects(change.after)
-    yield from ((f"suspects {peer}", True) for peer in after if peer not in before)
-    yield from ((f"clears {peer}", False) for peer in before if peer not in after)
+    yield from ((f"suspects {peer}", True) for peer in list_new_suspects(turn))
+    cleared = (peer for peer in read_suspects(change.before) if peer not in read_suspects(change.after))
+    yield from ((f"clears {peer}", False) for peer in cleared)
     if change.deleted_range is not None:
         first, last = change.deleted_range
         yield f"deletes entry {first}" if first == last else f"deletes entries {first}-{last}", False
