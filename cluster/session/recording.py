@@ -11,6 +11,7 @@ reports what is missing.
 from __future__ import annotations
 
 import bisect
+import os
 from collections import Counter
 from collections.abc import Iterator
 from functools import cached_property
@@ -135,7 +136,10 @@ class _Index:
 
 
 class Recording:
-    """An open recording file, with events addressed by number."""
+    """An open recording file, with events addressed by number.
+
+    Several threads may read it, even after the file has been deleted, as that of a repro's recording is.
+    """
 
     def __init__(self, path: str) -> None:
         """Open and index a file. Raise `UsageError` if it is unreadable, or `NewerFormat` if its version is too new."""
@@ -244,14 +248,13 @@ class Recording:
 
     def _read_frame_body(self, offset: int) -> bytes:
         """Read the body of the frame at `offset`. Raise `ProtocolError` if it is truncated or has an invalid length."""
-        self._file.seek(offset)
-        header = self._file.read(HEADER_BYTES)
+        header = os.pread(self._file.fileno(), HEADER_BYTES, offset)
         length = int.from_bytes(header, "big")
         if len(header) < HEADER_BYTES:
             raise ProtocolError(f"recording is truncated in a frame header at offset {offset}")
         if not 0 < length <= FRAME_BYTES_MAX:  # a crash may leave zeros behind what was written
             raise ProtocolError(f"recording is damaged at offset {offset}")
-        body = self._file.read(length)
+        body = os.pread(self._file.fileno(), length, offset + HEADER_BYTES)
         if len(body) < length:
             raise ProtocolError(f"recording is truncated within a frame at offset {offset}")
         return body
@@ -271,10 +274,11 @@ class Recording:
     def event(self, number: int) -> Event:
         """Return the event with this number, counted from 0. The last decoded frame is cached."""
         frame_index = bisect.bisect_right(self.frames, number, key=lambda frame: frame.first_event) - 1
-        if self._cached[0] != frame_index:
+        cached = self._cached
+        if cached[0] != frame_index:
             content = decode_frame(self._read_frame_body(self.frames[frame_index].offset))
-            self._cached = (frame_index, content.events if content is not None else ())
-        return self._cached[1][number - self.frames[frame_index].first_event]
+            cached = self._cached = (frame_index, content.events if content is not None else ())
+        return cached[1][number - self.frames[frame_index].first_event]
 
     def events(self, first: int, last: int) -> Iterator[Event]:
         """Yield the events from `first` to `last - 1`."""

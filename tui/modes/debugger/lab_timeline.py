@@ -6,7 +6,7 @@ The data passes through three stages:
 2. A `RecordedRun` merges the reports of all nodes in time order into the *trace*.
 3. The timeline object, a `DebugRun`, turns the trace into diagram rows and answers debugger commands about it.
 
-`BuiltinLabTimeline` is that object for a running lab, and `load_recorded_timeline` returns one for a recording.
+`BuiltinLabTimeline` is that object for a running lab, and `build_timeline` returns one for a recording.
 """
 
 from __future__ import annotations
@@ -24,8 +24,7 @@ from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
-from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
-from cluster.session.recording import Recording
+from cluster.session.recorded_trace import END_OF_TIME_US
 from cluster.session.rolling_trace import RollingTrace
 from cluster.session.trace_reader import TraceReader, create_run
 from cluster.telemetry.view import ClusterView
@@ -147,13 +146,3 @@ def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, .
 def build_timeline(run: RecordedRun) -> DebugRun:
     """Build the timeline of a run as it is now."""
     return DebugRun(ReadOnlyDebugger(run, _reject_file_write), "replay")
-
-
-def load_recorded_timeline(path: str) -> DebugRun:
-    """Build the timeline of the recording at `path`. This can run in a thread while the recording is being played."""
-    # Open the file again, so that no file handle is shared with the playback.
-    recording = Recording(path)
-    try:
-        return build_timeline(load_recorded_run(recording))
-    finally:
-        recording.close()

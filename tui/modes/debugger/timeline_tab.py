@@ -20,10 +20,12 @@ from cluster.causes.detector.state import detector_at
 from cluster.causes.reasons import Reason
 from cluster.core.types import Micros
 from cluster.session.playback import Playback
+from cluster.session.recorded_trace import load_recorded_run
+from cluster.session.recording import Recording
 from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.auto_scroll import AutoScroll
-from tui.modes.debugger.lab_timeline import BuiltinLabTimeline, load_recorded_timeline
+from tui.modes.debugger.lab_timeline import BuiltinLabTimeline, build_timeline
 from tui.modes.debugger.polling_timeline import FIRST_DRAW_INTERVAL_S, PollingTimeline
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState, RunSource
@@ -180,12 +182,12 @@ class TimelineTab:
 
     # ---- a replay ---------------------------------------------------------------------------------------------------
 
-    def _load_recording(self, path: str) -> DebugRun:
-        return load_recorded_timeline(path)
+    def _load_recording(self, recording: Recording) -> DebugRun:
+        return build_timeline(load_recorded_run(recording))
 
     def _open_replay(self, playback: Playback) -> None:
         async def load() -> bool:
-            run = await asyncio.to_thread(self._load_recording, playback.recording.path)
+            run = await asyncio.to_thread(self._load_recording, playback.recording)
             self._store.dispatch(r.StateChanged(DebuggerState(source=RunSource.RECORDING, is_timeline_tab=True)))
             self._run = run
             self._debugger.attach(run)

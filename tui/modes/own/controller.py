@@ -101,9 +101,13 @@ class UserNodeController(LabController):
         return tuple(nodes_in_display_order(with_node_states(self._store.view), self._store.ui))
 
     def handle_escape(self) -> bool:
-        if self._store.ui.screen != "messages":
+        ui = self._store.ui
+        if ui.screen == "messages":
+            self.show_screen("live")
+        elif ui.screen == "gossip" and not ui.zoom and ui.mode_state(SpreadState).value is not None:
+            self._store.dispatch(r.StateChanged(SpreadState()))
+        else:
             return super().handle_escape()
-        self.show_screen("live")
         return True
 
     # ---- scrolling --------------------------------------------------------------------------------------------------
@@ -142,7 +146,6 @@ class UserNodeController(LabController):
 
     def jump_to_newest(self) -> None:
         super().jump_to_newest()
-        self._store.dispatch(r.StateChanged(SpreadState()))
         self._set_scroll_state(stderr_scroll=0, stderr_until_us=0)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:

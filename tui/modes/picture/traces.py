@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import closing
 from typing import Final
 
 from cluster.causes.lab.recorded_run import RecordedRun
@@ -99,12 +98,8 @@ class LabTraces:
             raise UsageError("no messages to draw: record the lab with --messages")
         async with self._loading:
             if self._recorded is None:
-                self._recorded = await asyncio.to_thread(self._load_run, self.playback.recording.path)
+                self._recorded = await asyncio.to_thread(self._read_run, self.playback.recording)
         return self._recorded
-
-    def _load_run(self, path: str) -> PicturedRun:
-        with closing(Recording(path)) as recording:  # the playback's file handle belongs to another thread
-            return self._read_run(recording)
 
     def _has_messages(self, recording: Recording) -> bool:
         return recording.has_trace

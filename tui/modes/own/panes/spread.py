@@ -50,7 +50,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         (f" from {origin} at {format_clock(request.at_us, view.lab.at_us)}  ", "dim"),
         ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
         (" select  ", "dim"),
-        *([("end", "key"), (" follow", "dim")] if value == ui.mode_state(SpreadState).value else []),
+        *([("esc", "key"), (" follow", "dim")] if value == ui.mode_state(SpreadState).value else []),
     ]
     layout = lay_out_columns(view, sorted_by_side(view, view.nodes), max(4, width - _TIME_WIDTH - _MESSAGE_WIDTH))
     heading = render_column_headings(layout, _TIME_WIDTH)

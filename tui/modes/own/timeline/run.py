@@ -9,7 +9,6 @@ In a running lab, waiting messages are drawn below the trace.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from contextlib import closing
 
 from msgspec.structs import replace
 
@@ -42,11 +41,9 @@ def _create_debugger(run: ObservedRun, save_export: WriteFile | None) -> ReadOnl
     return debugger
 
 
-def load_recorded_timeline(path: str, save_export: WriteFile | None) -> DebugRun:
-    """Build the timeline of the recording at `path`, ready to be attached to the debugger screen."""
-    # Open the file again instead of sharing the replay's handle, so that this can run in a thread during playback.
-    with closing(Recording(path)) as recording:
-        run = load_observed_run(recording)
+def load_recorded_timeline(recording: Recording, save_export: WriteFile | None) -> DebugRun:
+    """Build the timeline of a recording, ready to be attached to the debugger screen."""
+    run = load_observed_run(recording)
     return DebugRun(_create_debugger(run, save_export), "replay", run.gap_warning)
 
 

@@ -8,6 +8,7 @@ from cluster.causes.debugger import WriteFile
 from cluster.causes.diagram_rows import HELD
 from cluster.causes.own.run import ObservedRun
 from cluster.session.playback import Playback
+from cluster.session.recording import Recording
 from cluster.telemetry.events import Event, FreezeChanged
 from cluster.telemetry.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated
 from tui.modes.debugger.auto_scroll import AutoScroll
@@ -60,8 +61,8 @@ class UserNodeTimelineTab(TimelineTab):
         if self._timeline is not None:
             self._timeline.restart()
 
-    def _load_recording(self, path: str) -> DebugRun:
-        return load_recorded_timeline(path, self._save_export)
+    def _load_recording(self, recording: Recording) -> DebugRun:
+        return load_recorded_timeline(recording, self._save_export)
 
     def _add_events(self, events: tuple[Event, ...]) -> None:
         """Add events to the timeline.
