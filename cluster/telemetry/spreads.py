@@ -5,7 +5,6 @@ message between two nodes therefore counts as a value only if it is in one of th
 - A field that is named like the workload's own, such as `message` or `values`.
 - Any other list, until that field has held a duplicate or a number that no client has broadcast, as a vector clock
   does.
-- Any other field, if the message was caused by the one that delivered this value to its sender.
 """
 
 from __future__ import annotations
@@ -26,7 +25,6 @@ from cluster.telemetry.traffic import MESSAGE_DELIVERED, MessageRecord, Messages
 VALUES_MAX: Final = 200
 _IGNORED_FIELDS_MAX: Final = 64
 _VALUE_FIELD = re.compile(r"(?:^|_)(?:message|msg|value|val)s?$", re.IGNORECASE)
-_ID_FIELDS: Final = ("msg_id", "in_reply_to")
 _DEPTH_MAX: Final = 4
 
 
@@ -70,7 +68,7 @@ def fold_spreads(spreads: Spreads, event: MessagesLogged, nodes: Iterable[NodeId
     """Return the spreads after a batch of the router's log."""
     known = frozenset(nodes)
     gaps = dict.fromkeys(known, event.at_us) if event.skipped else {}
-    # The helpers below update these copies in place.
+    # The dicts are copied once, and then updated in place.
     spreads = replace(spreads, by_value=dict(spreads.by_value), unreadable_us=spreads.unreadable_us | gaps)
     for record in sorted(event.records, key=attrgetter("changed_us", "id")):
         if record.state != MESSAGE_DELIVERED or record.dest not in known:
@@ -90,19 +88,15 @@ def fold_spreads(spreads: Spreads, event: MessagesLogged, nodes: Iterable[NodeId
 def _add_receipts(spreads: Spreads, record: MessageRecord, body: dict[str, object]) -> Spreads:
     highest = max(spreads.by_value, default=-1)
     for name, numbers, is_list in _find_numbers("", body, _DEPTH_MAX):
-        if _VALUE_FIELD.search(name):
-            values = numbers
-        elif is_list:
+        if not _VALUE_FIELD.search(name):
             field = f"{record.type} {name}"
+            if not is_list or field in spreads.ignored_fields:
+                continue
             if len(set(numbers)) < len(numbers) or max(numbers) > highest:
                 if len(spreads.ignored_fields) < _IGNORED_FIELDS_MAX:
                     spreads = replace(spreads, ignored_fields=spreads.ignored_fields | {field})
                 continue
-            values = [] if field in spreads.ignored_fields else numbers
-        else:
-            received = spreads.by_value.get(numbers[0], {}).get(record.sender)
-            values = numbers if received is not None and received.message_id == record.cause else []
-        for value in values:
+        for value in numbers:
             spread = spreads.by_value.get(value)
             if spread and record.dest not in spread and find_origin(spread)[1].at_us <= record.sent_us:
                 receipt = _build_receipt(record, may_be_late=spreads.may_have_missed(spread, record.dest))
@@ -116,7 +110,7 @@ def _build_receipt(record: MessageRecord, *, may_be_late: bool = False) -> Recei
 
 def _find_numbers(name: str, value: object, depth: int) -> Iterator[tuple[str, list[int], bool]]:
     """Yield the name of each field that holds integers, those integers, and whether they are in a list."""
-    if type(value) is int and name not in _ID_FIELDS:
+    if type(value) is int:
         yield name, [value], False
     elif isinstance(value, list) and value and all(type(item) is int for item in value):
         yield name, value, True

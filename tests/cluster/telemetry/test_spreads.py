@@ -47,12 +47,6 @@ def test_list_that_once_held_other_numbers_stays_ignored():
     assert senders(lab, 2) == {"n0": "c1"}
 
 
-def test_any_field_counts_in_a_message_that_forwards_the_value():
-    lab = broadcast(5)
-    lab.send("n0", "n1", {"type": "gossip", "v": 5}, cause=1)
-    assert senders(lab, 5) == {"n0": "c1", "n1": "n0"}
-
-
 @pytest.mark.parametrize("is_truncated", [True, False])
 def test_receipt_after_an_unreadable_message_may_be_late(is_truncated):
     lab = broadcast(1)

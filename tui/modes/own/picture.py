@@ -15,6 +15,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.session.recorded_trace import load_observed_run
 from cluster.session.recording import Recording
+from cluster.telemetry.spreads import Spread
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes.selection import selected_message
 from tui.modes.debugger.view import DebugView
@@ -67,7 +68,8 @@ class UserNodePictureController(PictureController):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self._handlers["play-from-selection"] = self._play_from_selected_row
-        self._value: int | None = None
+        self._value = 0  # the broadcast value that `m` offers
+        self._spread: Spread = {}
 
     def _shows_topology(self) -> bool:
         return self._store.ui.screen == "messages"
@@ -76,10 +78,12 @@ class UserNodePictureController(PictureController):
         """Return the events to replay, and last the latest messages, which any program has."""
         view = self._store.view
         questions = [*super()._list_questions(), Question(_LATEST_TOPIC, "the latest messages", view.now_us)]
-        self._value = selected_value(view, self._store.ui)
-        if self._value is not None:
+        if (value := selected_value(view, self._store.ui)) is not None:
+            self._value = value
+            self._spread = view.traffic.spreads.by_value[value]
+            last_us = max(receipt.at_us for receipt in self._spread.values())
             is_selected = self._dashboard.focused_pane() == "wave"
-            questions.insert(0 if is_selected else -1, Question(_VALUE_TOPIC, f"how value {self._value} spread"))
+            questions.insert(0 if is_selected else -1, Question(_VALUE_TOPIC, f"how value {value} spread", last_us))
         return questions
 
     def _can_replay(self, question: Question) -> bool:
@@ -89,14 +93,14 @@ class UserNodePictureController(PictureController):
         run = await self._traces.read_excerpt(question)
         footage = Footage(run.trace, run.nodes, run.at_us, run.trace.first_step, run.steps_available)
         step = run.step_at_host_time(question.at_us)
-        clip = clip_observed_step(footage, step) if step > footage.first_step else None
-        if question.topic == _VALUE_TOPIC and self._value is not None:
-            spread = self._store.view.traffic.spreads.by_value.get(self._value, {})
-            clip = clip_value(footage, self._value, [receipt.message_id for receipt in spread.values()])
+        if question.topic == _VALUE_TOPIC:
+            clip = clip_value(footage, self._value, [receipt.message_id for receipt in self._spread.values()])
+        else:
+            clip = clip_observed_step(footage, step) if step > footage.first_step else None
         if clip is None:
             raise UsageError(f"cannot replay {question.text}: the trace does not include it")
         if question.topic in (_VALUE_TOPIC, _LATEST_TOPIC):
-            question = Question("", question.text, run.at_us(clip.footage.last_step) - run.to_trace_time(0))
+            question = question._replace(topic="")  # explain the step at that time
         return clip, partial(self._traces.timeline.ask, question)
 
     def _clip_row(self, footage: Footage, step: int) -> Clip:

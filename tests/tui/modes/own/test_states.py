@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from cluster.faults.plan import FaultPlan, LinkFault
@@ -16,6 +18,7 @@ from tests.tui.running_app import toasts
 from tui.modes.lab import keys as lab_keys
 from tui.modes.own.mode import UserNodeMode
 from tui.modes.own.panes import inspector, nodes, raft_logs, suspicion
+from tui.modes.own.screens.protocols import UserNodeRaftScreen
 from tui.modes.picture.view import PictureView
 from tui.modes.registry import load_user_node_modes
 from tui.state import UiState
@@ -112,3 +115,15 @@ async def test_selected_value_is_replayed():
         await user.until(lambda: user.app.store.mode_view(PictureView).frame)
         await user.press("end")
         assert all(text in user.text("picture") for text in ("n1 gets it from n0", "2 of 3 nodes"))
+
+
+async def test_screen_can_change_again_while_a_switch_is_in_progress():
+    async with dashboard(SampleLab().view) as user:
+        user.app.store.set_ui_fields(screen="raft")
+        user.app.paint()
+        while not isinstance(user.app.screen, UserNodeRaftScreen):  # noqa: ASYNC110 - any event would come too late
+            await asyncio.sleep(0)
+        user.app.store.set_ui_fields(screen="gossip")
+        user.app.paint()
+        await user.until(lambda: user.app.screen.query("#wave"))
+        assert user.app.is_running

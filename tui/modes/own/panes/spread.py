@@ -85,4 +85,4 @@ def _summarize(view: ClusterView, spread: Spread) -> Iterator[tuple[str, str]]:
     if is_unreadable or any(receipt.may_be_late for receipt in spread.values()):
         yield "Some messages were truncated or not logged, and may have carried it.", "dim"
     elif missing and len(spread) == 1:
-        yield "Only plain JSON numbers are recognized, not encoded values.", "dim"
+        yield "Values are recognized only as JSON numbers, in a list or in a field such as 'message'.", "dim"
