@@ -65,7 +65,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     summary = [row for text, style in _summarize(view, spread) for row in wrap_to_rows(text, width, style, " ")]
     room = max(2, height - 1 - len(heading) - len(summary))
     if len(body) > room:
-        body = [[(f" … {len(body) - room + 1} earlier nodes (z to maximize)", "dim")], *body[1 - room :]]
+        body = [[(f" … {len(body) - room + 1} earlier nodes", "dim")], *body[1 - room :]]
     return fit([title, *heading, *body, *summary], width, height, ascii=ui.ascii)
 
 
