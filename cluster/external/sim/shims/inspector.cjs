@@ -20,7 +20,7 @@ function isUserScript({ url }) {
   return /^(file:|\/)/.test(url) && !url.includes(__dirname) && !url.includes('/node_modules/');
 }
 
-// A `debugger` statement would pause in this file. Instead, every statement of the user gets a breakpoint, until one hits.
+// A `debugger` statement would pause in this file. Instead, each of the user's statements gets a temporary breakpoint.
 function pauseInUserCode() {
   const session = new inspector.Session();
   const scripts = [];
