@@ -13,7 +13,10 @@ from cluster.text.output_files import write_atomically
 
 
 def write_repros(totals: SweepTotals, folder: Path) -> tuple[dict[int, str], str]:
-    """Save a repro for each failure. Return the paths by seed, and the error that stopped the saving, or ""."""
+    """Save a repro for each failure. Return the paths by seed, and the error that stopped the saving, or "".
+
+    Each repro takes another run. An interrupt sets `totals.interrupted`, so that the failures are still reported.
+    """
     repros: dict[int, str] = {}
     for failure in totals.failures:
         seed = failure.outcome.setup.seed
@@ -21,6 +24,9 @@ def write_repros(totals: SweepTotals, folder: Path) -> tuple[dict[int, str], str
         try:
             folder.mkdir(parents=True, exist_ok=True)
             write_atomically(path, encode_repro(build_repro(failure.minimized)))
+        except KeyboardInterrupt:
+            totals.interrupted = True
+            break
         except OSError as error:
             return repros, f"{path}: {error.strerror}"
         repros[seed] = str(path)

@@ -97,6 +97,7 @@ def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationRe
     )
     _require_complete(totals.interrupted, totals.error_message)
     repros, write_error = ({}, "") if options.repro_dir is None else write_repros(totals, Path(options.repro_dir))
+    _require_complete(totals.interrupted, totals.error_message)
     verdict = totals.derive_verdict()
     details = {**build_report(totals, repros), "exit_code": int(verdict.code), "reason": verdict.reason}
     return _build_report(details, [_convert_failure(failure, repros) for failure in totals.failures], write_error)

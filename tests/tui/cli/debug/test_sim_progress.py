@@ -1,11 +1,15 @@
-"""A long sweep suggests `faultline compile` once."""
+"""What a sweep shows while it runs, and after a signal."""
 
 from __future__ import annotations
+
+import json
+import signal
 
 import pytest
 
 from cluster.runtime import native
 from cluster.sweep.totals import SweepTotals
+from tui.cli import run
 from tui.cli.debug import sweep_progress
 
 
@@ -34,3 +38,12 @@ def test_notice_replaces_the_progress_line(monkeypatch, capsys):
     progress.notify("seed 1 failed")
     progress.end()
     assert capsys.readouterr().err == "\r1/9 seeds\x1b[K\r\x1b[Kfaultline: seed 1 failed\n"
+
+
+def test_sigterm_while_a_repro_is_recorded_keeps_the_report(monkeypatch, capsys, tmp_path):
+    monkeypatch.setattr("cluster.sweep.repro_files.build_repro", lambda _: signal.raise_signal(signal.SIGTERM))
+    (tmp_path / "script.txt").write_text("at 0 crash all\nat 0.1 expect leader within 100ms", encoding="utf-8")
+    monkeypatch.setattr("cluster.sweep.seeds.shrink", lambda outcome, _: outcome)
+    code = run(["sim", "--seeds", "0..0", "--script", str(tmp_path / "script.txt"), "--out", str(tmp_path), "--json"])
+    (failure,) = json.loads(capsys.readouterr().out)["violations"]
+    assert (code, failure["repro"], signal.getsignal(signal.SIGTERM)) == (130, "", signal.SIG_DFL)
