@@ -47,9 +47,10 @@ class Node:
         """Call `handler` with each request of this type."""
         self._handlers[message_type] = handler
 
-    def every(self, interval_s: float, action: Callable[[], None]) -> None:
+    def every(self, interval_s: float, action: Callable[[], None]) -> Timer:
         """Call `action` periodically, once the node is initialized."""
         self._timers.append(Timer(interval_s, time.monotonic() + interval_s, action))
+        return self._timers[-1]
 
     def log(self, text: str) -> None:
         """Write a line to stderr. Stdout is reserved for messages."""

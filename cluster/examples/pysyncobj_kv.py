@@ -83,7 +83,7 @@ class MessageTransport(Transport):
             return
         self._incoming[peer] = (connection, number + 1)
         self._onMessageReceived(Peer(peer), from_json(body))
-        store.doTick()  # the library's own loop also ticks after each read
+        ticker.due = 0  # as the library's own loop does, tick once the available messages are handled
 
     def on_reset(self, message: Message) -> None:
         peer = message["src"]
@@ -116,9 +116,15 @@ class Store(SyncObj):
         self.values[key] = request["to" if kind == "cas" else "value"]
         return {}
 
+    def describe_log(self) -> Body:
+        """Return the log for `--watch`. The library has no public accessor."""
+        entries = self._SyncObj__raftLog[:]
+        return {"first": entries[0][1], "entries": [term for _command, _index, term in entries]}
+
 
 transport = MessageTransport()
 store: Store  # needs the node's ID, so `on_init` creates it
+ticker = node.every(TICK_S, lambda: store.doTick())
 
 
 def on_init(request: Message) -> None:
@@ -129,7 +135,6 @@ def on_init(request: Message) -> None:
     store.doTick()  # loads the snapshot, which must precede the first message
     for peer in node.peers:
         transport.connect(peer)
-    node.every(TICK_S, store.doTick)
     node.reply(request)
 
 
