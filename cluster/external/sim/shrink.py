@@ -63,7 +63,7 @@ def shrink(
         unwanted = {(UNKNOWN, HANG), (UNKNOWN, _TOO_LONG)} - {kind}
         is_same_failure = outcome.find(kind) and not any(map(outcome.find, unwanted))
         # Without a fault or latency, the nodes can send many more messages, and the clients more requests.
-        return outcome if is_same_failure and is_no_larger(outcome, failing) else None
+        return outcome if is_same_failure and _is_no_larger(outcome, failing) else None
 
     search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, effort * RUNS_MAX)
     if kind == (UNKNOWN, LOOP):
@@ -82,8 +82,7 @@ def shrink(
     return search
 
 
-def is_no_larger(outcome: ProgramOutcome, other: ProgramOutcome) -> bool:
-    """Return whether `outcome` has at most as many operations, faults and messages as `other`."""
+def _is_no_larger(outcome: ProgramOutcome, other: ProgramOutcome) -> bool:
     return (
         len(outcome.started) <= len(other.started)
         and len(outcome.injected) <= len(other.injected)

@@ -50,7 +50,7 @@ from cluster.external.sim.repro import (
 )
 from cluster.external.sim.runtimes import resolve_runtime
 from cluster.external.sim.setup import ProgramSetup
-from cluster.external.sim.shrink import is_no_larger, shrink
+from cluster.external.sim.shrink import shrink
 from cluster.external.sim.state_options import StateOptions
 from cluster.processes.cleaner import remove_on_exit
 from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
@@ -229,7 +229,7 @@ class ProgramTotals(BaseTotals):
             group.count += 1
             group.seeds += [outcome.setup.seed] * (group.count <= FAILURES_MAX)
             # The verdict quotes the first vacuous seed.
-            if finding.code != VACUOUS and is_no_larger(outcome, group.first):
+            if finding.code != VACUOUS and outcome.messages <= group.first.messages:
                 group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
 
 
