@@ -78,7 +78,7 @@ class Turn(NamedTuple):
     stalls: Sequence[Stall] = ()
     imports: Sequence[str] = ()  # absolute paths
     watched: Watched | None = None
-    is_settled: bool = False
+    is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
 
 

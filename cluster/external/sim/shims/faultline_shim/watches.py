@@ -19,7 +19,7 @@ from collections.abc import Iterator, KeysView, Mapping, ValuesView
 from types import CodeType, FrameType
 from typing import Any
 
-from . import LIBRARY_PATHS, patch
+from . import LIBRARY_PATHS
 from .scheduler import SCHEDULER
 
 _DEPTH_MAX = 12
@@ -180,10 +180,6 @@ class _Watch:
         return {"from": kept + 1, "entries": self.value[kept:]} if kept and not is_indexed else self.value
 
 
-def _refuse_wait(_timeout_s: float | None = None) -> bool:
-    raise RuntimeError("an expression cannot wait, as for a lock that a thread holds")
-
-
 class _Watcher:
     def __init__(self, watches: list[_Watch]) -> None:
         self._watches = watches
@@ -193,11 +189,11 @@ class _Watcher:
         names = self._names = _Names() if self._names is None else self._names
         values = {}
         errors = {}
-        now_us, cpu_ns, busy_calls = SCHEDULER.now_us, SCHEDULER.cpu_ns, SCHEDULER.current.busy_calls
-        patch(SCHEDULER, wait=_refuse_wait)
         for watch in self._watches:
             try:
-                if (value := watch.evaluate(names)) is not _UNSET:
+                with SCHEDULER.freeze():
+                    value = watch.evaluate(names)
+                if value is not _UNSET:
                     values[watch.name] = value
                 watch.error = ""
             except Exception as error:  # noqa: BLE001 - the user's expression can raise anything
@@ -205,8 +201,6 @@ class _Watcher:
                 if text != watch.error:
                     errors[watch.name] = watch.error = text
                 watch.value = _UNSET
-        del vars(SCHEDULER)["wait"]
-        SCHEDULER.now_us, SCHEDULER.cpu_ns, SCHEDULER.current.busy_calls = now_us, cpu_ns, busy_calls
         if values or errors:
             SCHEDULER.report_once_started(
                 json.dumps({"type": "watch", "values": json.dumps(values), "errors": errors}).encode()
