@@ -29,7 +29,7 @@ from cluster.causes.own.claims import (
     MessagesAltered,
     StateCited,
 )
-from cluster.causes.own.diagnosis import HANG, VACUOUS
+from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS
 from cluster.causes.own.evidence import Evidence
 from cluster.causes.own.exchanges import (
     Period,
@@ -106,7 +106,7 @@ def explain_unknown_run(trace: RunTrace, evidence: Evidence, step: int) -> list[
     if diagnosis is None or not diagnosis.unknown:
         return []
     reason, *details = map(mask_controls, diagnosis.unknown)
-    verdict = VACUOUS if diagnosis.code == VACUOUS else "unknown"
+    verdict = VACUOUS if diagnosis.code in (VACUOUS, UNRECOVERED) else "unknown"
     lines = [f"verdict {verdict}: {reason}", *(f"  {line}" for line in details)]
     claims = [ProofItem(step, "", line) for line in lines]
     if diagnosis.code == HANG:

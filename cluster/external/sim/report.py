@@ -13,7 +13,7 @@ from cluster.external.sim.driver import Finding, ProgramOutcome
 from cluster.external.sim.nodes import FSYNC_NOTE
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repro import ProgramIdentity
-from cluster.external.sim.sweep import FailureGroup, ProgramTotals, SeedsWith
+from cluster.external.sim.totals import FailureGroup, ProgramTotals, SeedsWith
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.skips import RunWarning

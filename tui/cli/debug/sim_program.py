@@ -34,7 +34,8 @@ from cluster.external.sim.repro import (
 )
 from cluster.external.sim.setup import parse_commands
 from cluster.external.sim.state_options import parse_state_options
-from cluster.external.sim.sweep import ProgramTotals, open_program, sweep_program
+from cluster.external.sim.sweep import open_program, sweep_program
+from cluster.external.sim.totals import ProgramTotals
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.text.input_files import read_input, read_script

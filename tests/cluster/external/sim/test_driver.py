@@ -12,7 +12,8 @@ from cluster.external.sim.driver import Output, run_program
 from cluster.external.sim.plan import FAULT_KINDS, build_plan, choose_setup
 from cluster.external.sim.repro import encode_recording
 from cluster.external.sim.setup import MessageOverride, check_setup, parse_commands
-from cluster.external.sim.sweep import ProgramTotals, open_program, sweep_program
+from cluster.external.sim.sweep import open_program, sweep_program
+from cluster.external.sim.totals import ProgramTotals
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions

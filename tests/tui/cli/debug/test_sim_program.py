@@ -384,7 +384,7 @@ def test_report_says_which_repro_could_not_be_written(sim, monkeypatch, successe
             raise OSError(errno.ENOSPC, "No space left on device")
         path.write_bytes(data)
 
-    monkeypatch.setattr("cluster.external.sim.sweep.write_atomically", write_until_full)
+    monkeypatch.setattr("cluster.external.sim.sweep_repros.write_atomically", write_until_full)
     monkeypatch.setattr(shrink, "RUNS_MAX", 3)
     code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0")
     assert (code, err.count("faultline: saved "), "No space left" in err) == (1, successes, True)
