@@ -32,6 +32,7 @@ from cluster.telemetry.events import (
     NodeState,
     ProcessChanged,
 )
+from cluster.telemetry.violations import ViolationDetail
 
 APPLIED_ENTRIES_MAX = 16_384  # the monitor remembers the term of this many applied entries
 
@@ -47,8 +48,8 @@ class CommitDurability(Monitor):
         self._states: dict[NodeId, NodeState] = {}
         self._states_before_restart: dict[NodeId, NodeState] = {}  # the last state of the previous process
         self._applied: dict[NodeId, DigestReported] = {}
-        self._applied_terms: dict[int, tuple[int, int]] = {}  # applied index -> its term, and that of the node
-        self._applied_indexes: list[int] = []  # the keys of `_applied_terms`, sorted
+        self._first_applied: dict[int, tuple[DigestReported, int]] = {}  # index -> first report, its node's term
+        self._applied_indexes: list[int] = []  # the keys of `_first_applied`, sorted
         self._startup_check = CommittedAtStart()
 
     def handlers(self) -> Mapping[type, Handler]:
@@ -71,12 +72,12 @@ class CommitDurability(Monitor):
         if event.index > (self._applied[event.node].index if event.node in self._applied else -1):
             self._applied[event.node] = event
             forget_oldest(self._applied, NODES_KEPT_MAX)
-        if event.index not in self._applied_terms:
+        if event.index not in self._first_applied:
             insort(self._applied_indexes, event.index)
             state = self._states.get(event.node)
-            self._applied_terms[event.index] = (event.term, state.term if state else 0)
+            self._first_applied[event.index] = (event, state.term if state else 0)
             if len(self._applied_indexes) > APPLIED_ENTRIES_MAX:
-                del self._applied_terms[self._applied_indexes.pop(0)]
+                del self._first_applied[self._applied_indexes.pop(0)]
 
     def _on_log_truncated(self, event: LogTruncated) -> Violation | None:
         self.checked += 1
@@ -128,11 +129,14 @@ class CommitDurability(Monitor):
         for index in self._applied_indexes[bisect_left(self._applied_indexes, event.from_index) :]:
             if index > min(event.to_index, state.last_index):
                 return None
-            term, commit_term = self._applied_terms[index]
-            if term_at(state.log, index) == term and event.term >= commit_term:
+            first, commit_term = self._first_applied[index]
+            if term_at(state.log, index) == first.term and event.term >= commit_term:
                 done, _ = self.applied_words
-                evidence = f"{event.node} overwrites entry {index} of term {term}, which other nodes have {done}"
-                return self._violated(event.at_us, evidence, truncation)
+                evidence = f"{event.node} overwrites entry {index} of term {first.term}, which other nodes have {done}"
+                application = Observation(first.node, first.at_us, f"{done} entry {index} of term {first.term}")
+                return self._violated(
+                    event.at_us, evidence, application, truncation, detail=ViolationDetail((event.node,))
+                )
         return None
 
     def _on_process_changed(self, event: ProcessChanged) -> Violation | None:

@@ -16,6 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.external.lab.lab import UserNodeLab
 from cluster.external.maelstrom.control import AwaitQuiescence, Response, RunCommand
+from cluster.external.maelstrom.ordering import check_ordered_verbs
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
@@ -68,6 +69,8 @@ class UserNodeExecutor(CommandExecutor):
         return super()._dispatch(command, issuer, text)
 
     def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
+        if self._lab.options.is_ordered:
+            check_ordered_verbs([fault.verb])
         if isinstance(fault, model.Refuse):
             for server in self._lab.target.servers:
                 if server.node in fault.targets and not server.proxied:
