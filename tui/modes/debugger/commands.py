@@ -37,6 +37,8 @@ USAGES: Final = {
     "export": "export shiviz|chrome|mermaid|svg FILE [from 1] [to 9]: export the trace",
 }
 _LIVE_ONLY_COMMANDS = frozenset({"break"})
+_BUILT_IN_ONLY_COMMANDS = frozenset({"blame"})
+_USER_NODE_ONLY_COMMANDS = frozenset({"experiment", "pdb"})
 _COMMANDS_UNSUPPORTED_LIVE = frozenset(
     {"back", "delay", "branches", "branch", "compare", "save", "blame", "experiment", "pdb"}
 )
@@ -108,10 +110,12 @@ def _supported_commands(is_live: bool) -> tuple[str, ...]:
 def usage_hints(text: str, protocols: ProtocolSet = PROTOCOLS, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = debug_commands.command_name(text)
+    unsupported = _BUILT_IN_ONLY_COMMANDS if protocols.has_user_nodes else _USER_NODE_ONLY_COMMANDS
+    commands = [word for word in _supported_commands(is_live) if word not in unsupported]
     if not verb:
-        return hints(f"{', '.join(_supported_commands(is_live))}, or a fault such as 'crash n3 for 1s'")
+        return hints(f"{', '.join(commands)}, or a fault such as 'crash n3 for 1s'")
     if verb not in USAGES:
-        matching_verbs = [word for word in _supported_commands(is_live) if word.startswith(verb)]
+        matching_verbs = [word for word in commands if word.startswith(verb)]
         fault = find_leading_verb(text)
         usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
         return (
