@@ -23,9 +23,12 @@ class LogOrder(Monitor):
         self.checked += 1
         if event.applied <= event.commit <= event.last_index:
             return None
-        indexes = f"applied {event.applied}, commit {event.commit}, last {event.last_index}"
+        indexes = self._describe_indexes(event)
         return self._violated(
             event.at_us,
             f"{event.node} has log indexes out of order: {indexes}",
             Observation(event.node, event.at_us, indexes),
         )
+
+    def _describe_indexes(self, event: NodeState) -> str:
+        return f"applied {event.applied}, commit {event.commit}, last {event.last_index}"

@@ -29,14 +29,14 @@ class CustomInvariant:
     """`evaluate` returns why the states violate the invariant, or "". It may raise `InvariantError`.
 
     Attributes:
-        checked: How many calls had a result.
+        checked, skipped: How many calls had a result, and how many had an error.
     """
 
     def __init__(self, function_name: str, evaluate: Callable[[States], str]) -> None:
         self.name = f"invariant {function_name}"
         self.checked = 0
         self._evaluate = evaluate
-        self._skipped = 0
+        self.skipped = 0
         self._error: InvariantError | None = None
         self._suspected: Violation | None = None
         self._is_violated = False
@@ -50,7 +50,7 @@ class CustomInvariant:
         try:
             reason = self._evaluate({name: _build_argument(state) for name, state in states.items()})
         except InvariantError as error:
-            self._skipped += 1
+            self.skipped += 1
             self._suspected = None
             if self._error is None or self._error.is_missing_key:
                 self._error = error
@@ -70,8 +70,10 @@ class CustomInvariant:
         """Return why the invariant was not really checked, or "". A key may be missing for a while, as in a restart."""
         if self._is_violated:
             return ""
-        if self._error is not None and (not self._error.is_missing_key or self._skipped > self.checked):
-            return f"{self.name} failed in {self._skipped:,} of {self._skipped + self.checked:,} calls: {self._error}"
+        if self._error is not None and (not self._error.is_missing_key or self.skipped > self.checked):
+            calls = f"{self.skipped:,} of {self.skipped + self.checked:,} calls"
+            advice = "" if self.checked else "; if it is a helper, start its name with an underscore"
+            return f"{self.name} had an error in {calls}: {self._error}{advice}"
         return "" if self.checked else f"{self.name} never ran, because no node reported any state"
 
 

@@ -23,6 +23,7 @@ FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}"
 # A logger may put a timestamp first. A traceback that quotes the program's own source must not match.
 _MARKER = re.compile(r"""^[\s\ufeff]*faultline[-_]state\b:?|(?<!["'`])faultline[-_]state:?\s*(?=\{)""", re.IGNORECASE)
 _ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
+_SYNONYMS: Final = {"currentterm": "term", "commitindex": "commit", "vote": "voted_for"}
 
 
 class ProgramState(msgspec.Struct, frozen=True):
@@ -79,7 +80,9 @@ def parse_update(text: str) -> dict[str, Any]:
     try:
         update = msgspec.json.decode(text)
     except UNDECODABLE as error:
-        raise InvalidState(f"{error}: {text[:60] or '(nothing)'}; write one JSON object on one line") from None
+        raise InvalidState(
+            f"{error}: {text[:60] or '(nothing)'}; write one JSON object on one line, as json.dumps does"
+        ) from None
     if not isinstance(update, dict):
         raise InvalidState(f"expected a JSON object, got {format_value(update)}")
     return {normalize_name(name): value for name, value in update.items()}
@@ -88,6 +91,15 @@ def parse_update(text: str) -> dict[str, Any]:
 def normalize_name(name: str) -> str:
     """Return the documented field for a spelling such as `votedFor`, and any other name as it is."""
     return _DOCUMENTED_NAMES.get(name.lower().replace("_", "").replace("-", ""), name)
+
+
+def find_near_misses(fields: Mapping[str, Any]) -> dict[str, str]:
+    """Return the documented field that each field probably means, if that one is not reported too."""
+    meanings = {name: _SYNONYMS.get(name.lower().replace("_", ""), "") for name in fields}
+    for name in ("state", "status"):
+        if isinstance(fields.get(name), str) and _ROLE.search(fields[name].lower()):
+            meanings[name] = "role"
+    return {name: meaning for name, meaning in meanings.items() if meaning and meaning not in fields}
 
 
 def _parse_role(value: Any, _nodes: Sequence[NodeId]) -> str:

@@ -113,9 +113,10 @@ def _parse_report(report: Any) -> tuple[int | None, int | None, list[Any] | None
     """Return the values of "first", "from" and "entries"."""
     if isinstance(report, list):
         index = _find_key(report[0], "index") if report else 1
-        if index == 0:  # a placeholder, which many programs keep so that the first real entry is `log[1]`
+        # Many programs keep a placeholder, so that the first real entry is `log[1]`.
+        if report[:1] == [None] or (index == 0 and _find_key(report[0], "term") in (0, -1)):
             return 1, None, report[1:]
-        return index if is_number(index) else 1, None, report
+        return index if is_number(index, 1) else 1, None, report
     if not isinstance(report, dict) or not report or not report.keys() <= set(_REPORT_KEYS):
         raise InvalidState(f'expected a list, or "entries" with "from" or "first", got {format_value(report)}')
     first, start, entries = map(report.get, _REPORT_KEYS)
@@ -148,7 +149,8 @@ def _find_key(entry: Any, name: str) -> Any:
 def _read_term(entry: Any, index: int) -> int:
     term = _find_key(entry, "term") if isinstance(entry, dict) else entry
     if not is_number(term, -1):
-        raise InvalidState(f'entry {index} must be a term, or an object with "term", not {format_value(entry)}')
+        advice = "; report only its term, as in [entry[0] for entry in log]" if isinstance(entry, list) else ""
+        raise InvalidState(f'entry {index} must be a term, or an object with "term", not {format_value(entry)}{advice}')
     return max(0, int(term))
 
 

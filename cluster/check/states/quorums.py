@@ -30,6 +30,10 @@ class ClusterStep(NamedTuple):
             return [self.nodes[name] for name in voters]
         return [each for each in self.nodes.values() if each.state.fields.get("role") != Role.LEARNER]
 
+    def cite_voters(self) -> list[Observation]:
+        voters = self.node.state.fields.get("voters")
+        return [Observation(self.node.name, self.at_us, f"reports the voters {', '.join(voters)}")] if voters else []
+
 
 class Elected(ClusterStep):
     """The node has become the leader."""
@@ -63,6 +67,7 @@ class ElectionQuorum(Monitor):
             step.at_us,
             f"{leader.name} becomes leader of term {leader.term} with at most {votes}",
             Observation(leader.name, step.at_us, f"is leader in term {leader.term}"),
+            *step.cite_voters(),
             *(Observation(each.name, each.vote_us, _describe_vote(each)) for each in withheld),
         )
 
@@ -145,7 +150,8 @@ class CommitQuorum(Monitor):
         entry = f"entry {index} of term {term}"
         copies = f"{len(voters) - len(lacking)} of {format_count(len(voters), 'node')}"
         commit = Observation(node.name, step.at_us, f"commits {entry}")
-        logs = [Observation(each.name, step.at_us, _describe_log(each.state.log, index)) for each in lacking]
+        logs = step.cite_voters()
+        logs += [Observation(each.name, step.at_us, _describe_log(each.state.log, index)) for each in lacking]
         # A leader of the same term never causes a deletion. The leader counted a real copy, and its owner is at fault.
         deletions = [
             Observation(each.name, deletion.at_us, f"deletes entries {deletion.indexes[0]}–{deletion.indexes[-1]}")

@@ -38,6 +38,11 @@ class _CommitDurability(CommitDurability):
     applied_words = ("committed", "committing")  # these nodes do not report what they apply
 
 
+class _LogOrder(LogOrder):
+    def _describe_indexes(self, event: events.NodeState) -> str:
+        return f"commit {event.commit}, last {event.last_index} (the first entry has index 1)"
+
+
 # The fields that each monitor needs. If one step violates several checks, the first of them is reported.
 FIELDS_BY_MONITOR: Final[Mapping[type[Monitor], tuple[str, ...]]] = {
     ElectionSafety: ("role", "term"),
@@ -52,10 +57,21 @@ FIELDS_BY_MONITOR: Final[Mapping[type[Monitor], tuple[str, ...]]] = {
     ElectionRestriction: ("role", "term", "voted_for", "log"),
     CommitQuorum: ("commit", "log"),
     MonotonicCommit: ("commit",),
-    LogOrder: ("commit", "log"),
+    _LogOrder: ("commit", "log"),
+}
+_PROMPT_FIELD_BY_MONITOR: Final[Mapping[type[Monitor], str]] = {
+    ElectionQuorum: "voted_for",
+    ElectionRestriction: "log",
+    CommitQuorum: "log",
 }
 # A program can break these rules without harm, so they must not hide a later violation.
-_MINOR_MONITORS: Final = (MonotonicCommit, LogOrder)
+_MINOR_MONITORS: Final = (MonotonicCommit, _LogOrder)
+
+
+def is_vote(message_type: str) -> bool:
+    """Return whether a message of this type can carry a vote."""
+    name = message_type.lower()
+    return "vote" in name and "pre" not in name
 
 
 class RaftChecks:
@@ -64,19 +80,31 @@ class RaftChecks:
     Attributes:
         prompt_fields: The fields that the nodes are known to report in the step that changes them. The monitors of
             `quorums` run only for those. The caller maintains it.
+        invalid_fields: The fields that have had an invalid value. The caller maintains it too.
     """
 
     def __init__(self, nodes: Sequence[NodeId]) -> None:
         self.nodes = {name: RaftNode(name) for name in nodes}
         self.prompt_fields: set[str] = set()
+        self.invalid_fields: set[str] = set()
         self._monitors = {kind: kind() for kind in FIELDS_BY_MONITOR}
         self._handlers = {kind: monitor.handlers() for kind, monitor in self._monitors.items()}
         self._committed: dict[int, Any] = {}  # the first entry that was committed at each index
         self._has_failed = False
 
     def count_checked(self) -> dict[str, int]:
-        """Return how many cases each check has examined, without the checks that had none."""
-        return {each.name: each.checked for each in self._monitors.values() if each.checked or each.violations}
+        """Return how many cases each check has examined, without the checks that could not do their job."""
+        return {each.name: each.checked for kind, each in self._monitors.items() if each.violations or self._runs(kind)}
+
+    def _runs(self, kind: type[Monitor]) -> bool:
+        if not self.invalid_fields.isdisjoint(FIELDS_BY_MONITOR[kind]) or not self._is_prompt(kind):
+            return False
+        if kind is _CommitDurability:  # it counts only deletions
+            return any(node.digested_index and node.knows("term") for node in self.nodes.values())
+        return self._monitors[kind].checked > 0
+
+    def _is_prompt(self, kind: type[Monitor]) -> bool:
+        return kind not in _PROMPT_FIELD_BY_MONITOR or _PROMPT_FIELD_BY_MONITOR[kind] in self.prompt_fields
 
     def start_process(self, name: NodeId, epoch: int) -> None:
         self.nodes[name] = RaftNode(name, epoch, is_recovering=self.nodes[name].epoch > 0)
@@ -92,8 +120,7 @@ class RaftChecks:
         node.has_sent = True
         if receiver != node.vote or node.sent_vote_term == node.term or node.is_recovering:
             return
-        name = message_type.lower()
-        if "vote" in name and "pre" not in name and node.knows(*FIELDS_BY_MONITOR[VoteOnce]):
+        if is_vote(message_type) and node.knows(*FIELDS_BY_MONITOR[VoteOnce]):
             node.sent_vote_term = node.term
             self._handlers[VoteOnce][events.NodeState](_build_state(node, node.vote_us))
 
@@ -109,7 +136,7 @@ class RaftChecks:
         changes = list(self._list_events(node, before, was_leader, at_us))
         violations = []
         for kind, monitor in self._monitors.items():
-            if monitor.violations or not (violation := self._feed(kind, node, changes)):
+            if monitor.violations or not self._is_prompt(kind) or not (violation := self._feed(kind, node, changes)):
                 continue
             violations.append(self._show_entries(violation, node, changes) if kind is StateMachineSafety else violation)
             if kind not in _MINOR_MONITORS:
@@ -150,12 +177,11 @@ class RaftChecks:
         yield from self._list_commits(node, at_us)
         if is_leader and node.commit != before.fields.get("commit"):
             yield events.LeaderCommit(name, at_us, node.commit, node.term)
-        if "voted_for" in self.prompt_fields and is_leader and not was_leader:
+        if is_leader and not was_leader:
             yield Elected(at_us, node, self.nodes)
-        if "log" in self.prompt_fields and node.vote not in (None, name) and node.vote_us == at_us:
+        if node.vote not in (None, name) and node.vote_us == at_us:
             yield Voted(at_us, node, self.nodes)
-        if "log" in self.prompt_fields:
-            yield Committed(at_us, node, self.nodes)
+        yield Committed(at_us, node, self.nodes)
 
     def _list_commits(self, node: RaftNode, at_us: Micros) -> Iterator[events.DigestReported]:
         if (log := node.state.log) is None:
@@ -175,11 +201,15 @@ class RaftChecks:
         if index is None:
             return violation
         first, second = (
-            Observation(each.node, each.at_us, f"commits entry {index}: {format_value(entry, SHOWN_ENTRY_CHARS_MAX)}")
+            Observation(each.node, each.at_us, f"commits entry {index}{_format_entry(entry)}")
             for each, entry in zip(violation.observations, (self._committed.get(index), log.entry(index)), strict=True)
         )
         evidence = f"{node.name} commits a different entry at index {index} than {first.node} did"
         return replace(violation, evidence=evidence, observations=(first, second))
+
+
+def _format_entry(entry: Any) -> str:
+    return f" of term {entry}" if isinstance(entry, int) else f": {format_value(entry, SHOWN_ENTRY_CHARS_MAX)}"
 
 
 def _build_state(node: RaftNode, at_us: Micros) -> events.NodeState:

@@ -346,7 +346,7 @@ class UserNodeCheckers(Checkers):
             f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"
             for overlap in self._overlaps.confirmed
         ]
-        notes += self._missed_clients.describe_unconfirmed()
+        notes += [*self._missed_clients.describe_unconfirmed(), *self._traffic.state_notes]
         if not self._options.workload:
             notes.append("no workload ran, so no client history was checked")
         if self._partitions.has_partitions and not self._traffic.node_messages:

@@ -194,7 +194,7 @@ class Engine:
 
     def _observe(self, message: Message) -> None:
         if message.dest in self._nodes:
-            self.states.raft.record_message(message.sender, message.dest, message.type)
+            self.states.record_message(message.sender, message.dest, message.type)
             if message.type in self._leaders.leader_message_types:
                 self._leaders.observe(message)
 
@@ -322,6 +322,7 @@ class Engine:
             timeouts=self._clients.timeouts,
             stale_leaders=self._leaders.stale_leaders,
             state_checks=self.states.count_checked(),
+            state_notes=self.states.list_notes(),
         )
 
     # ---- commands ---------------------------------------------------------------------------------------------------

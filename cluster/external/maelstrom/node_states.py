@@ -1,6 +1,7 @@
 """`NodeStates`: collects the state that the nodes report, emits its changes, and checks it.
 
-In real time, each line is checked alone, when it arrives. In a simulation, the lines of a step are checked together.
+In a simulation, the lines of a step are checked together. Real time has no steps, so a *burst* takes their place: lines
+that arrive close together, and do not repeat a field.
 """
 
 from __future__ import annotations
@@ -10,27 +11,34 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from cluster.check.states.custom import CONFIRM_US, CustomInvariant
-from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, find_update, parse_update
+from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, find_near_misses, find_update, parse_update
 from cluster.check.states.log import InvalidState
-from cluster.check.states.raft import RaftChecks
+from cluster.check.states.raft import RaftChecks, is_vote
 from cluster.check.violation import Violation
-from cluster.core.types import Micros, NodeId, Role
+from cluster.core.types import MS, Micros, NodeId, Role
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.leader import LeaderTracker
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.reported_state import FACTS_MAX, FIELD_NAME_CHARS_MAX, StateFact, StateReported, StateViolated
 
 _EVENTS_PER_TICK_MAX: Final = 20  # per node, in real time; further changes are checked, but shown together
+_BURST_GAP_US: Final[Micros] = 5 * MS
+_BURST_WAIT_US: Final[Micros] = 30 * MS  # for the rest of the last burst
+_INVARIANT_ERRORS_MAX: Final = 40  # before a warning, in real time
 
 
 @dataclass(slots=True)
 class _Process:
-    """`state` is the newest state, and `emitted` that of the last event. `unchecked` names the fields since a check."""
+    """`state` is the newest state, and `emitted` that of the last event. `unchecked` names the fields since a check.
+
+    `reported_us` is the time of the last line of an unfinished burst, or 0.
+    """
 
     epoch: int = 0
     state: ProgramState = field(default_factory=ProgramState)
     emitted: ProgramState = field(default_factory=ProgramState)
     unchecked: set[str] = field(default_factory=set)
+    reported_us: Micros = 0
     is_running: bool = False
     is_settled: bool = True
     events_left: int = _EVENTS_PER_TICK_MAX
@@ -62,7 +70,8 @@ class NodeStates:
         self._outbox = outbox
         self._processes = {node: _Process() for node in nodes}
         self._watched: set[str] = set()
-        self._watch_errors: dict[str, str] = {}  # of the expressions that have had no valid value yet
+        self._watch_errors: dict[str, str] = {}  # of the expressions that have had no value yet
+        self._invalid_watches: dict[str, str] = {}
         self._late_fields: set[str] = set()
         self._last_reporter: NodeId = ""  # in real time
 
@@ -73,6 +82,7 @@ class NodeStates:
     def end_process(self, node: NodeId) -> None:
         self._emit(node)
         self._processes[node].is_running = False
+        self._processes[node].reported_us = 0  # the process may have been killed in the middle of a burst
         self.raft.nodes[node].is_current = False
 
     def count_checked(self) -> dict[str, int]:
@@ -80,9 +90,30 @@ class NodeStates:
 
     def describe_unusable_code(self) -> str:
         """Return why one of the user's expressions or invariants has not worked, or ""."""
+        for name, error in self._invalid_watches.items():
+            return f"--watch {name} had an invalid value: {error}"
         for name, error in self._watch_errors.items():
-            return f"--watch {name} never had a valid value: {error}"
+            return f"--watch {name} never had a value: {error}"
         return next(filter(None, (each.describe_failure() for each in self._invariants)), "")
+
+    def list_notes(self) -> tuple[str, ...]:
+        """Return why checks that the user may expect did not run."""
+        near_misses = {}
+        for process in self._processes.values():
+            near_misses.update(find_near_misses(process.state.fields))
+        notes = []
+        if near_misses:
+            renames = ", ".join(f"{name} to {meaning}" for name, meaning in near_misses.items())
+            notes.append(f"Raft's checks ignore some of the fields; to have them checked, rename {renames}")
+        if late := " and ".join(sorted(self._late_fields)):
+            notes.append(f"some quorum checks did not run, because {late} changed in a step without a message")
+        return tuple(notes)
+
+    def record_message(self, sender: NodeId, receiver: NodeId, message_type: str) -> None:
+        """Record a message between two nodes."""
+        if self._processes[sender].reported_us and is_vote(message_type):
+            self._end_burst(sender)
+        self.raft.record_message(sender, receiver, message_type)
 
     # ---- updates ----------------------------------------------------------------------------------------------------
 
@@ -94,9 +125,14 @@ class NodeStates:
         try:
             update = parse_update(text)
         except InvalidState as error:
+            self._end_burst(node)
             self._warn(node, "state line", f"ignored a malformed faultline-state line: {error}")
             self._processes[node].state = ProgramState()  # the line may have changed any field
             return False
+        process = self._processes[node]
+        is_late = self._clock.machine_us - process.reported_us > _BURST_GAP_US
+        if process.reported_us and (is_late or not process.unchecked.isdisjoint(update)):
+            self._end_burst(node)
         for name, reason in self._apply(node, update).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
             self._warn(node, code, f"ignored {name!r} in a faultline-state line: {reason}")
@@ -119,8 +155,7 @@ class NodeStates:
             return
         for name, reason in self._apply(node, values).items():
             self._warn(node, f"watch {name}", f"ignored the value of --watch {name}: {reason}")
-            if name not in self._watched:
-                self._watch_errors[name] = reason
+            self._invalid_watches.setdefault(name, reason)
         for name in filter(process.state.has, values):
             self._watched.add(name)
             self.raft.prompt_fields.add(name)
@@ -137,6 +172,7 @@ class NodeStates:
                 process.unchecked.add(name)
             except InvalidState as error:
                 process.state = process.state.without(name)
+                self.raft.invalid_fields.update({name}.intersection(DOCUMENTED_FIELDS))
                 errors[name[:FIELD_NAME_CHARS_MAX]] = str(error)
         return errors
 
@@ -146,7 +182,7 @@ class NodeStates:
     # ---- real time --------------------------------------------------------------------------------------------------
 
     def receive_line(self, node: NodeId, line: str) -> bool:
-        """Do the same as `read_line`, and check the new state."""
+        """Do the same as `read_line`, and emit the change. It is checked when its burst ends."""
         process = self._processes[node]
         before = process.state
         is_state_line = self.read_line(node, line)
@@ -156,16 +192,28 @@ class NodeStates:
         if process.events_left > 0:
             process.events_left -= 1
             self._emit(node)
-        self._check_raft(node)
+        process.reported_us = self._clock.machine_us
         return is_state_line
 
+    def _end_burst(self, node: NodeId) -> None:
+        process = self._processes[node]
+        if at_us := process.reported_us:
+            process.reported_us = 0
+            self._check_raft(node, at_us)
+
     def tick(self) -> None:
-        """Emit the changes above the rate limit, and run the user's invariants."""
-        if self._last_reporter:
-            for node, process in self._processes.items():
-                process.events_left = _EVENTS_PER_TICK_MAX
-                self._emit(node)
-            self._check_invariants(self._last_reporter, CONFIRM_US)
+        """Emit the changes above the rate limit, end the old bursts, and run the user's invariants."""
+        if not self._last_reporter:
+            return
+        for node, process in self._processes.items():
+            process.events_left = _EVENTS_PER_TICK_MAX
+            self._emit(node)
+            if self._clock.machine_us - process.reported_us >= _BURST_WAIT_US:
+                self._end_burst(node)
+        self._check_invariants(self._last_reporter, CONFIRM_US)
+        for invariant in self._invariants:  # the final checks would be the first sign of a typo
+            if invariant.skipped == _INVARIANT_ERRORS_MAX and not invariant.checked:
+                self._outbox.report_problem("", invariant.name, invariant.describe_failure(), ProblemKind.WARNING)
 
     # ---- virtual time -----------------------------------------------------------------------------------------------
 
@@ -181,7 +229,7 @@ class NodeStates:
             return
         if was_settled and not checked.is_recovering:
             self._classify_reports(node, had_input)
-        self._check_raft(node)
+        self._check_raft(node, self._clock.machine_us)
         if all(each.is_settled or not each.is_running for each in self._processes.values()):
             self._check_invariants(node, 0)
 
@@ -213,9 +261,9 @@ class NodeStates:
             for listener in self.listeners:
                 listener(event)
 
-    def _check_raft(self, node: NodeId) -> None:
+    def _check_raft(self, node: NodeId, at_us: Micros) -> None:
         process = self._processes[node]
-        violations = self.raft.check(node, process.state, process.unchecked, self._clock.machine_us)
+        violations = self.raft.check(node, process.state, process.unchecked, at_us)
         # The leader is the target of faults, so a watched role would change the run.
         if "role" in process.unchecked and "role" in process.state.fields and "role" not in self._watched:
             self._leaders.report_role(node, process.state.fields["role"], self.raft.nodes[node].term)

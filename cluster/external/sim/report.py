@@ -126,6 +126,7 @@ def describe_failure(outcome: ProgramOutcome, finding: Finding) -> dict[str, Any
         "code": finding.code,
         "evidence": finding.evidence,
         "witness": list(finding.witness),
+        "is_of_state": finding.is_of_state,
         "operations": len(outcome.started),
         "messages": outcome.messages,
         "faults": [

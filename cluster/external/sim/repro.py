@@ -106,15 +106,15 @@ def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome)
     """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
     options = repro.program.options
     check = repro.finding.check
+    # In a shrunk run, an expression of the sweep may have nothing to read.
+    if outcome.unusable_code and options != program.identity.options:
+        raise UsageError(outcome.unusable_code)
     is_omitted = options and options != program.identity.options and repro.finding.is_of_state
     if is_omitted and check not in outcome.state_checks and not outcome.find(repro.finding.kind):
         raise UsageError(
             f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "
             f"read them, and add them to this command: {shlex.join(options)}"
         )
-    # In a shrunk run, an expression of the sweep may have nothing to read.
-    if outcome.unusable_code and options != program.identity.options:
-        raise UsageError(outcome.unusable_code)
 
 
 def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:

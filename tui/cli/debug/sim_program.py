@@ -38,6 +38,7 @@ from cluster.external.sim.sweep import open_program, sweep_program
 from cluster.external.sim.totals import ProgramTotals
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
+from cluster.telemetry.check_names import display_check
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count
 from tui.cli.debug.sim_pdb import stop_at_breakpoints
@@ -224,7 +225,12 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         return report
     seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else repro.seeds
     print_error(f"the stored run no longer fails; sweeping seeds {seeds[0]}..{seeds[1]} again", GOOD)
-    return _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replay}
+    report = _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replay}
+    check = repro.finding.check
+    if report["exit_code"] == GOOD and repro.finding.is_of_state and check not in report["state_checks"]:
+        reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
+        return report | {"verdict": "unknown", "exit_code": int(UNKNOWN), "reason": reason}
+    return report
 
 
 def _search(

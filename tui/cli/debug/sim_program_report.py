@@ -46,7 +46,11 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
     if report["divergence"]:
         rows += _divergence_rows(report["divergence"])
     elif repro := next(filter(None, (each["repro"] for each in failures)), ""):
-        rows += _command_rows(repro, _quote_program(report, argv))
+        program = _quote_program(report, argv)
+        rows += _command_rows(repro, program)
+        of_states = (each["repro"] for each in failures if each["is_of_state"] and each["repro"])
+        if report["program"]["runtime"] in ("python", "node") and (path := next(of_states, "")):
+            rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(path)} --do pdb {program}"))
     rows.append(_verdict_row(report))
     return "\n".join([mask_controls(heading), *format_rows(rows)])
 

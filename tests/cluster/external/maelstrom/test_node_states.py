@@ -41,9 +41,9 @@ class Cluster(Harness):
         self.is_simulated = is_simulated
         self.times = []
 
-    def play(self, transcript):
+    def play(self, transcript, gap_us=10 * MS):
         for line in filter(None, map(str.strip, transcript.splitlines())):
-            self.clock.lab_us = self.clock.machine_us = self.clock.lab_us + MS
+            self.clock.lab_us = self.clock.machine_us = self.clock.lab_us + gap_us
             self.times.append(self.clock.lab_us)
             node, *words = line.split()
             if words[0] == ">":
@@ -57,6 +57,8 @@ class Cluster(Harness):
             else:
                 self._report(node, words)
             self.settle()
+        if not self.is_simulated:
+            self.run(50 * MS, 50 * MS)
         return self
 
     def _report(self, node, words):
@@ -184,6 +186,27 @@ def test_reports_may_arrive_in_any_order_of_nodes_in_real_time():
         assert Cluster(is_simulated=False).play("\n".join(delayed)).violations == []
 
 
+def test_burst_of_single_fields_is_checked_together_in_real_time():
+    burst = "n2 term=1 \n n2 commit=1 \n n2 log=[1,1]"
+    assert Cluster(is_simulated=False).play(ELECTED).play(burst, gap_us=MS).violations == []
+    assert Cluster(is_simulated=False).play(ELECTED).play(burst).violations == [("applied ≤ commit ≤ last", "n2", -2)]
+
+
+def test_vote_that_was_sent_must_be_remembered_in_real_time():
+    transcript = "n1 restart \n n1 > n0 append_res \n n1 term=1 voted_for=null"
+    assert Cluster(is_simulated=False).play(ELECTED + transcript).violations == [("one vote per term", "n1", -1)]
+
+
+def test_checks_that_cannot_run_are_explained_and_not_listed():
+    cluster = Cluster().play('n0 state="State.LEADER" currentTerm=1 commit_index=2 commit=0 log=[] \n n0 log=[[1,2]]')
+    counts = cluster.engine.count_traffic()
+    assert list(counts.state_checks) == ["commit never falls"]
+    assert counts.state_notes[0].endswith("rename state to role, currentTerm to term")
+    late = Cluster().play(ELECTED + CORRECT["follower reports on a timer"]).engine.count_traffic()
+    assert "log changed in a step without a message" in late.state_notes[0]
+    assert "commit quorum" not in late.state_checks
+
+
 def test_state_of_a_stalled_node_is_checked_once_it_has_settled():
     assert Cluster().play(ELECTED + "n1 stalled log=[] \n n1 log=[1,1]").violations == []
     assert Cluster().play(ELECTED + "n1 stalled log=[] \n n1 timer").violations == [("commit durability", "n1", -1)]
@@ -259,7 +282,7 @@ def test_invariant_must_stay_violated_in_real_time(tmp_path):
 @pytest.mark.parametrize(
     ("body", "transcript", "cause"),
     [
-        ("return states['n0']['typo']", "n0 x=1", "failed in 1 of 1 calls: {path}:1: KeyError: 'typo'"),
+        ("return states['n0']['typo']", "n0 x=1", "an error in 1 of 1 calls: {path}:1: KeyError: 'typo'"),
         ("return 1 / states['n0']['x'] > 0", "n0 x=1 \n n0 x=2 \n n0 x=0", "ZeroDivisionError"),
         ("return list(states)", "n0 x=1", "it returned a value of type list"),
         ("return True", "", "never ran, because no node reported any state"),

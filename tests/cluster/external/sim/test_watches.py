@@ -62,6 +62,8 @@ def test_only_changes_are_reported(tmp_path):
     ]
     steps = watch(tmp_path, "RaftNode().serve()", ("0", "1", "1"), log="[each.term for each in raft.log]")
     assert [values["log"] for values, _ in steps][2:] == [{"from": 2, "entries": [2]}, {"from": 2, "entries": [3]}]
+    steps = watch(tmp_path, "RaftNode().serve()", log="[None] + [each.term for each in raft.log]")
+    assert steps[-1][0] == {"log": [None, 1, 2]}
 
 
 def test_values_become_json(tmp_path):

@@ -108,14 +108,21 @@ def test_watch_reads_an_existing_repro(cli):
     assert (out.count("served 3"), "differs" in err) == (2, False)
 
 
+def test_repro_does_not_pass_once_its_check_no_longer_runs(cli):
+    _, report = sweep(cli, *NODE, "report", *SMALL)
+    code, replay = sweep(cli, "--repro", report["violations"][0]["repro"], *NODE)
+    assert (code, "(election safety) no longer runs" in replay["reason"]) == (3, True)
+
+
 @pytest.mark.parametrize(
     ("options", "cause"),
     [
         (("--watch", "self.role"), "expected NAME=EXPRESSION"),
         (("--watch", "role=self."), "is not a Python expression"),
-        (("--watch", "role=self.rol"), "--watch role never had a valid value: AttributeError"),
+        (("--watch", "role=self.rol"), "--watch role never had a value: AttributeError"),
         (("--watch", "role=self.served"), 'expected a word such as "leader"'),
         (("--watch", "x=sys.stdout.write('\\n')"), "a --watch expression changes the run"),
+        (("--watch", "log=[(1, 2)] * self.served"), "as in [entry[0] for entry in log]"),
         (("--invariant", "missing.py"), "missing.py is not a file"),
         (("--invariant", "rules.py"), "no node reported any state"),
         (("--invariant", "rules.py", "--watch", "term=1"), "rules.py:5: KeyError: 'served'"),

@@ -176,8 +176,13 @@ class _Watch:
         self.value = earlier[:kept] + _Converter().convert(value[kept:]) if kept else _Converter().convert(value)
         if type(self.value) is type(earlier) and self.value == earlier:
             return _UNSET
-        is_indexed = kept and isinstance(earlier[0], dict) and earlier[0].keys() & {"index", "Index"}
-        return {"from": kept + 1, "entries": self.value[kept:]} if kept and not is_indexed else self.value
+        is_change = kept and _starts_at_one(earlier[0])
+        return {"from": kept + 1, "entries": self.value[kept:]} if is_change else self.value
+
+
+def _starts_at_one(first_entry: Any) -> bool:
+    """Return whether a log's first entry has index 1. It may be a placeholder, or have an index of its own."""
+    return not first_entry.keys() & {"index", "Index"} if isinstance(first_entry, dict) else first_entry is not None
 
 
 class _Watcher:
