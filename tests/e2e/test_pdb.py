@@ -91,7 +91,7 @@ def test_key_lends_the_terminal_to_pdb_and_kill_leaves_nothing(crash, runtime):
 
         (runtime / "tmp").mkdir()
         t.start("debug", *crash, "--do", "pdb", TMPDIR=str(runtime / "tmp"))
-        t.until(r"\(Pdb\)", gone=r"42")
+        t.until(r"\(Pdb\)", gone=r"\n42\n")
         (parent,) = psutil.Process(t.shell).children()
         family = ProcessWatcher([child.pid for child in parent.children(recursive=True)])
         parent.kill()

@@ -11,6 +11,7 @@ from cluster.commands.verbs import VERBS
 from tests.tui.builders import MODES
 from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
+from tui.modes.registry import load_user_node_modes
 from tui.shell import help_layout as help_pane
 from tui.shell.help_entries import help_entries
 from tui.state import Row, UiState
@@ -76,15 +77,20 @@ def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str,
     ("scenes", "ui"),
     [
         *(("time-*" if screen == "timeline" else f"{screen}-*", UiState(screen=screen)) for screen in ALL_SCREENS),
+        *((f"{screen}-own*", UiState(screen=screen)) for screen in ("live", "raft", "gossip", "picture")),
         ("replay-*", UiState(mode="REPLAY")),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_legend_explains_every_symbol_on_the_golden_screens(scenes: str, ui: UiState) -> None:
-    files = [file for file in GOLDEN.glob(f"{scenes}.txt") if "help" not in file.name]
+    is_own = "-own" in scenes
+    files = [
+        file for file in GOLDEN.glob(f"{scenes}.txt") if "help" not in file.name and ("-own" in file.name) == is_own
+    ]
+    legend = (load_user_node_modes() if is_own else MODES).current(ui).help(ui).legend
     assert files
     shown = {character for file in files for character in file.read_text(encoding="utf-8") if not character.isascii()}
-    explained = {character for symbols in legend_of(ui).values() for symbol in symbols for character in symbol.glyph}
+    explained = {character for symbols in legend.values() for symbol in symbols for character in symbol.glyph}
     assert shown - explained - SELF_EXPLANATORY == set()
 
 

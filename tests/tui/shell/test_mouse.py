@@ -38,7 +38,7 @@ async def test_click_on_a_tab_switches_screens_for_user_supplied_systems(lab):
     app = FaultlineApp(FakeSession(), lab().view, UiState())
     async with app.run_test(size=(80, 24)) as pilot:
         await painted(pilot)
-        await click_title(pilot, "6 faults")
+        await click_title(pilot, "6 ?faults")
         assert app.store.ui.screen == "faults"
 
 

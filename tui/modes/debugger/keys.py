@@ -20,7 +20,6 @@ _FOOTER_PRIORITIES = (
         "search-run": 3,
         "freeze-or-resume": 0,
         "drop-message": 0,
-        "open-pdb": 2,  # only for the user's program
         "compare-branches": 1,
         "leave-branch-or-undo": 2,
         "debug-command": 3,

@@ -22,11 +22,12 @@ _NODE_SYMBOLS = [
     node_symbol("follower", "running"),
     *(node_symbol(state) for state in ("paused", "dead", "starting")),
 ]
+_SELECTION_SYMBOL = Symbol("▸ •", "marked", "selected node, marked node", "> +")
 _LIVE_LEGENDS: dict[LabKind, Legend] = {
     LabKind.MESSAGE_NODES: {
         "Nodes": [
             *_NODE_SYMBOLS,
-            Symbol("▸ •", "marked", "selected node, marked node", "> +"),
+            _SELECTION_SYMBOL,
             Symbol("A B", "side.a", "partition sides, largest first"),
             Symbol("t3", "text", "term, if known"),
             Symbol("last", "text", "last index of the reported log; other reported fields keep their names"),
@@ -93,7 +94,7 @@ _PROTOCOL_LEGENDS: dict[str, Legend] = {
     "raft": {
         "Logs": [*LAB_LEGENDS["raft"]["Logs"][:3], Symbol("·", "dim", "entry with an unknown term")],
         "Leaders": LAB_LEGENDS["raft"]["Leaders"],
-        "Nodes": _NODE_SYMBOLS,
+        "Nodes": [*_NODE_SYMBOLS, _SELECTION_SYMBOL, Symbol("╳", "bad", "partition between the rows above and below")],
         "Checker": _CHECKER_SYMBOLS,
     },
     "gossip": {
@@ -106,6 +107,7 @@ _PROTOCOL_LEGENDS: dict[str, Legend] = {
             *(Symbol(cell, "text", f"suspected: {display_cause(cause)}") for cause, cell in CELL_BY_CAUSE.items()),
             Symbol("╲ ╱╱", "line", "same node (diagonal), no data", "\\ //"),
         ],
+        "Nodes": _NODE_SYMBOLS,
     },
     "messages": PICTURE_LEGEND,
 }

@@ -158,6 +158,11 @@ class ProgramDebuggerMode(DebuggerMode):
 
         return ProgramDebuggerController(context, self._run)
 
+    def footer(self, ui: UiState) -> Footer:
+        footer = super().footer(ui)
+        groups = [{**group, "open-pdb": 2} if "drop-message" in group else group for group in footer.groups]
+        return footer._replace(groups=groups)
+
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import TIMELINE_LEGEND
 

@@ -62,7 +62,7 @@ def test_only_a_reported_candidate_gets_a_split_vote():
             strikes.update(" ".join(text.split()[2:6]) for text in striker.resolve_setup().faults)
         return strikes
 
-    assert list_first_strikes(True) - list_first_strikes(False) == {"latency n0 > n2"}
+    assert list_first_strikes(True) - list_first_strikes(False) == {"slow n0 > n2"}
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,9 @@ def test_notice_replaces_the_progress_line(monkeypatch, capsys):
     assert capsys.readouterr().err == "\r1/9 seeds\x1b[K\r\x1b[Kfaultline: seed 1 failed\n"
 
 
-def test_sigterm_while_a_repro_is_recorded_keeps_the_report(monkeypatch, capsys, tmp_path):
+def test_sigterm_while_a_repro_is_recorded_keeps_the_report(monkeypatch, capsys, tmp_path, request):
+    inherited = signal.signal(signal.SIGTERM, signal.SIG_DFL)  # another command in this process may have changed it
+    request.addfinalizer(lambda: signal.signal(signal.SIGTERM, inherited))
     monkeypatch.setattr("cluster.sweep.repro_files.build_repro", lambda _: signal.raise_signal(signal.SIGTERM))
     (tmp_path / "script.txt").write_text("at 0 crash all\nat 0.1 expect leader within 100ms", encoding="utf-8")
     monkeypatch.setattr("cluster.sweep.seeds.shrink", lambda outcome, _: outcome)
