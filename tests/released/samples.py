@@ -9,7 +9,8 @@ SECOND = Path(__file__).with_name("39103c26")
 THIRD = Path(__file__).with_name("8989f0a1")
 FOURTH = Path(__file__).with_name("71c7d84b")
 FIFTH = Path(__file__).with_name("80468238")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH)
+SIXTH = Path(__file__).with_name("34598416")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
 
 
 def copied(sample, folder):

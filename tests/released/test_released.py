@@ -18,12 +18,13 @@ from scenarios.drill.servers.definition import build_spec, load_server_drill, pl
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.verdict.verdicts import last_runs
 from tests.programs import needs
-from tests.released.samples import FIFTH, FIRST, FOURTH, SECOND, THIRD, copied, unpacked
+from tests.released.samples import FIFTH, FIRST, FOURTH, SECOND, SIXTH, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
 
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"
+INVARIANT_OPTIONS = ("--watch", "served=served", "--invariant", "rules.py")
 
 
 def sample_id(value):
@@ -54,6 +55,7 @@ def run_json(capsys):
         (THIRD / "recording-1-servers.flt", 34, 6),
         (FOURTH / "recording-1-servers.flt", 219, 32),
         (FIFTH / "recording-1-servers.flt", 131, 23),
+        (SIXTH / "recording-1-servers.flt", 576, 80),
     ],
     ids=sample_id,
 )
@@ -128,6 +130,19 @@ def test_every_kind_of_recording_is_exported_whole(sample, events, tuning_change
     assert (len(exported), exported.count("TuningChanged"), output.err) == (events, tuning_changes, "")
 
 
+@pytest.mark.parametrize(
+    ("name", "total", "counts"),
+    [
+        ("recording-1-state.flt", 255, {"StateReported": 8, "StateViolated": 1}),
+        ("recording-1-servers.flt", 537, {"OpinionsReported": 160}),
+    ],
+)
+def test_states_and_opinions_are_exported(name, total, counts, tmp_path, capsys):
+    assert run(["export", copied(SIXTH / name, tmp_path)]) == 0
+    exported = [json.loads(line)["event"] for line in capsys.readouterr().out.splitlines()]
+    assert (len(exported), {event: exported.count(event) for event in counts}) == (total, counts)
+
+
 def test_input_of_user_node_is_exported(tmp_path, capsys):
     assert run(["export", copied(THIRD / "recording-1-own.flt", tmp_path), "--to", "stdin", "--node", "n0"]) == 0
     assert [json.loads(line)["dest"] for line in capsys.readouterr().out.splitlines()] == ["n0"] * 63
@@ -140,6 +155,7 @@ def test_input_of_user_node_is_exported(tmp_path, capsys):
         (THIRD / "recording-1-servers.flt", 4, 1, "etcd2 is isolated"),
         (FOURTH / "recording-1-servers.flt", 6, 3, "replica is stopped"),
         (FIFTH / "recording-1-servers.flt", 7, 4, "refuse db"),
+        (SIXTH / "recording-1-servers.flt", 11, 3, "disk hangs on db"),
     ],
     ids=sample_id,
 )
@@ -244,6 +260,74 @@ def test_unsynced_program_loses_elements(tmp_path, monkeypatch, run_json):
     assert (violation["code"], violation["seeds"]) == ("lost", [0, 3])
 
 
+@pytest.fixture
+def in_sixth_release(tmp_path, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(SIXTH, tmp_path / "samples"))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_sixth_release")
+def test_repro_with_state_keeps_its_two_leaders(run_json):
+    report = run_json("sim", "--repro", "repro-9.json", "usurper.py", exit_code=1)
+    assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
+    assert [violation["monitor"] for violation in report["violations"]] == ["election safety"]
+    why, shown = run_json("debug", "repro-9.json", "--do", "why violation", "--do", "show n0", exit_code=1)["answers"]
+    cited = [reason["claim"] for reason in why["reasons"] if reason["claim"]["type"] == "state_cited"]
+    assert [(claim["node"], claim["step"]) for claim in cited] == [("n1", 27), ("n0", 30)]
+    assert all("term 2" in claim["observation"] for claim in cited)
+    assert {"commit 2", "last_index 4"} <= set(shown["text"].split(", "))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_sixth_release")
+def test_repro_with_an_invariant_needs_its_options(run_json, capsys):
+    file = "repro-9-invariant.json"
+    assert run(["sim", "--repro", file, "usurper.py"]) == 2
+    assert " ".join(INVARIANT_OPTIONS) in capsys.readouterr().err
+    report = run_json("sim", "--repro", file, "usurper.py", *INVARIANT_OPTIONS, exit_code=1)
+    assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
+    assert [violation["evidence"] for violation in report["violations"]] == ["n1 served 2 requests"]
+    assert run_json("debug", file, "--do", "to 1", "--do", "to served > 1", exit_code=1)["answers"][1]["step"] == 16
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_sixth_release")
+def test_state_lines_and_invariant_file_give_the_same_violations(run_json):
+    options = ("-w", "echo", "-n", "2", "--for", "3s", "--seeds", "0..0", "--faults", "none", *INVARIANT_OPTIONS)
+    report = run_json("sim", "usurper.py", *options, exit_code=1)
+    invariants = {f"invariant {name}" for name in ("commit_is_in_log", "terms_are_positive", "serves_once")}
+    assert invariants <= set(report["state_checks"])
+    assert {violation["monitor"] for violation in report["violations"]} == {"invariant serves_once", "election safety"}
+
+
+def test_recording_with_state_keeps_its_violation(tmp_path, run_json):
+    file = copied(SIXTH / "recording-1-state.flt", tmp_path)
+    report = run_json("check", file)
+    assert (report["verdict"], report["ops"]) == ("valid", 67)
+    report = run_json("debug", file, "--do", "to 1", "--do", "to role leader", "--do", "to violation", exit_code=1)
+    assert [answer["step"] for answer in report["answers"]] == [1, 34, 47]
+    assert [violation["monitor"] for violation in report["violations"]] == ["election safety"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_sixth_release")
+def test_simulated_talk_shows_the_same_numbers(capsys):
+    assert run(["demo", "--talk", "talk-simulated.toml", "--runs", "runs", "--rehearse", "--export", "talk.html"]) == 0
+    output = capsys.readouterr().out
+    assert "n2 and n3 elect n3 in term 2, after 5.6 ms" in output
+    assert "1 2 2 / 1 2 2 / 1 2 2" in output
+    assert "3 steps ran and 6 expectations held" in output
+    assert "exported 3 steps" in output
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_sixth_release")
+def test_rehearsal_with_settings_is_exported():
+    unpacked("rehearsal.tar.gz", Path.cwd(), SIXTH)
+    assert run(["demo", "--talk", "talk-live.toml", "--runs", "runs", "--recorded", "--export", "talk.html"]) == 0
+    assert "n1 and n2 elect n1 in term 2" in Path("talk.html").read_text()
+
+
 async def test_talk_finds_its_rehearsal_and_shows_the_same_numbers(tmp_path):
     talk = load_talk(copied(FIFTH / "talk.toml", tmp_path))
     runs = unpacked("rehearsal.tar.gz", tmp_path, FIFTH) / "runs"
@@ -255,12 +339,17 @@ async def test_talk_finds_its_rehearsal_and_shows_the_same_numbers(tmp_path):
     ]
 
 
-def test_rehearsal_is_listed_and_opens_in_the_debugger(tmp_path, run_json, capsys):
-    runs = unpacked("rehearsal.tar.gz", tmp_path, FIFTH) / "runs"
-    assert run(["demo", "--talk", copied(FIFTH / "talk.toml", tmp_path), "--runs", str(runs), "--list"]) == 0
-    assert "3 steps, rehearsed" in capsys.readouterr().out
+@pytest.mark.parametrize(
+    ("talk", "length", "last_step"),
+    [(FIFTH / "talk.toml", "3 steps", 647), (SIXTH / "talk-live.toml", "1 step", 419)],
+    ids=sample_id,
+)
+def test_rehearsal_is_listed_and_opens_in_the_debugger(talk, length, last_step, tmp_path, run_json, capsys):
+    runs = unpacked("rehearsal.tar.gz", tmp_path, talk.parent) / "runs"
+    assert run(["demo", "--talk", copied(talk, tmp_path), "--runs", str(runs), "--list"]) == 0
+    assert f"{length}, rehearsed" in capsys.readouterr().out
     (recording,) = runs.glob("talks/*.flt")
-    assert run_json("debug", str(recording), "--do", "to end")["answers"][0]["step"] == 647
+    assert run_json("debug", str(recording), "--do", "to end")["answers"][0]["step"] == last_step
 
 
 @pytest.mark.parametrize("archive", [FIRST / "runs.tar.gz", SECOND / "runs-1.tar.gz"], ids=sample_id)
@@ -306,6 +395,7 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
         (THIRD / "drill-3.json", "incident-pack: 36 of 100", "✓ ✓ ? ✓ ✓ ✖ ✓ ✓", ["Blue", "Ann", "Bob", "Instructor"]),
         (FOURTH / "drill-4.json", "cause-pack: 83 of 100", "✓ ✓ ✓ ✓ ✖ ✓ ✓", []),
         (FIFTH / "drill-5.json", "store-drill: 40 of 100", "✓ ✓ ✖ ✓ ✓", ["Ann"]),
+        (SIXTH / "drill-6.json", "pair-drill: 70 of 100", "✓ ✓ ✖ ✖ ✓ ✓", []),
     ],
     ids=sample_id,
 )
@@ -334,6 +424,17 @@ def test_server_drill_and_its_scripts_are_loaded():
     choices = plan_server_drill(spec, 7, 3).choices
     assert len(parse_drill_script((FIFTH / "drill-script.txt").read_text(), "script", spec, choices)) == 11
     assert len(parse_script_lines((FIFTH / "servers-script.txt").read_text(), dialect=dialect_of(drill.lab))) == 3
+
+
+def test_saved_server_drill_keeps_its_damage_and_failover(tmp_path, capsys):
+    file = copied(SIXTH / "drill-6.json", tmp_path)
+    assert run(["drills", "--score", file]) == 0
+    debrief = capsys.readouterr().out
+    assert re.search(r"cause +removed", debrief)
+    assert re.findall(r"damage +(.*):", debrief) == ["Redis may evict orders"]
+    assert "none of 440 orders" in debrief
+    assert run(["drills", "--postmortem", file]) == 0
+    assert "| T+0:13 | ReplicaDown cleared |" in capsys.readouterr().out
 
 
 def test_saved_drill_is_exported_with_escaped_name(tmp_path, capsys):
