@@ -5,8 +5,8 @@ Each link has its own faults and counters. An *end* (`RelayEnd`) is the proxy's 
 Invariants:
 - A fault applies to the direction in which bytes flow, whichever side opened the connection.
 - A half-close or a reset reaches the other side after the data that preceded it.
-- Of the connections that were both opened and closed during a partition, the server sees only those on which a client
-  sent data. After a blackhole it sees none.
+- A connection that was both opened and closed during a partition reaches the server after healing, because the caller
+  saw `connect` succeed. After a blackhole it does not.
 """
 
 from __future__ import annotations
@@ -75,6 +75,10 @@ class ServerConnection(Relay):
     def is_abandoned(self) -> bool:
         """Whether the caller has finished sending, and a partition still keeps the connection from the server."""
         return self.caller_end.has_received_eof and not self.has_dialed
+
+    @property
+    def holds_client_data(self) -> bool:
+        return self.forward.fault.source == CLIENT and self.caller_end.to_opposite.waiting_bytes > 0
 
     def _link_from(self, end: RelayEnd) -> Link:
         return self.forward if end is self.caller_end else self.backward
@@ -191,10 +195,8 @@ class ServerConnection(Relay):
 
     def on_eof(self, end: RelayEnd) -> bool:
         """Forward a half-close. Always return True, which keeps the socket open for writing."""
-        has_client_data = self.forward.fault.source == CLIENT and end.to_opposite.waiting_bytes > 0
-        if self._dialing is None and (self.forward.fault.blackhole or not has_client_data):
-            # A partition prevented the connection to the server. On a real network the handshake would have timed out.
-            self.reset()
+        if self._dialing is None and self.forward.fault.blackhole:
+            self.reset()  # on a real network, the handshake would have timed out
         else:
             end.to_opposite.put(b"", self.now_us())  # delays the EOF like data
             end.to_opposite.end()

@@ -234,6 +234,7 @@ class ServerProxy:
             return Refusal.OTHER_USER
         table = self._select_links(entrance)
         links = table.get_both(CLIENT if isinstance(owner, NonNodeOwner) else owner, entrance.route.endpoint)
+        self._limit_held_retries(links[0])
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX and not self._evict_abandoned(links[0]):
             return Refusal.CONNECTION_LIMIT
         return ServerConnection(
@@ -247,6 +248,21 @@ class ServerProxy:
             self._front_end.connections.remove,
             is_identified=is_identified or bool(entrance.target_network.owner),
         )
+
+    def _limit_held_retries(self, link: Link) -> None:
+        """At half of a connection limit, drop the oldest abandoned connection that holds no data of a client.
+
+        Correct servers reconnect throughout a partition, and a kernel also gives up on a closed socket, so this is no
+        refusal. The other half is for healthy links, and for the connections that follow healing.
+        """
+        is_link_crowded = 2 * link.counters.open_connections >= LINK_CONNECTIONS_MAX
+        if not is_link_crowded and 2 * len(self._front_end.connections) < CONNECTIONS_MAX:
+            return
+        for connection in self._list_oldest_first():
+            makes_room = not is_link_crowded or connection.forward.counters is link.counters
+            if makes_room and connection.is_abandoned and not connection.holds_client_data:
+                connection.reset()
+                return
 
     def _evict_abandoned(self, link: Link) -> bool:
         """Drop the link's oldest abandoned connection, if any, so that retries in a long partition are not reset."""

@@ -136,14 +136,22 @@ async def test_connection_dialed_during_a_partition_completes_after_healing() ->
         assert await receive(await network.accept()) == b"x"
 
 
-async def test_connection_abandoned_during_a_partition_never_reaches_the_target() -> None:
+@pytest.mark.parametrize("lookup", ["native"], indirect=True)
+@pytest.mark.parametrize("limit", ["LINK_CONNECTIONS_MAX", "CONNECTIONS_MAX"])
+async def test_newest_connections_closed_during_a_partition_are_delivered(
+    monkeypatch: pytest.MonkeyPatch, limit: str
+) -> None:
+    monkeypatch.setattr(server_proxy, limit, 4)
     async with running_network() as network:
         network.set_faults(FORWARD_CUT, BACKWARD_CUT)
-        with await network.dial("n1") as caller:
-            await send(caller, b"stale")
-        await until(lambda: network.counters("n1", "n2").open_connections == 0)
+        for data in (b"a", b"b", b"c"):
+            with await network.dial("n1") as caller:
+                await send(caller, data)
+            await until(lambda: all(each.is_abandoned for each in network.proxy._list_oldest_first()))
+        assert network.counters("n1", "n2").open_connections == 2
         network.set_faults()
-        await network.connect("n1")  # fails if the target accepts the abandoned connection first
+        assert {await receive(await network.accept(), 2) for _ in range(2)} == {b"b", b"c"}
+        assert not network.proxy.refusals
 
 
 async def test_partition_hides_eof_until_it_heals() -> None:
@@ -340,16 +348,18 @@ async def test_data_of_a_caller_that_closed_before_the_lookup_waits_for_the_faul
         assert not network.proxy.refusals
 
 
-async def test_client_that_half_closes_during_a_partition_gets_its_response() -> None:
+@pytest.mark.parametrize(("source", "data"), [(CLIENT, b"request"), ("n1", b"request"), ("n1", b"")])
+async def test_caller_that_half_closes_during_a_partition_gets_its_response(source: str, data: bytes) -> None:
     async with running_network() as network:
-        network.inject("partition client | db")
-        caller = await network.dial()
-        await send(caller, b"request")
+        network.inject(f"partition {source} | db")
+        caller = await network.dial(source)
+        await send(caller, data)
         caller.shutdown(socket.SHUT_WR)
-        await network.connect("n1")
+        await network.connect("n3")
+        assert is_silent(caller)
         network.heal()
         target = await network.accept()
-        assert await receive(target, 100) == b"request"
+        assert await receive(target, 100) == data
         await send(target, b"x")
         assert await receive(caller) == b"x"
 
