@@ -9,6 +9,7 @@ A metric that was not measured is `None`, never zero. A list that grows too long
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
@@ -64,7 +65,7 @@ class Reporter:
         self._leaders: list[e.RoleReported] = []
         self._faults: dict[int, _FaultRecord] = {}
         self._suspicions = CappedList[ReportEntry](SUSPICIONS_REPORTED_MAX)
-        self._suspicions_by_cause = {cause.value: 0 for cause in SuspicionCause}
+        self._suspicions_by_cause = Counter({each.value: 0 for each in SuspicionCause if each != SuspicionCause.DISK})
         self._tunings = TuningReport()
         self._violations = CappedList[ReportEntry](VIOLATIONS_REPORTED_MAX)
         self._exits = CappedList[e.UnexpectedExit](EXITS_MAX)

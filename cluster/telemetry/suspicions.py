@@ -22,10 +22,11 @@ CAUSE_BY_OUTAGE = {
     "partitioned": SuspicionCause.PARTITIONED,
     "paused": SuspicionCause.PAUSED,
 }
+_CAUSE_LABELS: dict[str, str] = {SuspicionCause.PAUSED: "paused (alive)", SuspicionCause.DISK: "disk fault"}
 
 
 def display_cause(cause: str | None) -> str:
-    return "paused (alive)" if cause == SuspicionCause.PAUSED else cause or "unclassified"
+    return _CAUSE_LABELS.get(cause, cause) if cause else "unclassified"
 
 
 def describe_cause_counts(counts: Mapping[str, int]) -> str:
@@ -78,7 +79,16 @@ def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCa
         stopped_us = min(lab_duration_us(view, outage.began_us, event.at_us), event.silence_us) - since_end_us
         if 2 * stopped_us > event.silence_us:
             return CAUSE_BY_OUTAGE[outage.kind], outage.began_us
+    if view.servers and (faulty_us := _disk_faulty_since(view, event)) is not None:
+        return SuspicionCause.DISK, faulty_us
     return SuspicionCause.FALSE, event.at_us
+
+
+def _disk_faulty_since(view: ClusterView, event: SuspicionChanged) -> Micros | None:
+    """Return the start of the subject's newest disk fault that was active since the previous probe, or None."""
+    faults = [active.fault for active in view.faults.values()]
+    faults += [past.fault for past in view.past_faults if past.ended_us >= (event.previous_probe_us or event.at_us)]
+    return max((each.at_us for each in faults if each.kind == "disk" and event.subject in each.targets), default=None)
 
 
 def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> int | None:

@@ -131,6 +131,7 @@ class SuspicionCause(StrEnum):
     CRASHED = "crashed"
     PARTITIONED = "partitioned"
     PAUSED = "paused"
+    DISK = "disk"  # only for servers, which may stop responding while they wait for a disk
     FALSE = "false"  # the peer was running and reachable
 
 

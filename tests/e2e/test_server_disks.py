@@ -137,8 +137,9 @@ async def test_full_volume_is_cured_by_deleting_growing_healing_and_wiping(labs)
     await lab.order("wipe db")
     assert shutil.disk_usage(data).used == 0
     await inject(lab, "disk db full for 5s")
-    (warning,) = list_warnings(await finish(lab))
-    assert "(disk n1 full for 5s) may have affected no write" in warning
+    view = await finish(lab)
+    assert not list_warnings(view)
+    assert "(disk n1 full for 5s) was not checked" in " ".join(view.traffic.result.notes)
     assert str(data.parent) not in {mount.mountpoint for mount in psutil.disk_partitions(all=True)}
 
 

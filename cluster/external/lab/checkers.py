@@ -257,7 +257,7 @@ class UserNodeCheckers(Checkers):
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
         warnings = [*self.idle_faults.describe(), *self.recovery.describe(), *result.warnings]
-        guesses = [*self._missed_clients.describe(), *self.idle_faults.describe_unconfirmed()]
+        guesses = self._missed_clients.describe()
         if self._options.is_strict:  # a warning would fail the run
             notes = [*guesses, *notes]
         else:
@@ -352,6 +352,7 @@ class UserNodeCheckers(Checkers):
         notes += [*self._missed_clients.describe_unconfirmed(), *self._traffic.state_notes]
         if not self._options.workload:
             notes.append("no workload ran, so no client history was checked")
+        notes += self.idle_faults.describe_unconfirmed()
         if self._partitions.has_partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
         if corrupted := self._traffic.count_effects("corrupt"):

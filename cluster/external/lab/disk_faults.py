@@ -46,7 +46,8 @@ class DiskExits:
 
     def record_exit(self, error: DiskErrorBeforeExit, description: str) -> None:
         self._awaiting_restart.add(error.node)
-        self._first_exits.setdefault((error.node, bool(error.full_fault_ids)), description)
+        if not error.has_healed:  # such an exit is a warning instead of a note
+            self._first_exits.setdefault((error.node, bool(error.full_fault_ids)), description)
 
     def record_start(self, node: NodeId) -> None:
         self.errors.pop(node, None)

@@ -97,8 +97,8 @@ class IdleFaults:
     def describe_unconfirmed(self) -> list[str]:
         """Describe each full disk without a visible effect. A server may have handled the errors silently."""
         return [
-            f'fault #{fault.id} ({fault.text}) may have affected no write: no server logged "No space left on device"; '
-            "writes to preallocated files, such as a write-ahead log, still succeed"
+            f"the effect of fault #{fault.id} ({fault.text}) was not checked: "
+            "faultline cannot see which writes fail, and those to preallocated files still succeed"
             for fault in self._idle.values()
             if _fills_disk(fault)
         ]

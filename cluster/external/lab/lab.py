@@ -394,6 +394,9 @@ class UserNodeLab(Lab):
             disk_error = self._disk_exits.errors.get(program.node)
             if disk_error is not None and disk_error.is_injected:
                 text = f"{program.name} {status} after an injected disk error{cause}"
+                if disk_error.has_healed:
+                    text = f"{program.name} {status} just after its full disk was healed, which may be a crash{cause}"
+                    self.checkers.report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
                 self._disk_exits.record_exit(disk_error, text[:LINE_CHARS_MAX])
                 for fault_id in disk_error.full_fault_ids:
                     self.checkers.idle_faults.record_effect(fault_id)

@@ -218,11 +218,13 @@ class DiskErrorBeforeExit(msgspec.Struct, frozen=True, array_like=True, tag=True
     Attributes:
         is_injected: Whether a fault caused the error. Otherwise the server's volume filled up by itself.
         full_fault_ids: The active `full` faults, unless a failed sync can explain the exit too.
+        has_healed: Whether the only explanation is a `full` fault that has just ended.
     """
 
     node: NodeId
     is_injected: bool
     full_fault_ids: frozenset[int]
+    has_healed: bool = False
 
 
 class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):

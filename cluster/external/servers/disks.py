@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import re
 import shutil
 from contextlib import suppress
 from pathlib import Path
@@ -24,8 +25,10 @@ from cluster.runtime.platform.volumes import fill_volume
 from cluster.server_file.model import Server
 
 FILLER_NAME: Final = "faultline-filler"
-_NO_SPACE: Final = "no space left on device"
+_NO_SPACE: Final = re.compile("no space left on device|ENOSPC", re.IGNORECASE)
 _EXIT_DELAY_MAX_US: Final[Micros] = 10 * SECOND  # a disk error does not explain an exit that comes later than this
+# A server whose write failed just before `full` ended needs a moment to exit. Any later exit is a crash.
+_HEALED_EXIT_DELAY_MAX_US: Final[Micros] = SECOND
 
 
 class ServerDisk:
@@ -51,6 +54,7 @@ class ServerDisk:
         """Replace the faults with those that `plans` have for this server. The keys are fault IDs."""
         node = self._server.node
         faults = {number: fault for number, plan in plans.items() for fault in plan.nodes if fault.node == node}
+        self.tick()
         self._set_full({number for number, fault in faults.items() if fault.disk == "full"})
         self._sync_fault_ids = faults.keys() - self._full_fault_ids
         others = (faults[number] for number in self._sync_fault_ids)
@@ -65,7 +69,7 @@ class ServerDisk:
 
     def tick(self) -> None:
         if self._full_fault_ids and self._filler.exists():
-            self._filled_until_us = self._router.clock.lab_us + _EXIT_DELAY_MAX_US
+            self._filled_until_us = self._router.clock.lab_us + _HEALED_EXIT_DELAY_MAX_US
 
     # ---- the server's process ---------------------------------------------------------------------------------------
 
@@ -76,9 +80,10 @@ class ServerDisk:
             self._router.loop.add_reader(self._listener.fileno(), self._receive_call, self._listener)
 
     def record_log_line(self, line: str) -> None:
-        if self._server.disk_bytes and _NO_SPACE in line.lower():
+        if self._server.disk_bytes and _NO_SPACE.search(line):
             self._effective_ids |= self._full_fault_ids
-            self._no_space_until_us = self._router.clock.lab_us + _EXIT_DELAY_MAX_US
+            if not self._filled_until_us:  # otherwise the line may be about the filler, even after healing
+                self._no_space_until_us = self._router.clock.lab_us + _EXIT_DELAY_MAX_US
 
     def disconnect(self) -> None:
         """Forget the process that has exited. If a disk error can explain the exit, report that to the supervisor."""
@@ -87,12 +92,14 @@ class ServerDisk:
             self._listener.close()
             self._listener = None
             self._waiting.clear()
+        self.tick()
         now_us = self._router.clock.lab_us
         has_failed_sync = now_us < self._failed_until_us
         is_injected = has_failed_sync or now_us < self._filled_until_us
         if is_injected or now_us < self._no_space_until_us or self._has_no_space():
             fault_ids = frozenset(() if has_failed_sync else self._full_fault_ids)
-            self._router.outbox.send(control.DiskErrorBeforeExit(self._server.node, is_injected, fault_ids))
+            has_healed = is_injected and not has_failed_sync and not fault_ids
+            self._router.outbox.send(control.DiskErrorBeforeExit(self._server.node, is_injected, fault_ids, has_healed))
         self._failed_until_us = self._filled_until_us = self._no_space_until_us = 0
 
     # ---- slow, hang and fail ----------------------------------------------------------------------------------------

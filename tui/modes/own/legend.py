@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cluster.commands.dialect import LabKind
 from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.view import SuspicionCause
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.modes.lab.legend import LEGENDS as LAB_LEGENDS
@@ -105,7 +106,11 @@ _PROTOCOL_LEGENDS: dict[str, Legend] = {
         ],
         "Suspicion": [
             Symbol("ok", "dim", "not suspected"),
-            *(Symbol(cell, "text", f"suspected: {display_cause(cause)}") for cause, cell in CELL_BY_CAUSE.items()),
+            *(
+                Symbol(cell, "text", f"suspected: {display_cause(cause)}")
+                for cause, cell in CELL_BY_CAUSE.items()
+                if cause is not SuspicionCause.DISK
+            ),
             Symbol("╲ ╱╱", "line", "same node (diagonal), no data", "\\ //"),
         ],
         "Nodes": _NODE_SYMBOLS,

@@ -43,6 +43,7 @@ CELL_BY_CAUSE: dict[SuspicionCause | None, str] = {
     SuspicionCause.CRASHED: "crash",
     SuspicionCause.PARTITIONED: "part",
     SuspicionCause.PAUSED: "pause",
+    SuspicionCause.DISK: "disk",
     SuspicionCause.FALSE: "false",
 }
 # A server's cell starts with the glyph of its opinion. Each value is a glyph and a style.
