@@ -187,7 +187,7 @@ class Clients:
         if type(number) is int and number == last:
             if (request := self._pending.pop(name, None)) is not None:
                 # A late response affects only the history, because `on_done` was called at the timeout.
-                self.late += request.on_done is None
+                self.late += request.on_done is None and request.is_recorded
                 self._handle_response(request, message)
                 return
             if name in self._unanswered:
@@ -259,7 +259,7 @@ class Clients:
                 self._stop_waiting(name)
 
     def _time_out(self, name: str, request: _Request, on_done: OnDone) -> None:
-        self.timeouts += 1
+        self.timeouts += request.is_recorded
         request.on_done = None
         request.client.process = self._next_process_number()
         if request.operation.is_read:
@@ -268,7 +268,7 @@ class Clients:
 
     def _stop_waiting(self, name: str) -> None:
         request = self._pending.pop(name)
-        self._unanswered.add(name)
+        (self._unanswered if request.is_recorded else self._ignored).add(name)
         self._complete(request, "fail" if request.operation.is_read else "info", error="timeout")
 
     def abandon_timed_out(self) -> None:

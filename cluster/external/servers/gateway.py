@@ -59,6 +59,7 @@ class Gateway:
 
     Attributes:
         nodes_by_address: The server behind each host and port. A redirection is followed only to one of these.
+        responders: The servers that have responded to a request.
     """
 
     has_duplicated = False  # the gateway never delivers a message twice
@@ -89,6 +90,7 @@ class Gateway:
             for server in servers
             if server.client and server.node in self._built_in
         }
+        self.responders: set[NodeId] = set()
         self._masked = servers[0].masked
         self._error_counts = Counter[str]()  # by the error's text without its numbers
         self._first_errors: dict[str, str] = {}
@@ -182,6 +184,7 @@ class Gateway:
         self._clock.update()
         self._on_response()
         self.clients.receive(message)
+        self.responders.add(message.sender)
         if message.type == "error":
             self._count_error(decode_body(message))
 

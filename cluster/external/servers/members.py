@@ -11,6 +11,7 @@ from typing import Final
 
 from cluster.core.types import Micros, NodeId
 from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.servers.matching import find_matches, search
 from cluster.server_file.model import MembersProbe
 from cluster.telemetry.events import Opinion, OpinionsReported, PeerState, SuspicionChanged
 
@@ -102,7 +103,7 @@ def explain_no_opinions(node: NodeId, probe: MembersProbe, response: str) -> str
 
 def _split_entries(probe: MembersProbe, response: str) -> Iterator[tuple[NodeId, str]]:
     """Yield each of the lab's servers that the response lists, and the text from there to the next member."""
-    matches = list(re.finditer(probe.peer, response, re.MULTILINE))
+    matches = find_matches(probe.peer, response, re.MULTILINE)
     starts = [*(found.start() for found in matches), len(response)]
     for found, end in zip(matches, starts[1:], strict=True):
         if peer := probe.nodes_by_alias.get((found[1] or "").strip().lower()):
@@ -127,4 +128,4 @@ def _read_entry(probe: MembersProbe, entry: str) -> Opinion | None:
 
 
 def _search(pattern: str, entry: str) -> re.Match[str] | None:
-    return re.search(pattern, entry, re.MULTILINE) if pattern else None
+    return search(pattern, entry, re.MULTILINE) if pattern else None

@@ -1,14 +1,15 @@
 """Monitors one server.
 
 After each start, the monitor waits until the server is ready and checks its listening sockets. It then periodically
-probes the server's *role*, that is, whether the server is the leader, and its opinions of its peers.
+probes the server's *role*, that is, whether the server is the leader, and its opinions of its peers. At the end of
+the run, it checks that the server still works.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Final
 
 import psutil
@@ -19,6 +20,7 @@ from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.process_groups import find_members
 from cluster.external.servers import probes
+from cluster.external.servers.matching import PatternTimeout
 from cluster.external.servers.members import MemberTracker, explain_no_opinions
 from cluster.external.servers.roles import ShardRoles
 from cluster.runtime.platform.socket_owners import access_descriptors
@@ -57,6 +59,9 @@ class ServerMonitor:
         self._roles = roles
         self._explain_network = explain_network
         self._has_been_ready = False
+        self._is_starting = False
+        self._is_start_overdue = False
+        self._slow_probes: set[str] = set()  # those with a pattern that has timed out
         self._last_role: probes.RoleResult | str = "no response yet"  # or the reason why the probe failed
         self._members: MemberTracker | None = None
         self._last_members: probes.ProbeFailed | str = probes.ProbeFailed("no response yet")
@@ -67,7 +72,10 @@ class ServerMonitor:
         `epoch` increases with each start of the server. `on_ready` is called once the server is ready and has passed
         `check_listeners`. For an attached server, `epoch` and `pid` are 0.
         """
+        self._is_starting = True
+        self._is_start_overdue = False
         await self._wait_until_ready()
+        self._is_starting = self._is_start_overdue = False
         if not self._server.is_attached and not await self.check_listeners(pid):
             return
         self._has_been_ready = True
@@ -105,7 +113,8 @@ class ServerMonitor:
     @property
     def awaits_members(self) -> bool:
         """Whether the server has a members probe that has not yet reported any peer as alive."""
-        return self._server.members is not None and not (self._members and self._members.has_seen_alive)
+        has_probe = self._server.members is not None and "members" not in self._slow_probes
+        return has_probe and not (self._members and self._members.has_seen_alive)
 
     def check_members(self) -> None:
         """Warn if the members probe has reported no peer as alive, and explain its latest result."""
@@ -116,9 +125,57 @@ class ServerMonitor:
         if isinstance(result, probes.ProbeFailed):
             reason = result.describe(self._server.masked)
         else:
-            reason = f"{explain_no_opinions(self._server.node, probe, result)}: {self._quote(result) or '(empty)'}"
+            reason = self._quote(result) or "(empty)"
+            with suppress(probes.ProbeFailed), self._report_slow_pattern("members"):
+                reason = f"{explain_no_opinions(self._server.node, probe, result)}: {reason}"
         text = f"the members probe finds no live peer; check it in the server file: {reason}"
         self._outbox.report_problem(self._server.node, "members", text, ProblemKind.WARNING)
+
+    async def check_recovery(
+        self, try_read: Callable[[], Awaitable[str | None]], is_running: Callable[[], bool]
+    ) -> None:
+        """Warn unless the server works again within the time that it may take to start. All faults must have ended.
+
+        `try_read` is the workload's method for this server. An exit or an overdue start has its own report.
+        """
+        timeout_us = self._options.init_timeout_us
+        deadline_us = self._clock.lab_us + timeout_us
+        while is_running() and not self._is_start_overdue:
+            await self._clock.wait_until_running()
+            if not self._is_starting:
+                reason = await self._explain_unrecovered(await try_read())
+                if not reason:
+                    return
+                if self._clock.lab_us >= deadline_us:
+                    wait = f"{timeout_us / SECOND:g} s after the run ended"
+                    text = f"{self._server.name} never recovered: {wait}, {reason}"
+                    self._outbox.report_problem(self._server.node, "recovery", text, ProblemKind.WARNING)
+                    return
+            await asyncio.sleep(ROLE_INTERVAL_S)
+
+    async def _explain_unrecovered(self, read_error: str | None) -> str:
+        if read_error == "":
+            return ""
+        if read_error == "timeout":  # a hung server still passes the default probe, because its kernel accepts
+            return "its reads still time out"
+        # A correct follower may reject reads, so the probes decide. `ready` can describe the first role only, such as
+        # a replica's link to its primary, so the role probe replaces it unless a read has failed too.
+        prefers_role = read_error is None and self._server.role is not None
+        reason = await self._explain_unready(prefers_role=prefers_role)
+        return reason and f"its {'role' if prefers_role else 'ready'} probe still fails: {reason}"
+
+    @contextmanager
+    def _report_slow_pattern(self, probe_name: str) -> Iterator[None]:
+        """Turn a `PatternTimeout` into `ProbeFailed`, and warn the first time."""
+        try:
+            yield
+        except PatternTimeout as error:
+            reason = mask_passwords(str(error), self._server.masked)
+            if probe_name not in self._slow_probes:
+                self._slow_probes.add(probe_name)
+                text = f"the {probe_name} probe timed out: {reason}"
+                self._outbox.report_problem(self._server.node, f"slow {probe_name}", text, ProblemKind.WARNING)
+            raise probes.ProbeFailed(reason) from None
 
     def _quote(self, response: str) -> str:
         text = " ".join(mask_passwords(response, self._server.masked).split())
@@ -126,12 +183,13 @@ class ServerMonitor:
 
     async def _wait_until_ready(self) -> None:
         timeout_us = self._options.init_timeout_us
-        deadline_us: float = self._clock.lab_us + timeout_us
+        deadline_us = self._clock.lab_us + timeout_us
         interval_s = _READY_INTERVAL_S
-        while reason := await self._explain_unready():
+        # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
+        while reason := await self._explain_unready(prefers_role=self._has_been_ready):
             self._clock.update()
-            if self._clock.lab_us >= deadline_us:
-                deadline_us = float("inf")
+            if self._clock.lab_us >= deadline_us and not self._is_start_overdue:
+                self._is_start_overdue = True
                 address = f" at {self._server.address}" if self._server.is_attached else ""
                 text = f"{self._server.name}{address} not ready after {timeout_us / SECOND:g} s: {reason}"
                 text += self._explain_network()
@@ -140,16 +198,17 @@ class ServerMonitor:
             await asyncio.sleep(interval_s)
             interval_s = min(1.2 * interval_s, ROLE_INTERVAL_S)  # frequent probes would delay a slow start
 
-    async def _explain_unready(self) -> str:
+    async def _explain_unready(self, *, prefers_role: bool) -> str:
         """Probe the server once. Return why it is not ready, or ""."""
         server = self._server
         await self._clock.wait_until_running()
         try:
-            # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
-            if self._has_been_ready and server.role is not None:
-                await probes.read_role(server.role, server.env)
+            if prefers_role and server.role is not None:
+                with self._report_slow_pattern("role"):
+                    await probes.read_role(server.role, server.env)
             elif server.ready is not None:
-                await probes.check_ready(server.ready, server.env)
+                with self._report_slow_pattern("ready"):
+                    await probes.check_ready(server.ready, server.env)
         except probes.ProbeFailed as error:
             return error.describe(server.masked)
         return ""
@@ -158,7 +217,8 @@ class ServerMonitor:
         await self._clock.wait_until_running()
         freezes = self._clock.freezes
         try:
-            result = await probes.read_role(probe, self._server.env)
+            with self._report_slow_pattern("role"):
+                result = await probes.read_role(probe, self._server.env)
         except probes.ProbeFailed as error:
             self._last_role = error.describe(self._server.masked)
             if freezes == self._clock.freezes:
@@ -182,14 +242,15 @@ class ServerMonitor:
             sent_us = self._clock.machine_us
             freezes = self._clock.freezes
             try:
-                self._last_members = await probes.read_members(probe, self._server.env)
+                with self._report_slow_pattern("members"):
+                    self._last_members = await probes.read_members(probe, self._server.env)
+                    self._clock.update()
+                    members.observe(self._last_members, sent_us)
             except probes.ProbeFailed as error:
                 self._last_members = error
-            self._clock.update()
-            if isinstance(self._last_members, str):
-                members.observe(self._last_members, sent_us)
-            elif freezes == self._clock.freezes:
-                members.mark_unresponsive()
+                self._clock.update()
+                if freezes == self._clock.freezes:
+                    members.mark_unresponsive()
             await asyncio.sleep(_MEMBERS_COMMAND_INTERVAL_S if probe.command else ROLE_INTERVAL_S)
 
 

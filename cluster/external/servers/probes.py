@@ -16,6 +16,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from cluster.external.maelstrom.message import quote
+from cluster.external.servers.matching import search
 from cluster.net import http
 from cluster.net.loopback import Connection
 from cluster.processes.environment import server_environment
@@ -58,7 +59,7 @@ class RoleResult(NamedTuple):
 async def check_ready(probe: Probe, env: Mapping[str, str] | None = None) -> None:
     """Raise `ProbeFailed` unless the server is ready. `env` has additional variables for a command."""
     status, text = await _request(probe, partial(_read_tcp_response, (probe.expect,) if probe.expect else ()), env)
-    if probe.expect and not re.search(probe.expect, text):
+    if probe.expect and not search(probe.expect, text):
         raise ProbeFailed(f"the response does not match {probe.expect!r}", text)
     if not probe.expect and probe.is_http and not 200 <= status < 300:
         raise ProbeFailed(f"HTTP status {status}")
@@ -71,7 +72,7 @@ async def read_role(probe: Probe, env: Mapping[str, str] | None = None) -> RoleR
     status, text = await _request(probe, read_tcp, env, MEMBERS_BYTES_MAX)
     digits = _capture(probe.term, text)
     term = int(digits, 16 if "x" in digits else 10) if _TERM.fullmatch(digits) else 0
-    is_leader, may_follow = (re.search(pattern, text) is not None for pattern in (probe.leader, probe.follower))
+    is_leader, may_follow = (search(pattern, text) is not None for pattern in (probe.leader, probe.follower))
     return RoleResult(is_leader, term, status, text, _capture(probe.shard, text), may_follow)
 
 
@@ -89,14 +90,14 @@ async def read_members(probe: MembersProbe, env: Mapping[str, str] | None = None
         raise ProbeFailed(f"the response exceeds {MEMBERS_BYTES_MAX // 1024} kB", text)
     if probe.is_http and not 200 <= status < 300:
         raise ProbeFailed(f"HTTP status {status}", text)
-    if not re.search(probe.end, text):
+    if not search(probe.end, text):
         raise ProbeFailed(f"the response does not match '{probe.end}'", text)
     return text
 
 
 def _capture(pattern: str, text: str) -> str:
-    found = re.search(pattern, text) if pattern else None
-    return (found[1] or "")[:_CAPTURED_CHARS_MAX] if found else ""
+    found = search(pattern, text) if pattern else None
+    return (found[1] or "").removesuffix("\r")[:_CAPTURED_CHARS_MAX] if found else ""
 
 
 async def _request(
@@ -158,7 +159,7 @@ async def _read_to_end(end: str, received: bytearray, reader: asyncio.StreamRead
     while data := await reader.read(MEMBERS_BYTES_MAX - len(received)):
         received += data
         text = received.decode(errors="replace")
-        if end and re.search(end, text):
+        if end and search(end, text):
             break
     if not text:
         raise ProbeFailed("connection closed without a response")
@@ -174,7 +175,7 @@ async def _read_tcp_response(patterns: tuple[str, ...], reader: asyncio.StreamRe
         raise ProbeFailed("connection closed without a response")
     with suppress(TimeoutError, ConnectionError):
         while len(data) < RESPONSE_BYTES_MAX and not reader.at_eof():
-            if all(re.search(pattern, data.decode(errors="replace")) for pattern in patterns):
+            if all(search(pattern, data.decode(errors="replace")) for pattern in patterns):
                 break
             async with asyncio.timeout(_QUIET_S):
                 data += await reader.read(RESPONSE_BYTES_MAX - len(data))

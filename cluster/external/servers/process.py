@@ -160,12 +160,23 @@ class ServerRouter:
                 self._outbox.report_problem("", refusal, text, control.ProblemKind.WARNING)
         self._outbox.flush_problems()
         if self._finish_request_id is not None and self._workload.is_finished and not self._bypasses.is_busy:
-            self._bypasses.report_unused_proxies()
-            self._check_undeclared_ports()
-            self._router.report_traffic()
-            self._outbox.flush_problems(force=True)
-            self._outbox.send(control.Response(self._finish_request_id, text=self._workload.gateway.describe_errors()))
+            self._tasks.create_task(self._finish(self._finish_request_id))
             self._finish_request_id = None
+
+    async def _finish(self, request_id: int) -> None:
+        """Run the checks that follow the final reads, and respond to `request_id`."""
+        errors = self._workload.gateway.describe_errors()  # only those of the workload
+        self._bypasses.report_unused_proxies()
+        self._check_undeclared_ports()
+        await asyncio.gather(*map(self._check_recovery, self._router.pids))
+        self._router.report_traffic()
+        self._outbox.flush_problems(force=True)
+        self._outbox.send(control.Response(request_id, text=errors))
+        self._router.wake()
+
+    async def _check_recovery(self, node: NodeId) -> None:
+        try_read = partial(self._workload.try_read, node)
+        await self._monitors[node].check_recovery(try_read, lambda: node in self._router.pids)
 
     def close(self) -> None:
         for task in self._monitoring.values():

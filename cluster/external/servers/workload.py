@@ -144,6 +144,23 @@ class ServerWorkload:
             is_recorded=isinstance(operation.request["key"], int),
         )
 
+    async def try_read(self, node: NodeId) -> str | None:
+        """Send one read outside the history. Return its error, "" on success, or None if `node` need not serve it."""
+        if not self._options.workload or node not in self.gateway.responders or self._servers[node].is_leader_only:
+            return None
+        client = self._clients.create(node)
+        operation = next((each for each in self._workload.final_operations(client) if each.request), None)
+        if operation is None or not operation.is_read:
+            return None
+        errors = asyncio.Queue[str]()
+        self._clients.invoke(
+            client,
+            operation,
+            lambda outcome, error: errors.put_nowait("" if outcome == "ok" else error),
+            is_recorded=False,
+        )
+        return await errors.get()
+
     def _route(self, node: NodeId) -> NodeId | None:
         """Return the server to which to send a request for `node`, or None if it needs a leader and there is none."""
         if not self._servers[node].is_leader_only:

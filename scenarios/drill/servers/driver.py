@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-import re
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
@@ -252,13 +251,13 @@ class ServerDriver:
     async def _run_hidden(self, key: str, script: str) -> None:
         """Run a script of the cause, and withhold the log lines that would reveal it."""
         hide = self._drill.cause.hide
-        self._observer.hidden = re.compile(hide) if hide else None
+        self._observer.hidden = hide
         result = await self._run_cause_script(script)
         if result.exit_code:
             raise EnvironmentFailed(escape_line(f"cause.{self._drill.cause_name}.{key} failed: {result.describe()}"))
         await asyncio.sleep(LOG_DELAY_S)
         self._observer.read_logs(self._lab.view, self._journal.now_s())
-        self._observer.hidden = None
+        self._observer.hidden = ""
 
     async def _inject_cause(self) -> None:
         began_s = self._journal.now_s()

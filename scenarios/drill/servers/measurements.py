@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
+from cluster.external.servers.matching import search
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
 from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
@@ -63,15 +63,13 @@ def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed
 def _shows_cause(cause: ServerCause, line: ObservedLine) -> bool:
     if line.process == CHANGE_LOG:
         return line.text == escape_line(cause.change)
-    return line.process not in (APPLICATION, ALERT_LOG) and bool(
-        cause.evidence and re.search(cause.evidence, line.text)
-    )
+    return line.process not in (APPLICATION, ALERT_LOG) and bool(cause.evidence and search(cause.evidence, line.text))
 
 
 def _shows_symptom(cause: ServerCause, line: ObservedLine) -> bool:
     if line.process in (APPLICATION, ALERT_LOG, CHANGE_LOG):
         return line.level in ("WARN", "ERROR")
-    return bool(cause.symptoms and re.search(cause.symptoms, line.text))
+    return bool(cause.symptoms and search(cause.symptoms, line.text))
 
 
 def _group_by_file(lines: Sequence[ObservedLine]) -> dict[str, tuple[int, ...]]:

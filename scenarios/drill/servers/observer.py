@@ -9,6 +9,7 @@ from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
 
+from cluster.external.servers.matching import search
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
 from scenarios.drill.servers.application import APPLICATION, Request
@@ -42,7 +43,7 @@ class ServerObserver:
         self._on_write_error = on_write_error
         self._log_dir = log_dir
         self._offsets = Counter[str]()
-        self.hidden: re.Pattern[str] | None = None
+        self.hidden = ""
         self.begin_batch(0.0)
 
     def begin_batch(self, at_s: float) -> None:
@@ -71,7 +72,7 @@ class ServerObserver:
         self._add_line(process, at_s, level, text, event)
 
     def add_output(self, process: str, lines: list[str], at_s: float) -> None:
-        lines = [line for line in lines if line.strip() and not (self.hidden and self.hidden.search(line))]
+        lines = [line for line in lines if line.strip() and not (self.hidden and search(self.hidden, line))]
         self._save(process, lines)
         for line in lines:
             level = next((level for level, pattern in _LEVEL_PATTERNS.items() if pattern.search(line)), None) or "INFO"

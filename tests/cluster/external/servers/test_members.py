@@ -152,3 +152,7 @@ async def test_tcp_response_is_read_to_its_end(options):
 async def test_incomplete_response_fails_the_probe(response, options, reason):
     with pytest.raises(probes.ProbeFailed, match=reason):
         await read(response, **options)
+
+
+def test_lines_may_end_with_crlf():
+    assert read_states(LINES, "db2 failed\r\ndb3 suspect\r\n") == {"n2": "failed", "n3": "suspect"}

@@ -110,3 +110,10 @@ async def test_command_probe_needs_status_0_and_reads_both_streams(monkeypatch):
     with pytest.raises(probes.ProbeFailed) as caught:
         await probes.check_ready(Probe(command=("sh", "-c", "echo bad hunter2; exit 3")))
     assert caught.value.describe(["hunter2"]) == 'sh exited with status 3: "bad ***"'
+
+
+async def test_ready_and_role_responses_may_end_their_lines_with_crlf():
+    async with responding(b"term 7\r\nleader\r\n") as (port, _):
+        probe = Probe(url=f"tcp://127.0.0.1:{port}", payload="?", expect="leader$", leader="leader$", term="term (.+)")
+        await probes.check_ready(probe)
+        assert (await probes.read_role(probe))[:2] == (True, 7)

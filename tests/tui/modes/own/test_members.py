@@ -128,6 +128,19 @@ def test_partition_of_one_port_explains_only_the_suspicions_across_it():
     assert [verdict.cause for verdict in lab.view.verdicts] == ["partitioned", "false"]
 
 
+@pytest.mark.parametrize(("healed_for_us", "cause"), [(None, "disk"), (0, "disk"), (SECOND, "false")])
+def test_disk_fault_explains_the_suspicions_of_its_server_until_the_next_probe(healed_for_us, cause):
+    lab = probed_servers()
+    lab.add(e.FaultBegan(lab.tick(), 1, "disk", "disk n1 hang", "", ("n1",), 0, "me"))
+    if healed_for_us is not None:
+        lab.add(e.FaultEnded(lab.tick(), 1, "healed", ""))
+        lab.tick(healed_for_us)
+    report_opinions(lab, "n2", n1="suspect", n3="suspect")
+    report = build_report(lab)
+    assert [each["cause"] for each in report["suspicions"]] == [cause, "false"]
+    assert ("disk fault, detected in" in format_own_report(report)) == (cause == "disk")
+
+
 def test_report_lists_suspicions_only_with_the_probe():
     lab = isolated_leader()
     report_opinions(lab, "n2", n1="alive")
