@@ -292,6 +292,10 @@ class RunChecker:
         for violation in (*self._checker.finish(), *self._deferred.values()):
             raise ViolationFound(violation)
 
+    def count_cases(self) -> dict[str, int]:
+        """Return how many cases each Raft invariant and the linearizability check have judged."""
+        return {each.name: each.checked for each in self._monitors.monitors} | {"linearizable": self._checker.checked}
+
     @property
     def unchecked_reason(self) -> str:
         """The reason why part of the history could not be checked, or "" if all of it was."""

@@ -10,6 +10,7 @@ from cluster.sim.run_policy import build_policy, describe_implied_settings
 from cluster.sim.setup import Setup
 from cluster.sweep.totals import Failure, SweepTotals
 from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
+from cluster.telemetry.unchecked import explain_unchecked
 
 REJECTED_LINES_MAX = 20
 
@@ -38,6 +39,7 @@ def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, objec
         "violations": [_violation_report(failure, repros) for failure in totals.failures],
         "exercised": msgspec.structs.asdict(counters),
         "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
+        "unchecked": explain_unchecked(totals.cases),
         "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.script_results],
         "notes": describe_implied_settings(totals.template),

@@ -75,6 +75,7 @@ class SweepTotals(BaseTotals):
     gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
     skips: Skips = msgspec.field(default_factory=Skips)
     template: Setup = Setup(seed=0, fault_kinds=())  # the setup of every run, apart from the seed
+    cases: Counter[str] = msgspec.field(default_factory=Counter)  # by check, including those with none
 
     @property
     def status(self) -> str:
@@ -133,4 +134,7 @@ class SweepTotals(BaseTotals):
         self.unchecked_seeds += bool(outcome.unchecked_reason)
         self.rejected_lines.update(outcome.rejected_lines)
         self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
+        self.cases.update(outcome.raft_cases | outcome.gossip_cases)
+        # A monitor can find a violation in an event that it does not count as a case.
+        self.cases.update(each.check_name for each in (outcome.violation, outcome.later_violation) if each)
         self.merge_script_results(outcome.lines)

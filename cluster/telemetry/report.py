@@ -28,6 +28,7 @@ from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetit
 from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport
 from cluster.telemetry.tuning_report import TuningReport
+from cluster.telemetry.unchecked import find_unchecked
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClassifiedSuspicion, ClusterView, SuspicionCause
 
 SUSPICIONS_REPORTED_MAX = 1_000
@@ -347,6 +348,7 @@ class Reporter:
             "acked_lost": self._acked_lost_max if view.acked else None,
             "linearizable": self._is_linearizable(),
             "invariants": self._invariants_section(),
+            "unchecked": find_unchecked(view),
             "verdicts": self._suspicions.items,
             "verdicts_by_cause": dict(self._suspicions_by_cause),
             "tunings": self._tunings.document(view),

@@ -130,6 +130,7 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
             name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
             for name, check in view.checks.items()
         },
+        "unchecked": shared["unchecked"],
         "witness": list(result.witness) if result else [],
         "state_witness": [row for each in traffic.state_violations for row in format_facts(each.facts, lab.at_us)],
         "warnings": warnings,

@@ -352,7 +352,10 @@ async def kill_and_check(runtime, victim, path):
 async def test_server_that_hangs_but_still_accepts_connections_never_recovered(labs):
     lab = await start_text(labs, 'ready_timeout = "5s"\n' + describe_server(adapter="") + describe_server("other"))
     await lab.until(lambda view: view.ops and view.ops.ok >= 40)
-    await request(lab.view.servers[0].client_address, b"HANG\n")
-    view = await finish(lab)
+    _, writer = await asyncio.open_connection(*lab.view.servers[0].client_address.split(":"))
+    with closing(writer):
+        writer.write(b'{"type": "hang"}\n')
+        await lab.until(lambda view: view.traffic.counts.timeouts)
+        view = await finish(lab)
     warnings = [each.text for each in view.traffic.result.warnings if each.node]
     assert warnings == ["db never recovered: 5 s after the run ended, its reads still time out"]

@@ -11,6 +11,7 @@ from typing import Any
 from cluster.commands import display_command
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.skips import RunWarning
+from cluster.telemetry.unchecked import describe_unchecked
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
@@ -23,6 +24,10 @@ _VERDICTS = {GOOD: "PASS", VIOLATION: "VIOLATION", UNKNOWN: "UNKNOWN", INTERRUPT
 def format_rows(rows: Iterable[Row]) -> list[str]:
     """Format each row as a line, with the labels in a column. Mask control characters, which user data may contain."""
     return [mask_controls(f"{label:<10} {text}") for label, text in rows]
+
+
+def unchecked_rows(report: Mapping[str, Any]) -> list[Row]:
+    return [("unchecked", describe_unchecked(report["unchecked"]))] if report.get("unchecked") else []
 
 
 def warning_rows(report: Mapping[str, Any]) -> list[Row]:

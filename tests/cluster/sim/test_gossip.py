@@ -153,5 +153,8 @@ def test_debugger_reaches_a_violation_that_the_final_heal_causes(bug, fault):
 def test_sim_reports_the_seeds_that_exercised_each_invariant(capsys):
     options = ["--gossip", "--set", "Fan-Out = 2", "--faults", "none", "--steps", "3000", "--seeds", "0..1", "--json"]
     assert faultline(["sim", *options]) == 0
-    checks = json.loads(capsys.readouterr().out)["gossip_checks"]
+    report = json.loads(capsys.readouterr().out)
+    assert report["unchecked"]["committed entries stay"] == "no log truncation"
+    assert report["unchecked"].keys() & {names.CONVERGENCE, names.LOCAL_PAUSE, "linearizable"} == {names.LOCAL_PAUSE}
+    checks = report["gossip_checks"]
     assert (checks[names.CONVERGENCE], checks[names.DELETED_KEYS], checks[names.LOCAL_PAUSE]) == (2, 2, 0)

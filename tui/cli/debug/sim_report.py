@@ -13,7 +13,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
-from tui.cli.script_report import format_rows, script_rows, verdict_row, warning_rows
+from tui.cli.script_report import format_rows, script_rows, unchecked_rows, verdict_row, warning_rows
 
 # Display names for the report's verdicts, where the JSON name is unclear.
 _VERDICT_LABELS = {"good": "PASS", "violated": "FAIL"}
@@ -54,7 +54,7 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
         f"exercised: {done}",
         *_describe_gossip_checks(report["gossip_checks"]),
     ]
-    lines += format_rows(script_rows(report["script"]))
+    lines += format_rows([*unchecked_rows(report), *script_rows(report["script"])])
     for v in violations:
         lines.append(f"seed {v['seed']}, step {v['at_step']}: {display_check(v['monitor'])} violated: {v['evidence']}")
         if later := v["later_violation"]:
@@ -92,13 +92,8 @@ def _describe_verdict(report: Mapping[str, Any]) -> str:
 
 
 def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
-    """List the gossip invariants that some seed exercised, and separately those that the sweep says nothing about."""
     checked = [f"{name} ({format_count(seeds, 'seed')})" for name, seeds in seeds_by_invariant.items() if seeds]
-    unchecked = [name for name, seeds in seeds_by_invariant.items() if not seeds]
-    lines = [f"gossip invariants checked: {', '.join(checked)}"] if checked else []
-    if unchecked:
-        lines.append(f"gossip invariants not exercised: {', '.join(unchecked)}")
-    return lines
+    return [f"gossip invariants checked: {', '.join(checked)}"] if checked else []
 
 
 def _is_minimized(violation: Mapping[str, Any]) -> bool:

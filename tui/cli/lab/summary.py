@@ -21,7 +21,15 @@ from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import VIOLATION
-from tui.cli.script_report import Row, format_rows, outcome_label, script_rows, verdict_row, warning_rows
+from tui.cli.script_report import (
+    Row,
+    format_rows,
+    outcome_label,
+    script_rows,
+    unchecked_rows,
+    verdict_row,
+    warning_rows,
+)
 from tui.modes.lab.panes.plain_text import spell_out_symbols
 
 _TIME_ORIGIN_NOTE = "script times are relative to the first election; all others are relative to lab start"
@@ -111,13 +119,14 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
         ("suspicions", describe_cause_counts(report["verdicts_by_cause"]) or "none"),
         *_tuning_rows(report),
         ("acked", _describe_acked_writes(report)),
-        ("history", _format_optional_bool(report["linearizable"], "linearizable", "NOT LINEARIZABLE")),
+        ("history", _describe_history(report)),
         ("invariants", _describe_invariants(report["invariants"], totals["violations"])),
         *[
             ("VIOLATION", f"{display_check(found['light'])}: {found['evidence']}")
             for found in report["invariants"]["violations"]
         ],
         *_truncation_rows(report, "violations", "violations"),
+        *unchecked_rows(report),
         *warning_rows(report),
         ("shutdown", _describe_shutdown(report)),
         *([_verdict_row(report)] if "exit_code" in report else []),
@@ -225,13 +234,15 @@ def _describe_shutdown(report: Mapping[str, Any]) -> str:
 def _describe_acked_writes(report: dict[str, Any]) -> str:
     if report["acked_lost"] is None:
         return "not verified"
+    if not report["acked"] and not report["acked_lost"]:
+        return "not checked"
     return f"{format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
 
 
-def _format_optional_bool(value: bool | None, yes: str, no: str) -> str:
-    if value is None:
-        return "unknown"
-    return yes if value else no
+def _describe_history(report: dict[str, Any]) -> str:
+    if "linearizable" in report.get("unchecked", ()):
+        return "not checked"
+    return {True: "linearizable", False: "NOT LINEARIZABLE", None: "unknown"}[report["linearizable"]]
 
 
 def _describe_invariants(invariants: dict[str, Any], violation_count: int) -> str:

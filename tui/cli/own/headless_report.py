@@ -22,7 +22,7 @@ from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.lab.summary import format_fault, format_operations, other_command_row
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.script_report import Row, format_rows, script_rows
+from tui.cli.script_report import Row, format_rows, script_rows, unchecked_rows
 
 _TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
 _WARNINGS_SHOWN_MAX = 16
@@ -88,7 +88,12 @@ def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> lis
         *_quantile_rows(report["metrics"], "latency"),
         # This name is too long for the label column.
         *[("", f"{name} time: {text}") for name, text in _quantile_rows(report["metrics"], "propagation")],
-        *[_check_row(name, check) for name, check in report["checks"].items()],
+        *[
+            _check_row(name, check)
+            for name, check in report["checks"].items()
+            if name not in report.get("unchecked", ())
+        ],
+        *unchecked_rows(report),
         *[("state" if not number else "", line) for number, line in enumerate(report["state_witness"])],
         *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
         *[("note", note) for note in report["notes"]],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
+from cluster.telemetry.unchecked import describe_unchecked, find_unchecked
 from cluster.telemetry.user_node_report import derive_user_node_verdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_minutes
@@ -23,6 +24,8 @@ def format_own_exit_summary(view: ClusterView) -> str:
     verdict = derive_user_node_verdict(view, (), is_interactive=True)
     if verdict.reason:
         parts.append(verdict.reason)
+    elif view.traffic.result and view.checks and (unchecked := find_unchecked(view)):
+        parts.append(f"no check failed; unchecked: {describe_unchecked(unchecked)}")
     elif view.traffic.result:
         parts.append("all checks passed" if view.checks else "nothing was checked")
     else:

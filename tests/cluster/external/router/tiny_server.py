@@ -1,7 +1,6 @@
 """A one-file key-value server and its adapter, with optional defects, for tests of server files.
 
-Usage: tiny_server.py serve|adapt PORT [DEFECT]. A request to the server is one line of JSON, or ROLE, ENV, HANG or
-EXIT.
+Usage: tiny_server.py serve|adapt PORT [DEFECT]. A request to the server is one line of JSON, or ROLE, ENV or EXIT.
 """
 
 from __future__ import annotations
@@ -19,6 +18,8 @@ LOCK = threading.Lock()
 
 
 def execute(request, defect):
+    if request["type"] == "hang":
+        signal.pause()
     key = str(request["key"])
     if request["type"] == "write":
         if not (defect == "forgetful" and key.startswith("slot/")):
@@ -58,9 +59,6 @@ def serve(port, defect):
                 if line == b"EXIT\n":
                     sys.stderr.write("panic: out of cheese\n")
                     os._exit(0 if defect == "slow-daemon" else 3)
-                if line == b"HANG\n":
-                    LOCK.acquire()
-                    return
                 with LOCK:
                     fixed = {b"ROLE\n": "leader", b"ENV\n": dict(os.environ)}
                     response = fixed.get(line) or execute(json.loads(line), defect)

@@ -69,8 +69,22 @@ def test_report_of_a_passing_run() -> None:
         "acked      4 acknowledged writes, none lost",
         "history    linearizable",
         "invariants 0 violations in 12 checks",
+        "unchecked  monotonic gossip versions (no gossip round), deleted keys stay deleted (no deleted gossip key), "
+        "silent nodes are suspected (no long silence), no conviction after a local pause (no long pause), "
+        "live nodes are marked up (no return of a suspected node)",
         "shutdown   clean",
     ]
+
+
+def test_check_without_a_case_is_not_shown_as_passed() -> None:
+    words = _words(
+        light("linearizable", "ok", 5, checked=0),
+        light("committed entries stay", "violated", 5, checked=0),
+        light("acked", "ok", 5, checked=0),
+        e.AckedWritesVerified(5, 0, 0, ()),
+    )
+    assert {"acked      not checked", "history    not checked"} <= set(words)
+    assert "unchecked  linearizability (no completed operation), write durability (" in " ".join(words)
 
 
 def test_report_of_a_failing_run() -> None:

@@ -141,6 +141,20 @@ def test_disk_fault_explains_the_suspicions_of_its_server_until_the_next_probe(h
     assert ("disk fault, detected in" in format_own_report(report)) == (cause == "disk")
 
 
+def test_report_says_what_the_unchecked_checks_lacked():
+    lab = sample_servers()
+    for name, cases in {"acked": 0, "strict": 0, "no crashes": 3}.items():
+        lab.add(e.CheckStatusChanged(lab.tick(), name, "ok", "", cases))
+    report = build_report(lab)
+    assert report["checks"]["acked"]["state"] == "ok"
+    assert [line for line in format_own_report(report).splitlines() if "check" in line[:10]] == [
+        "check      strict ok",
+        "check      no crashes ok",
+        "unchecked  write durability (no acknowledged write to read back), "
+        "election safety (no leader with a role.term)",
+    ]
+
+
 def test_report_lists_suspicions_only_with_the_probe():
     lab = isolated_leader()
     report_opinions(lab, "n2", n1="alive")

@@ -1,0 +1,61 @@
+"""Names the checks that had no case to judge in a run, and what each one lacked.
+
+Such a check keeps the state "ok" and does not change the verdict, but no report may show it as passed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from cluster.telemetry import gossip_invariants as gossip
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.view import ClusterView
+
+# A live lab publishes the status of these only after their first case.
+_LIVE_GOSSIP_LACKS: Final = {
+    gossip.MONOTONIC_VERSIONS: "no gossip round",
+    gossip.DELETED_KEYS: "no deleted gossip key",
+    gossip.SILENT_SUSPECTED: "no long silence",
+    gossip.LOCAL_PAUSE: "no long pause",
+    gossip.MARKED_UP: "no return of a suspected node",
+}
+_LACKS: Final = {
+    **_LIVE_GOSSIP_LACKS,
+    **dict.fromkeys(("election safety", "leader append-only", "leader completeness", "leaders are heard"), "no leader"),
+    gossip.CONVERGENCE: "no complete run with --gossip",
+    "acked": "no acknowledged write to read back",
+    "committed entries stay": "no log truncation",
+    "linearizable": "no completed operation",
+    "log matching": "no log entry",
+    "one vote per term": "no vote",
+    "protocol": "no request",
+    "quorums overlap": "no membership report",
+    "reads are fresh": "no completed read",
+    "state-machine safety": "too few applied entries",
+    "terms begin with leave": "no election after a pre-vote",
+}
+_CHECKS_WITHOUT_CASES: Final = ("strict", "expectations")  # they summarize the warnings and the script
+
+
+def explain_unchecked(case_counts: Mapping[str, int]) -> dict[str, str]:
+    """Return what each check without a case lacked, by its stored name."""
+    return {name: _LACKS.get(name, "no case") for name, count in case_counts.items() if not count}
+
+
+def find_unchecked(view: ClusterView) -> dict[str, str]:
+    """Like `explain_unchecked`, for a live lab. Also list the checks that never published a status."""
+    excluded = {*_CHECKS_WITHOUT_CASES, *view.traffic.counts.state_checks}  # the state checks write their own notes
+    passed = (each for each in view.checks.values() if each.state == "ok")
+    counts = {each.check_name: each.checked_count for each in passed if each.check_name not in excluded}
+    expected = {} if view.has_user_nodes else dict(_LIVE_GOSSIP_LACKS)
+    if view.servers:
+        expected["no crashes"] = "no server that faultline started"
+    if len(view.servers) > 1:
+        has_roles = any(server.has_role for server in view.servers)
+        expected["election safety"] = "no leader with a role.term" if has_roles else "no role probe"
+    return explain_unchecked(counts) | {name: lack for name, lack in expected.items() if name not in view.checks}
+
+
+def describe_unchecked(lacks: Mapping[str, str]) -> str:
+    return ", ".join(f"{display_check(name)} ({lack})" for name, lack in lacks.items())
