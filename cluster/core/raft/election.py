@@ -26,10 +26,10 @@ from cluster.core.types import MS, Micros, NodeId, Role
 
 def on_election_timeout(state: RaftState, now: Micros, *, is_forced: bool = False) -> None:
     """Start a PreVote or an election after an election timeout."""
+    timeout_ms = FORCED_TIMEOUT_MS if is_forced else state.election_timeout_us // MS
     state.reset_election_timer(now)
     if not state.may_campaign or state.storage.is_stalled(now, state.policy.storage_stall_us):
         return  # non-voters do not campaign, and a node with a stalled disk could not persist its own vote
-    timeout_ms = FORCED_TIMEOUT_MS if is_forced else state.policy.election_min_us // MS
     if state.policy.pre_vote:
         begin_pre_vote(state, RoleReason(RoleEvent.ELECTION_TIMEOUT, term=state.term, duration_ms=timeout_ms), now)
     else:

@@ -132,7 +132,8 @@ class Raft:
             if state.restarted:
                 state.leader_contact_us = now
             elif state.policy.first_election_us:
-                state.election_due_us = now + state.policy.first_election_us
+                state.election_timeout_us = state.policy.first_election_us
+                state.election_due_us = now + state.election_timeout_us
         if type(input) is Received:  # the most frequent input
             # Accept messages from any sender: a node may hear from a leader or candidate before it has the
             # configuration that lists it (thesis §4.1). Quorums count only configured voters.

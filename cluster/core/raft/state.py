@@ -62,6 +62,7 @@ class RaftState:
         "confirm_seq",
         "deferred",
         "election_due_us",
+        "election_timeout_us",
         "heartbeat_due_us",
         "history",
         "incoming",
@@ -139,6 +140,7 @@ class RaftState:
 
         # Follower and candidate state.
         self.election_due_us: Micros | None = None  # None until the first step supplies the time
+        self.election_timeout_us: Micros = 0  # as sampled for the running timer; only reported
         # The time of the last message from a leader of any term. The node rejects other candidates for the minimum
         # election timeout after it. A restarted node assumes that it heard from a leader just before it started.
         self.leader_contact_us: Micros | None = None
@@ -241,7 +243,8 @@ class RaftState:
         """Restart the election timer with a timeout sampled uniformly from [min, max) to avoid split votes (§5.2)."""
         policy = self.policy
         min_us = policy.election_min_us
-        self.election_due_us = now + min_us + int(self.rng.random() * (policy.election_max_us - min_us))
+        self.election_timeout_us = min_us + int(self.rng.random() * (policy.election_max_us - min_us))
+        self.election_due_us = now + self.election_timeout_us
         if not policy.election_timers:
             self.election_due_us += STOPPED_TIMER_US
 

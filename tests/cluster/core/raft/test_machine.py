@@ -29,6 +29,7 @@ from cluster.core.raft.ready import (
     ReadReady,
     Ready,
     Received,
+    RoleChanged,
     Tick,
 )
 from cluster.core.raft.roles import ROLE_TRANSITIONS, RoleEvent, role_after
@@ -245,3 +246,12 @@ def test_leader_lease_outlives_its_term() -> None:
     assert machine.vote is None
     hear(machine, "n3", RequestVote(2, 9, 1), 150 * MS)
     assert machine.vote == "n3"
+
+
+@pytest.mark.parametrize("pre_vote", [True, False])
+def test_role_change_reports_the_timeout_that_was_sampled(pre_vote):
+    raft = Raft("n1", ("n1", "n2", "n3"), RaftPolicy(pre_vote=pre_vote), random.Random(1))
+    raft.step(Tick(), 0)
+    timeout_us = raft.time_until_election_us(0)
+    (change,) = [event for event in raft.step(Tick(), timeout_us + 9_000).events if isinstance(event, RoleChanged)]
+    assert change.cause.duration_ms == timeout_us // 1_000 > RaftPolicy().election_min_us // 1_000
