@@ -22,6 +22,8 @@ from cluster.telemetry.check_names import DISPLAY_NAMES, display_check
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 _COMPARISON: Final = re.compile(r"(\{[^{}]*\})\s*([!<>=]=|[=<>])\s*(.+)", re.DOTALL)
+# In 0.5.0, `{leader} != WORD` tested for a leader with any word. These are the words for which that is no mistake.
+_NO_VALUE: Final = ("none", "nobody", "no one", "nothing", "null", "nil", "unknown", "-", '""', "''")
 _TYPE_NAMES: Final[dict[type, str]] = {Duration: "a duration", int: "a whole number", str: "a name"}
 _CHECK_NAMES: Final = (
     CHECK_NAME,
@@ -50,25 +52,31 @@ class Condition:
                 raise UsageError(f"{error}; conditions look like 'role leader', '2s' or '{{term}} > 1'") from None
 
     def compare(self, values: Lookup) -> bool:
-        """Evaluate a comparison. It does not hold if the run lacks one of its values."""
+        """Evaluate a comparison. If the run lacks one of its values, only `= none` holds."""
         assert self._comparison is not None, "the condition is not a pattern"
         left: Any = self._read_operand(self._comparison[1], values)
         right: Any = self._read_operand(self._comparison[3], values)
+        operator = self._comparison[2].replace("==", "=")
+        if self._means_no_value(right) and operator in ("=", "!="):
+            return (left is None) == (operator == "=")
         if left is None or right is None:
             return False
-        operator = self._comparison[2].replace("==", "=")
         if type(left) is not type(right):
             raise UsageError(f"cannot compare {_TYPE_NAMES[type(left)]} with {_TYPE_NAMES[type(right)]}")
         if isinstance(left, str) and operator not in ("=", "!="):
             raise UsageError(f"names have no order: use = or != instead of {operator}")
         return OPERATORS[operator](left, right)
 
+    def _means_no_value(self, operand: Value | None) -> bool:
+        # `none` and `unknown` are values of `{reply}`, and `-` is the `{logs}` of a single empty node.
+        return operand in _NO_VALUE and self._names[0].rpartition(".")[2] not in ("reply", "logs")
+
     def check_comparison(self, examples: Lookup, nodes: Sequence[NodeId]) -> None:
         """Raise `UsageError` if the sides could never be equal, in which case `!=` would always hold."""
         self.compare(examples)
         assert self._comparison is not None, "the condition is not a pattern"
         literal = self._read_operand(self._comparison[3], examples)
-        if len(self._names) > 1 or not isinstance(literal, str):
+        if len(self._names) > 1 or not isinstance(literal, str) or self._means_no_value(literal):
             return
         value_name = self._names[0].rpartition(".")[2]
         if form := VALUES[value_name].form:

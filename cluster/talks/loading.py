@@ -39,10 +39,14 @@ _SIMULATED_VERBS: Final = ("drop", "via")
 _LIVE_COMMANDS: Final = (model.Repeat, model.Workload)
 
 
+def shipped_talk_path(name: str) -> Path:
+    return Path(__file__).with_name(f"{name}.toml")
+
+
 def load_talk(name_or_path: str) -> Talk:
     """Load a shipped talk or a file. Raise `UsageError` if there is none, or if it is invalid."""
     name = name_or_path.strip().lower()
-    path = str(Path(__file__).with_name(f"{name}.toml")) if name in SHIPPED_TALKS else name_or_path
+    path = str(shipped_talk_path(name)) if name in SHIPPED_TALKS else name_or_path
     if re.fullmatch(r"[\w-]{0,40}", path) and not Path(path).is_file():
         choices = ", ".join(SHIPPED_TALKS)
         raise UsageError(f"unknown talk {path!r}{did_you_mean(name, SHIPPED_TALKS)}; choose from {choices}, or a file")
@@ -104,11 +108,13 @@ def _check_step(step: Step, nodes: list[NodeId], earlier: Mapping[str, Lookup], 
         for line in lines:
             with _locate_errors(f"{key} {line[:40]!r}"):
                 check_line(line, nodes, earlier)
+    # A duration includes the time that an `expect` command takes, but the step's timeout starts after it.
+    has_waited = not is_simulated and any(isinstance(parse(fill(line, earlier)), model.Expect) for line in step.do)
     for key, texts in (("until", [step.until] if step.until else []), ("expect", step.expect)):
         for text in texts:
             with _locate_errors(f"{key} {text[:40]!r}"):
                 _check_text(text, {**earlier, "": _read_example})
-                _check_condition(Condition(text, earlier), nodes, is_until=key == "until")
+                _check_condition(Condition(text, earlier), nodes, is_until=key == "until", has_waited=has_waited)
     with _locate_errors("peer"):
         _check_node(fill(step.peer, earlier).lower(), nodes)
     with _locate_errors("question"):
@@ -149,8 +155,8 @@ def _check_direction(line: str, nodes: list[NodeId], earlier: Mapping[str, Looku
             _check_command(line, nodes, earlier)
 
 
-def _check_condition(condition: Condition, nodes: list[NodeId], *, is_until: bool) -> None:
-    if is_until and (condition.duration_us or 0) > STEP_TIMEOUT_S * SECOND:
+def _check_condition(condition: Condition, nodes: list[NodeId], *, is_until: bool, has_waited: bool = False) -> None:
+    if is_until and not has_waited and (condition.duration_us or 0) > STEP_TIMEOUT_S * SECOND:
         raise UsageError(f"a step cannot wait longer than {STEP_TIMEOUT_S} s")
     if condition.pattern is None:
         condition.check_comparison(_read_example, nodes)

@@ -1,23 +1,29 @@
-"""`RecordedPerformance`: presents a talk from its rehearsal, which is an ordinary recording of the lab."""
+"""`RecordedPerformance`: presents a talk from its rehearsal, which is an ordinary recording of the lab.
+
+An upgrade can change a shipped talk, so its rehearsal keeps a copy of the talk that it was made from. Releases up to
+0.6.0 kept none: before you change the commands or expectations of one of their talks, copy it to `released/`.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import hashlib
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import msgspec
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.session.recording import Recording
+from cluster.talks.loading import SHIPPED_TALKS, load_talk, shipped_talk_path
 from cluster.talks.scenes import END_MARKER, START_MARKER, Scene, Take
 from cluster.talks.talk import Talk
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY
+from cluster.text.output_files import write_atomically
 
 
 def recording_path(talk: Talk, runs_dir: Path) -> Path:
@@ -29,6 +35,44 @@ def recording_path(talk: Talk, runs_dir: Path) -> Path:
     if any(step.settings for step in talk.steps):
         script += msgspec.json.encode([step.settings for step in talk.steps])
     return runs_dir / "talks" / f"{hashlib.sha256(script).hexdigest()[:16]}.flt"
+
+
+def save_rehearsal(talk: Talk, recording: Path, runs_dir: Path) -> None:
+    """Make `recording` the talk's rehearsal."""
+    path = recording_path(talk, runs_dir)
+    try:
+        if name := _find_shipped_name(talk):
+            write_atomically(path.with_name(f"{name}.rehearsed"), shipped_talk_path(name).read_bytes())
+        recording.replace(path)
+    except OSError as error:
+        raise EnvironmentFailed(f"cannot save the rehearsal: {error.strerror}") from None
+
+
+def find_rehearsed_talk(talk: Talk, runs_dir: Path) -> Talk | None:
+    """Return the version of `talk` that was rehearsed last, or None. Only a shipped talk has earlier versions."""
+    earlier = []
+    if name := _find_shipped_name(talk):
+        released = sorted(Path(__file__).with_name("released").glob(f"{name}-[0-9]*.toml"))
+        for file in (runs_dir / "talks" / f"{name}.rehearsed", *released):
+            with suppress(UsageError):  # a copy that is missing or damaged must not stop a live talk
+                earlier.append(load_talk(str(file)))
+    rehearsed = (version for version in (*earlier, talk) if recording_path(version, runs_dir).exists())
+    # Versions with the same commands share a recording, and then the first one wins.
+    return max(rehearsed, key=lambda version: recording_path(version, runs_dir).stat().st_mtime, default=None)
+
+
+def _find_shipped_name(talk: Talk) -> str | None:
+    return next((name for name in SHIPPED_TALKS if load_talk(name) == talk), None)
+
+
+def find_fallback(talk: Talk, runs_dir: Path) -> RecordedPerformance | None:
+    """Return the rehearsal, if each of its steps can replace the same step of `talk`."""
+    rehearsed = None if talk.simulated else find_rehearsed_talk(talk, runs_dir)
+    if rehearsed is None or rehearsed.part_starts != talk.part_starts:
+        return None
+    if [step.id for step in rehearsed.steps] != [step.id for step in talk.steps]:
+        return None
+    return RecordedPerformance(rehearsed, recording_path(rehearsed, runs_dir))
 
 
 class RecordedPerformance:

@@ -4,6 +4,7 @@ import csv
 import json
 import re
 import shutil
+import zlib
 from pathlib import Path
 
 import pytest
@@ -12,7 +13,7 @@ from cluster.commands import model, parse_script
 from cluster.commands.script import parse_script_lines
 from cluster.external.server_spec import dialect_of
 from cluster.talks.loading import load_talk
-from cluster.talks.recorded import RecordedPerformance, recording_path
+from cluster.talks.recorded import RecordedPerformance, find_rehearsed_talk, recording_path
 from scenarios.drill import effects
 from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
 from scenarios.drill.trainee.actions import parse_drill_script
@@ -326,6 +327,24 @@ def test_rehearsal_with_settings_is_exported():
     unpacked("rehearsal.tar.gz", Path.cwd(), SIXTH)
     assert run(["demo", "--talk", "talk-live.toml", "--runs", "runs", "--recorded", "--export", "talk.html"]) == 0
     assert "n1 and n2 elect n1 in term 2" in Path("talk.html").read_text()
+
+
+@pytest.mark.parametrize(
+    ("name", "recording", "expectations_crc"),
+    [
+        ("raft", "1a212991d5952436", 3688010138),
+        ("gossip", "4b1a5be82ff19531", 2195445822),
+        ("phi", "4a38af8459343454", 1800662780),
+        ("raft", "cd91552ce482b53d", 124934519),
+    ],
+)
+def test_rehearsal_of_a_shipped_talk_finds_the_version_that_made_it(name, recording, expectations_crc, tmp_path):
+    """These are the talks of 0.5.0 and 0.6.0. If you change one, copy it to `cluster/talks/released/` first."""
+    (tmp_path / "talks").mkdir()
+    (tmp_path / "talks" / f"{recording}.flt").touch()
+    talk = find_rehearsed_talk(load_talk(name), tmp_path)
+    assert recording_path(talk, tmp_path).stem == recording
+    assert zlib.crc32(repr([step.expect for step in talk.steps]).encode()) == expectations_crc
 
 
 async def test_talk_finds_its_rehearsal_and_shows_the_same_numbers(tmp_path):

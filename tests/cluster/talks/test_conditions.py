@@ -31,6 +31,8 @@ def test_values_are_those_of_the_run():
     ("true", "false", "miss"),
     [
         ("{votes}=3", "{votes} > 3", "'{votes} > 3' does not hold (votes: 3)"),
+        ("{first} != none", "{silence} != nobody", "'{silence} != nobody' does not hold (silence: none)"),
+        ("{check} = None", "{votes} = none", "'{votes} = none' does not hold (votes: 3)"),
         ("RequestVote lost", "no RequestVote lost", "'RequestVote lost' occurred"),
         ("No  truncate", "truncate", "'truncate' did not occur"),  # it occurs after the election
         ("{elapsed} < 1 s", "{silence} < 1s", "'{silence} < 1s' does not hold (silence: none)"),

@@ -81,7 +81,7 @@ def test_error_outside_the_steps_names_its_cause(tmp_path, text, message):
 
 
 def test_values_can_be_compared_with_names(tmp_path):
-    conditions = ["{ Leader } != N2", "{voters} = n1, n2 and n5", "{check} = Leader completeness"]
+    conditions = ["{ Leader } != N2", "{voters} = n1, n2 and n5", "{check} = Leader completeness", "{leader} != none"]
     assert load(tmp_path, f"{FIRST}expect = {conditions}").steps[0].expect == tuple(conditions)
 
 
@@ -113,3 +113,9 @@ def test_single_word_names_a_file_if_there_is_one(tmp_path, monkeypatch):
         load_talk("rafts")
     (tmp_path / "rafts").write_text(FIRST, encoding="utf-8")
     assert load_talk("rafts").title == "T"
+
+
+def test_long_duration_is_accepted_only_after_a_command_that_waits(tmp_path):
+    assert load(tmp_path, f'{FIRST}do = ["expect leader for 20s"]\nuntil = "35s"').steps[0].until == "35s"
+    with pytest.raises(UsageError, match="cannot wait longer than 30 s"):
+        load(tmp_path, f'{FIRST}do = ["crash n1"]\nuntil = "35s"')

@@ -4,8 +4,15 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from cluster.talks import loading, recorded
 from cluster.talks.loading import load_talk
-from cluster.talks.recorded import RecordedPerformance, recording_path
+from cluster.talks.recorded import (
+    RecordedPerformance,
+    find_fallback,
+    find_rehearsed_talk,
+    recording_path,
+    save_rehearsal,
+)
 from tests.released.samples import FIFTH, unpacked
 
 
@@ -44,3 +51,28 @@ async def test_edited_expectation_is_checked_against_the_recording(talk, path):
     steps = (talk.steps[0], replace(talk.steps[1], expect=("{term} = 9",)))
     with pytest.raises(UsageError, match="step 2 of the recording: expect"):
         await RecordedPerformance(replace(talk, steps=steps), path).perform(0)
+
+
+@pytest.mark.parametrize(
+    ("addition", "can_replace_steps"),
+    [("", True), ('[[step]]\ncaption = "More"', False)],
+    ids=["same steps", "new step"],
+)
+async def test_rehearsal_of_a_shipped_talk_survives_an_upgrade(
+    talk, path, tmp_path, monkeypatch, addition, can_replace_steps
+):
+    runs, shipped = tmp_path / "runs", tmp_path / "raft.toml"
+    for module in (loading, recorded):
+        monkeypatch.setattr(module, "shipped_talk_path", lambda name: shipped)
+    shipped.write_text(text := (FIFTH / "talk.toml").read_text())
+    save_rehearsal(talk, path.rename(tmp_path / "attempt.flt"), runs)
+    shipped.write_text(f"retries = false\n{text.replace('leads', 'rules')}\n{addition}")
+    assert find_rehearsed_talk(load_talk("raft"), runs) == talk
+    fallback = find_fallback(load_talk("raft"), runs)
+    captions = [scene.caption for scene in await fallback.perform(0)] if fallback else []
+    assert captions == (["n3 leads term 1."] if can_replace_steps else [])
+
+
+def test_own_talk_with_new_commands_has_no_rehearsal(talk, path):
+    assert find_rehearsed_talk(talk, path.parents[1]) == talk
+    assert find_rehearsed_talk(replace(talk, retries=False), path.parents[1]) is None

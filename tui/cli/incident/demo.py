@@ -173,14 +173,17 @@ def _run_talk(
     rehearse: bool,
 ) -> int:
     from cluster.talks.loading import load_talk
+    from cluster.talks.recorded import find_rehearsed_talk
     from tui.cli.incident.talk import list_talk, present_talk, rehearse_talk
 
     talk = load_talk(name)
-    if part > len(talk.part_starts):
-        raise UsageError(f"--at {part} is out of range: the talk ends with part {len(talk.part_starts)}")
     if rehearse and (list_only or part > 1 or not ui.has_lab):
         raise UsageError("--rehearse runs the whole talk, and cannot be combined with --list, --at or --recorded")
     runs_dir = ensure_runs_dir(runs)
+    if not ui.has_lab or (export is not None and not rehearse):
+        talk = find_rehearsed_talk(talk, runs_dir) or talk
+    if part > len(talk.part_starts):
+        raise UsageError(f"--at {part} is out of range: the talk ends with part {len(talk.part_starts)}")
     if export is not None:
         from tui.cli.incident.talk_export import export_talk
 

@@ -13,7 +13,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.idle import IdleSession
 from cluster.session.live import LiveSession
 from cluster.talks.live import LivePerformance, open_performance
-from cluster.talks.recorded import RecordedPerformance, recording_path
+from cluster.talks.recorded import find_fallback, recording_path, save_rehearsal
 from cluster.talks.simulated import SimulatedPerformance
 from cluster.talks.talk import Talk
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -34,7 +34,7 @@ RECORDINGS_KEPT = 30
 
 def list_talk(talk: Talk, runs_dir: Path) -> int:
     """Print the parts, and what each step does."""
-    status = "rehearsed" if recording_path(talk, runs_dir).exists() else "not rehearsed yet"
+    status = "rehearsed" if find_fallback(talk, runs_dir) else "not rehearsed yet"
     status = "simulated" if talk.simulated else status
     print(mask_controls(f"{talk.title} ({format_count(len(talk.steps), 'step')}, {status})"))
     for index, step in enumerate(talk.steps):
@@ -68,7 +68,7 @@ def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
     if not is_ready:
         print(with_launcher_name(f"NOT READY. To examine the run: faultline replay {quote_path(str(attempt))}"))
         return VIOLATION
-    attempt.replace(path)
+    save_rehearsal(talk, attempt, runs_dir)
     print(f"{summary}; the recording is saved")
     return GOOD
 
@@ -105,8 +105,7 @@ async def present_talk(
     from tui.modes.talk.controller import Presentation
     from tui.modes.talk.mode import TalkMode
 
-    path = recording_path(talk, runs_dir)
-    recorded = RecordedPerformance(talk, path) if path.exists() and not talk.simulated else None
+    recorded = find_fallback(talk, runs_dir)
     if talk.simulated and not ui.has_lab:
         raise UsageError("a simulated talk is the same every time, and has no recording: omit --recorded")
     if recorded is None and not ui.has_lab:
