@@ -112,6 +112,7 @@ def parse_server_file(
     _add_setup_steps(path, groups, root)
     constants = build_constants(text, _resolve_params(path, root.param, params or {}), host or {})
     programs = _create_instances(groups, constants)
+    programs = tuple(replace(each, needs_majority=_needs_majority(each, groups, programs)) for each in programs)
     network = ExpansionBudget(path).expand("network", root.network, constants)
     file = ServerFile(
         path=path,
@@ -320,7 +321,6 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         members=None if table.members is None else _parse_members(group, table.members),
         client=client,
         is_leader_only=target == "leader",
-        needs_majority=_needs_majority(table.role, client),
         address=address,
         install=table.install,
         init=_parse_command(group, "init", table.init) if table.init else (),
@@ -471,10 +471,17 @@ def _parse_client(group: _Group, constants: Mapping[str, str]) -> tuple[Client |
     return Client(kind="consul", address=address.removesuffix("/"), read_mode=mode), password
 
 
-def _needs_majority(role: RoleTable | None, client: Client | None) -> bool:
+def _needs_majority(server: Server, groups: Mapping[str, _Group], programs: Collection[Server]) -> bool:
+    """Return `role.majority`, or else whether the servers appear to elect their leader themselves."""
+    role = groups[server.group].table.role
     if role is not None and role.majority is not None:
         return role.majority
-    return client is not None and client.kind in ("etcd", "consul")
+    if server.client is not None and server.client.kind in ("etcd", "consul"):
+        return True
+    # Terms suggest elections. But a shard has voters of its own, a pair could never fail over by majority, and
+    # PostgreSQL starts a timeline whenever an operator or a manager such as Patroni promotes a standby.
+    has_elections = role is not None and bool(role.term) and not role.shard and "timeline" not in role.term.lower()
+    return has_elections and sum(each.role is not None for each in programs) > 2
 
 
 def _parse_probe(group: _Group, key: str, table: ReadyTable | RoleTable | MembersTable) -> Probe:

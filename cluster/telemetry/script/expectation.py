@@ -143,10 +143,15 @@ def _can_lead(view: ClusterView, claimant: NodeId | None) -> bool:
 
     A node is healthy if its process is up and no fault makes its disk hang or fail.
     """
-    if claimant is None or view.lab is None or not _is_healthy(view, claimant):
+    if claimant is None or not _is_healthy(view, claimant):
         return False
-    if any(server.node == claimant and not server.needs_majority for server in view.servers):
-        return True
+    leads_alone = any(server.node == claimant and not server.needs_majority for server in view.servers)
+    return leads_alone or _reaches_majority(view, claimant)
+
+
+def _reaches_majority(view: ClusterView, claimant: NodeId) -> bool:
+    if view.lab is None:
+        return False
     blocked = {(link.source, link.target) for link in view.plan.links if link.cut}
     healthy = [voter for voter in view.lab.voters if _is_healthy(view, voter)]
     return len(reachable_both_ways(claimant, healthy, blocked)) > len(view.lab.voters) // 2
@@ -237,9 +242,21 @@ def _describe_leader(view: ClusterView, shard: str, claimant: NodeId | None) -> 
     return f"there is no {role} ({claimant} claims leadership but cannot commit)"
 
 
+def _suggest_majority_setting(expect: Expect, view: ClusterView) -> str:
+    """Name `role.majority` if its other value would meet the expectation, because the default is only a guess."""
+    claimant = find_shard_leaders(view).get("") if view.servers else None
+    if claimant is None or expect.targets not in ((), (claimant,)) or _state_holds(expect, view):
+        return ""
+    if not _is_healthy(view, claimant) or _reaches_majority(view, claimant):
+        return ""
+    needs, value = ("needs one", "true") if expect.is_negated else ("needs none", "false")
+    return f"; it reaches no majority, so if this system {needs}, set role.majority = {value}"
+
+
 def _describe_nodes(expect: Expect, view: ClusterView) -> str:
     if expect.condition == "leader":
-        return ", ".join(_describe_leader(view, shard, claimant) for shard, claimant in _find_claimants(view).items())
+        leaders = (_describe_leader(view, shard, claimant) for shard, claimant in _find_claimants(view).items())
+        return ", ".join(leaders) + _suggest_majority_setting(expect, view)
     if expect.condition == "voter":
         return f"the voters are {', '.join(view.lab.voters) if view.lab else 'unknown'}"
     by_state: dict[str, list[NodeId]] = {}  # grouped, because `all` may be fifty nodes

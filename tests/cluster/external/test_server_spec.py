@@ -60,10 +60,27 @@ def test_impossible_lab_is_a_usage_error(build, text, workload):
     ("client", "setting", "expected"),
     [("redis", "", False), ("redis", "majority = true", True), ("etcd", "", True), ("etcd", "majority = false", False)],
 )
-def test_only_etcd_needs_a_majority_by_default(build, client, setting, expected):
+def test_etcd_client_implies_a_majority(build, client, setting, expected):
     role = '[server.db.role]\ntcp = "127.0.0.1:{client}"\nleader = "yes"\n'
     spec = build(SERVER + CLIENT.replace("redis", client) + role + setting, workload="none")
     assert spec.user_nodes.servers.servers[0].needs_majority is expected
+
+
+@pytest.mark.parametrize(
+    ("count", "keys", "expected"),
+    [
+        (3, "term = 'term (.+)'", True),
+        (3, "", False),
+        (2, "term = 'term (.+)'", False),
+        (3, "term = 'TimeLineID: (.+)'", False),
+        (3, "term = 'term (.+)'\nshard = 'slot (.+)'", False),
+        (3, "term = 'term (.+)'\nmajority = false", False),
+    ],
+)
+def test_terms_of_elections_imply_a_majority(build, count, keys, expected):
+    role = '[server.db.role]\ntcp = "127.0.0.1:{client}"\nleader = "yes"\n'
+    spec = build(f"{SERVER}count = {count}\n{role}{keys}\n{SERVER.replace('server.db', 'server.app')}", workload="none")
+    assert [server.needs_majority for server in spec.user_nodes.servers.servers] == [expected] * count + [False]
 
 
 def test_names_of_servers_and_groups_are_targets(build):

@@ -55,3 +55,20 @@ def test_roles_apply_to_each_shard():
     assert resolve(("followers",), build_roster(view)) == ("n5", "n6")
     assert resolve(("leader",), build_roster(view)) == ("n2",)
     assert [node for node in view.nodes if holds(f"{node} leader", view)] == ["n2", "n3"]
+
+
+@pytest.mark.parametrize(
+    ("statement", "states", "needs_majority", "suggested"),
+    [
+        ("no leader", "leader gone gone", False, "true"),
+        ("n1 leader", "leader gone gone", True, "false"),
+        ("leader", "leader gone gone", False, ""),
+        ("n2 leader", "leader gone gone", True, ""),
+        ("no leader", "leader follower gone", False, ""),
+        ("leader", "down gone gone", True, ""),
+    ],
+)
+def test_miss_names_the_majority_setting_only_if_that_decided_it(statement, states, needs_majority, suggested):
+    view = build_view(states, needs_majority)
+    check = ExpectationCheck(parse(f"expect {statement} for 1s"), build_roster(view), 3)
+    assert check.describe_state(view, 4).partition("role.majority = ")[2] == suggested
