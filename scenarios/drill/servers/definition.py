@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 import cluster
 from cluster.commands.normalization import match_name
@@ -50,6 +51,13 @@ _SLUG_SUFFIX: Final = "-drill"
 # numbers of causes and of wrong diagnoses that the shipped drills had then.
 _ORIGINAL_CAUSE_COUNTS: Final = {"postgres-drill": 5, "redis-drill": 5, "etcd-drill": 4, "patroni-drill": 4}
 _ORIGINAL_WRONG_COUNT: Final = 7
+# The `other_diagnoses` of 0.5.0 that have changed since, each with its current ID and its text at that time.
+_ORIGINAL_DIAGNOSES: Final = {
+    ("postgres-drill", "other-2"): Choice("forgotten_slot", "An inactive replication slot has filled the WAL disk"),
+    ("redis-drill", "other-1"): Choice("other-1", "A long-running Lua script blocks all commands on the primary"),
+    ("etcd-drill", "other-1"): Choice("partition", "A network partition separates the members from each other"),
+    ("etcd-drill", "other-3"): Choice("slow_disk", "Slow disk writes make the members elect leaders repeatedly"),
+}
 
 
 class ServerDrill(msgspec.Struct, frozen=True):
@@ -223,14 +231,26 @@ def _describe_service(drill: ServerDrill) -> ServiceOverview:
 
 def plan_server_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
     """Plan the drill of a spec from `build_spec`. With `batches` 0, it lasts twice as long as other drills can."""
-    rng = random.Random(f"{seed}/{spec.slug}/{level}")
     right = Choice.from_diagnosis(spec.drill.root_cause)
     wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
-    shown = wrong
+
+    def draw_menu(candidates: list[Choice]) -> list[Choice]:
+        rng = random.Random(f"{seed}/{spec.slug}/{level}")
+        menu = [right, *rng.sample(candidates, len(candidates)), FALSE_ALARM][: LEVELS[level].choice_count]
+        rng.shuffle(menu)
+        return menu
+
+    menu = draw_menu(wrong)
+    former_choices = wrong  # so that a script may name a cause that this menu omits
     if spec.slug in _ORIGINAL_CAUSE_COUNTS and len(wrong) > _ORIGINAL_WRONG_COUNT:
-        shown = random.Random(f"{seed}/diagnoses").sample(wrong, _ORIGINAL_WRONG_COUNT)
-    menu = [right, *rng.sample(shown, len(shown)), FALSE_ALARM][: LEVELS[level].choice_count]
-    rng.shuffle(menu)
+        menu = draw_menu(random.Random(f"{seed}/diagnoses").sample(wrong, _ORIGINAL_WRONG_COUNT))
+        original = _list_original_wrong(spec)
+        # A script's phrase may be unique only in this menu, in that of 0.5.0, or among the diagnoses of 0.5.0.
+        menus = [{each.id: each.text for each in shown} for shown in (menu, draw_menu(original), [right, *original])]
+        former_choices = [
+            replace(choice, former_texts=tuple(texts.get(choice.id, "") for texts in menus))
+            for choice in (right, *wrong)
+        ]
     count = max(batches or 2 * LEVELS[level].max_batches, BASELINE_BATCHES + 1)
     return Plan(
         spec.slug,
@@ -241,6 +261,15 @@ def plan_server_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 
         right.text,
         choices=tuple(menu),
         root_cause_id=right.id,
-        former_choices=tuple(wrong),  # so that a script may name a cause that this menu omits
+        former_choices=tuple(former_choices),
         cause=right.id,
     )
+
+
+def _list_original_wrong(spec: IncidentSpec) -> list[Choice]:
+    """Return the wrong diagnoses that a shipped drill had in 0.5.0."""
+    return [
+        _ORIGINAL_DIAGNOSES.get((spec.slug, diagnosis.id), Choice.from_diagnosis(diagnosis))
+        for index, diagnosis in enumerate(spec.drill.diagnoses)
+        if not diagnosis.right and (index < _ORIGINAL_CAUSE_COUNTS[spec.slug] or diagnosis.id.startswith("other-"))
+    ]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import shutil
 import site
 import sys
 from collections.abc import Sequence
@@ -122,7 +123,10 @@ def create_workspace(
     }
     for name, text in files.items():
         (folder / name).write_text(text, encoding="utf-8")
-    for name, script in _list_commands(run_dir, shell).items():
+    # A command that is of no use with these servers must not hide the user's program of the same name.
+    unused = INFRASTRUCTURE_USAGES.keys() - set(infrastructure)
+    installed = {name: "" for name in unused if shutil.which(name, path=search_path)}
+    for name, script in _list_commands(run_dir, replace(shell, programs=installed | shell.programs)).items():
         (folder / "bin" / name).write_text(f"#!/usr/bin/env bash\n{script}\n", encoding="utf-8")
         (folder / "bin" / name).chmod(0o700)
     if not os.access(folder / "bin/status", os.X_OK):  # the shell would skip the wrappers, and run the bare clients

@@ -12,9 +12,9 @@ from cluster.core.errors import UsageError
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
-from scenarios.drill.servers import driver
+from scenarios.drill.servers import driver, inspection
 from scenarios.drill.servers.application import Request
-from scenarios.drill.servers.causes_file import read_causes_file
+from scenarios.drill.servers.causes_file import HealthCheck, read_causes_file
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.shells import ScriptResult
 from tests.scenarios.drill.servers.files import write_drill
@@ -137,6 +137,18 @@ async def test_outcome_has_the_outages_the_audit_and_the_check_of_the_cause(tmp_
     assert (outcome.acknowledged, outcome.unverified, outcome.is_cause_gone) == (3, 1, is_gone)
     assert outcome.outages == (Outage(9, 11, 2),)
     assert outcome.losses == (DataLoss(1, 1, 20),)
+
+
+async def test_health_check_that_the_cause_waives_is_no_damage(tmp_path, monkeypatch):
+    monkeypatch.setattr(inspection, "HEALTH_PATIENCE_S", 0)
+    drill = ScriptedDriver(tmp_path)
+    failing = HealthCheck(problem="It fails", check="false")
+    drill._drill.file = replace(drill._drill.file, health={"waived": failing, "required": failing})
+    drill._drill.cause = replace(drill._drill.cause, waives=("waived",))
+    drill._run_cause_script = AsyncMock(return_value=ScriptResult(1, []))
+    await drill.run_until(10)
+    await drill.conclude()
+    assert [damage.check for damage in drill.outcome.inspection.damage] == ["required"]
 
 
 async def test_final_audit_ends_when_it_makes_no_progress(tmp_path, monkeypatch):

@@ -149,3 +149,10 @@ def test_causes_file_keeps_its_own_commands_of_the_same_names(tmp_path):
     assert (folder / "bin/volume").read_text().endswith("echo mine\n")
     assert not {"connect", "tc"} & {path.name for path in (folder / "bin").iterdir()}
     assert "volume" not in (folder / "help").read_text()
+
+
+def test_installed_program_is_hidden_only_by_a_command_that_the_drill_offers(tmp_path):
+    for name in ("connect", "volume"):
+        (tmp_path / name).touch(0o700)
+    folder = create_workspace(tmp_path, ShellTable(), [], str(tmp_path), ["volume"])
+    assert {"connect", "on", "volume"} & {path.name for path in (folder / "bin").iterdir()} == {"on", "volume"}

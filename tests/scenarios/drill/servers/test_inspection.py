@@ -1,12 +1,16 @@
 """The health checks, the failover test and the probes, on a real Redis primary and its replica."""
 
+import asyncio
 import json
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 
+from cluster.core.types import SECOND
 from scenarios.drill.engine.server_outcome import Damage
-from scenarios.drill.servers import inspection
-from scenarios.drill.servers.causes_file import HealthCheck
+from scenarios.drill.servers import application, inspection
+from scenarios.drill.servers.causes_file import FailoverTable, HealthCheck
 from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.proof import prove_cause
 from scenarios.drill.servers.shells import ScriptResult
@@ -14,6 +18,7 @@ from tests.e2e.cli_process import faultline
 from tests.programs import needs
 from tests.scenarios.drill.servers.files import write_drill
 from tests.scenarios.drill.servers.responder import Responder
+from tests.scenarios.drill.servers.test_application import NOW_S, Store, write_orders
 
 SERVERS = r"""
 [server.main]
@@ -70,6 +75,46 @@ async def test_health_check_may_fail_at_first(monkeypatch):
 
     assert await inspection.find_damage({"lag": HealthCheck(problem="", check="")}, run) == ()
     assert results == []
+
+
+class ExpiringStore(Store):
+    """Ends the failover test, as its deadline would, when the audit has had `reads` responses."""
+
+    def __init__(self, failing, reads):
+        super().__init__(failing)
+        self.reads = reads
+
+    async def wait_for(self, work, timeout_s):
+        async with asyncio.timeout(None) as self.deadline:
+            await work
+
+    async def execute(self, text):
+        self.reads -= text.startswith("get")
+        if self.reads == -1:
+            self.deadline.reschedule(0)
+        if self.reads < 0:
+            await asyncio.Event().wait()
+        return await super().execute(text)
+
+
+@pytest.mark.parametrize(
+    ("failing", "reads", "unread", "error"),
+    [
+        pytest.param([], 2, 0, "", id="all read"),
+        pytest.param([], 1, 1, "", id="too many orders"),
+        pytest.param(["order-1"], 2, 1, "reads fail after the failover: timeout", id="failed read"),
+        pytest.param([], 0, 2, "reads fail after the failover: no response", id="no response"),
+    ],
+)
+async def test_reads_must_work_after_the_failover(monkeypatch, failing, reads, unread, error):
+    store = ExpiringStore(failing, reads)
+    write_orders(store, 3)
+    monkeypatch.setattr(application, "now_us", lambda: NOW_S * SECOND)
+    monkeypatch.setattr(inspection, "asyncio", SimpleNamespace(wait_for=store.wait_for))
+    test = inspection.FailoverTest(store, [1, 2], AsyncMock(return_value=ScriptResult(0, [])), print)
+    test._kill_primary = AsyncMock()
+    result = await test.run(FailoverTable(script="promote"))
+    assert (result.lost, result.unread, result.error) == (0, unread, error)
 
 
 @on_redis
