@@ -6,6 +6,8 @@ from enum import Enum, auto
 
 from tui.state import ModeState
 
+LOADING_NOTICE = "loading messages …"
+
 
 class RunSource(Enum):
     """Where the events in the diagram come from."""

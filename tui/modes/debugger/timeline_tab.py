@@ -28,7 +28,7 @@ from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.lab_timeline import BuiltinLabTimeline, build_timeline
 from tui.modes.debugger.polling_timeline import FIRST_DRAW_INTERVAL_S, PollingTimeline
 from tui.modes.debugger.run import DebugRun
-from tui.modes.debugger.state import DebuggerState, RunSource
+from tui.modes.debugger.state import LOADING_NOTICE, DebuggerState, RunSource
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
@@ -40,7 +40,6 @@ from tui.shell.controller import Context
 READ_ONLY_CLIENT_WAIT_S = 1.0
 # How long a question about the present waits for a new trace to include the failure detectors' states.
 DETECTOR_STATES_WAIT_S = 3.0
-LOADING_NOTICE = "loading messages …"
 TRACING_STARTED_NOTICE = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.commands import display_command
+from cluster.telemetry.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import inspector
 from tui.modes.lab.panes.faults import fault_list
@@ -41,4 +42,4 @@ def _format_event(group: LineGroup, view: ClusterView) -> str:
     zero_us = view.lab.at_us if view.lab is not None else 0
     hundredths = max(0, group.first_us - zero_us) // 10_000 % 10
     timestamp = f"{format_clock(group.first_us, zero_us)}{hundredths}"
-    return f"{timestamp} {','.join(group.nodes) or '-'} {group.kind} {group.text}{group.repeat_suffix}"
+    return f"{timestamp} {','.join(group.nodes) or '-'} {display_tag(group.kind)} {group.text}{group.repeat_suffix}"

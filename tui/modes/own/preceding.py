@@ -11,7 +11,7 @@ from typing import Final
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.log_lines import KIND_FAILED, LogLine
+from cluster.telemetry.log_lines import KIND_FAILED, LogLine, display_tag
 from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.text.durations import format_duration
@@ -108,7 +108,7 @@ def _render_observations(view: ClusterView, line: LogLine, width: int) -> list[R
     rows: list[Row] = [((f"  {omitted} earlier ones are in EVENTS", "dim"),)] if omitted > 0 else []
     for group in groups[-_GROUPS_MAX:]:
         times = "–".join(dict.fromkeys(_format_time(view, at_us) for at_us in (group.first_us, group.last_us)))
-        text = f"{join_names(group.nodes, 6)} {group.kind} {group.text}"
+        text = f"{join_names(group.nodes, 6)} {display_tag(group.kind)} {group.text}"
         rows += wrap_to_rows(text, width, KIND_STYLES[group.kind], f"  {times} ")
     return rows
 

@@ -26,7 +26,7 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.labels import describe_external_events
 from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.run import build_branch
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import LOADING_NOTICE, DebuggerState
 from tui.modes.debugger.view import DebugView
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -356,3 +356,9 @@ def test_messages_and_steps_inside_fold_map_to_its_row() -> None:
             assert {selection.row_index_of_message(branch, (), number) for number in one.messages} <= {place}
             hidden += len(one.messages) * bool(row.folded_rows)
     assert hidden > 500
+
+
+def test_summary_claims_nothing_while_the_trace_loads() -> None:
+    for view, notice in ((DebugView(), ""), (finished_debug_run().view, LOADING_NOTICE)):
+        ui = ui_state(DebuggerState(notice=notice), screen="timeline")
+        assert lines(MODES.load_renderer("debugger_summary")(view, ui, 80, 1))[0].strip() == "loading …"

@@ -187,6 +187,13 @@ def test_why_lists_only_what_preceded_the_event():
     assert "#2" not in text
 
 
+def test_why_says_that_a_server_marks_its_peer_as_failed():
+    view = with_server_names(isolated_leader().view)
+    election = [line for line in view.log if line.kind == "LEADER"][-1]
+    later = replace(election, at_us=view.log[-1].at_us + 1)
+    assert "consul2 MARKS consul1 as failed" in joined_text(render_preceding(view, later, 200))
+
+
 def test_why_in_the_matrix_explains_the_selected_servers_suspicion():
     line = choose_line(with_server_names(isolated_leader().view), UI, "phi")
     assert (line.node, line.kind, line.subject) == ("consul2", "FAILED", "n1")

@@ -12,6 +12,7 @@ from cluster.causes.rendering import format_violation
 from cluster.causes.violations import list_violations
 from cluster.core.types import NodeId
 from tui.modes.debugger.panes import lifelines, selection
+from tui.modes.debugger.state import LOADING_NOTICE
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -19,6 +20,8 @@ from tui.widgets.drawing.spans import fit, width_of
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
+    if selection.debugger_state(ui).notice == LOADING_NOTICE or not (branch.step_count or branch.is_finished):
+        return fit([[(" loading …", "dim")]], width, height, ascii=ui.ascii)
     step = selection.selected_step(view, ui)
     traced = [node for node in branch.nodes if branch.trace.gap_at(node, step) is None]
     states = {node: lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes}
