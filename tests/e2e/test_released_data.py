@@ -14,8 +14,9 @@ from tests.cluster.node.lab import free_ports
 from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover
+from tests.namespaces import needs_namespaces
 from tests.programs import needs
-from tests.released.samples import FIFTH, FOURTH, SECOND, THIRD, copied, unpacked
+from tests.released.samples import FIFTH, FOURTH, SECOND, SIXTH, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -71,11 +72,15 @@ def test_released_tuning_script_runs(runtime):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("name", "servers"),
-    [pytest.param("etcd.toml", 3, marks=needs("etcd")), pytest.param("redis.toml", 5, marks=needs("redis-server"))],
+    ("file", "servers"),
+    [
+        pytest.param(THIRD / "etcd.toml", 3, marks=needs("etcd"), id="etcd.toml-3"),
+        pytest.param(THIRD / "redis.toml", 5, marks=needs("redis-server"), id="redis.toml-5"),
+        pytest.param(SIXTH / "consul.toml", 3, marks=[needs("consul"), needs_namespaces], id="consul.toml-3"),
+    ],
 )
-def test_released_server_file_passes(name, servers, runtime):
-    arguments = (str(copy_without_failover(THIRD / name, runtime)), "--headless", "--json")
+def test_released_server_file_passes(file, servers, runtime):
+    arguments = (str(copy_without_failover(file, runtime)), "--headless", "--json")
     done = run_own(runtime, until_successes(100), *arguments, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stdout + done.stderr
     report = json.loads(done.stdout)
@@ -228,12 +233,70 @@ def test_released_script_with_connection_faults_runs(store, runtime):
     assert ([line["outcome"] for line in report["script"]], report["verdict"]) == (["done"] * 3, "pass")
 
 
+@pytest.fixture
+def pair(runtime):
+    """Copy the released drill on a primary and its replica, and return the path of its server file."""
+    copied(SIXTH / "pair.causes.toml", runtime)
+    return copied(SIXTH / "pair.toml", runtime)
+
+
 @pytest.mark.slow
-def test_released_talk_is_rehearsed(runtime):
-    talk = copied(FIFTH / "talk.toml", runtime)
+@needs("redis-server")
+@needs_namespaces
+def test_released_script_with_disk_faults_and_suspicions_runs(pair, runtime):
+    options = ("--headless", "--for", "21s", "--script", copied(SIXTH / "servers-script.txt", runtime), "--json")
+    done = faultline(runtime, "own", pair, *options, within_s=100, XDG_STATE_HOME=str(runtime))
+    report = json.loads(done.stdout)
+    assert sorted(line["outcome"] for line in report["script"]) == ["done"] * 5 + ["met"] * 2
+    assert (done.returncode, report["verdict"]) == (0, "pass")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@needs_namespaces
+def test_released_causes_file_with_health_checks_is_valid(pair, runtime):
+    file = str(Path(pair).with_suffix(".causes.toml"))
+    done = faultline(runtime, "validate", file, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "ReplicaDown" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@needs_namespaces
+def test_released_drill_script_that_leaves_damage_keeps_its_score(pair, runtime):
+    arguments = (
+        "--servers",
+        pair,
+        "--seed",
+        "7",
+        "--level",
+        "3",
+        "--script",
+        copied(SIXTH / "drill-script.txt", runtime),
+    )
+    done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
+    assert done.returncode == 1, done.stderr
+    assert "pair-drill: 70 of 100" in done.stdout
+    assert "Redis may evict orders" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("sample", "summary"),
+    [
+        (FIFTH / "talk.toml", "3 steps ran and 3 expectations held"),
+        (SIXTH / "talk-live.toml", "1 step ran and 1 expectation held"),
+    ],
+    ids=[FIFTH.name, SIXTH.name],
+)
+def test_released_talk_is_rehearsed(sample, summary, runtime):
+    talk = copied(sample, runtime)
     done = faultline(runtime, "demo", "--talk", talk, "--rehearse", "--runs", str(runtime / "runs"))
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "3 steps ran and 3 expectations held" in done.stdout
+    assert summary in done.stdout
 
 
 @pytest.mark.exhaustive
