@@ -15,11 +15,11 @@ _FOREIGN_SYNTAX: Final = re.compile(r"\[([:=.])\^?\w+\1\]|\[(\[[^][]+\]){2,}\]|(
 
 
 @cache
-def compile_pattern(pattern: str) -> re.Pattern[str]:
+def compile_pattern(pattern: str, flags: int = 0) -> re.Pattern[str]:
     """Compile a regular expression without a warning. Raise `UsageError` if Python rejects or would misread it."""
     try:
         with warnings.catch_warnings(action="error" if _FOREIGN_SYNTAX.search(pattern) else "ignore"):
-            return re.compile(pattern)
+            return re.compile(pattern, flags)
     except FutureWarning:
         reason = r"Python has no POSIX classes or nested sets; for example, write \d instead of [[:digit:]]"
     except (re.error, Warning, OverflowError, RecursionError, ValueError) as error:

@@ -17,6 +17,7 @@ from itertools import islice
 from typing import Final
 
 from cluster.core.errors import UsageError
+from cluster.text.patterns import compile_pattern
 
 # A search blocks the proxies, and normally takes under a millisecond. CPU time does not depend on the machine's load.
 CPU_LIMIT_S: Final = 0.5
@@ -42,7 +43,7 @@ def find_matches(pattern: str, text: str, flags: int = 0, count_max: int | None 
     # A probe repeats several times a second, and must not stall the lab each time for a similar response.
     if pattern in _timed_out_lengths and 2 * len(text) >= _timed_out_lengths[pattern]:
         raise PatternTimeout(pattern, text)
-    compiled = _compile_for_crlf(pattern, flags) if "\r" in text else re.compile(pattern, flags)
+    compiled = _compile_for_crlf(pattern, flags) if "\r" in text else compile_pattern(pattern, flags)
     has_long_line = max(map(len, text.split("\n"))) > _LONG_LINE_CHARS
     with _limit_cpu_time(pattern, text):
         return list(islice(_scan(compiled, text) if has_long_line else compiled.finditer(text), count_max))
@@ -59,13 +60,13 @@ def _scan(compiled: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
 
 @lru_cache
 def _compile_for_crlf(pattern: str, flags: int) -> re.Pattern[str]:
-    original = re.compile(pattern, flags)
+    original = compile_pattern(pattern, flags)
     replacements = {"$": r"(?=\r?$)", r"\n": r"(?:\r?\n)"}
     if not original.flags & re.VERBOSE:
         replacements["\n"] = replacements[r"\n"]
     try:
-        return re.compile(_TOKEN.sub(lambda token: replacements.get(token[0], token[0]), pattern), flags)
-    except re.error:  # a newline in a lookbehind, which must have a fixed width
+        return compile_pattern(_TOKEN.sub(lambda token: replacements.get(token[0], token[0]), pattern), flags)
+    except UsageError:  # a newline in a lookbehind, which must have a fixed width
         return original
 
 

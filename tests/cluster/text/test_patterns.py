@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.core.errors import UsageError
+from cluster.external.servers.matching import search
 from cluster.text.patterns import compile_pattern
 
 
@@ -12,6 +13,7 @@ from cluster.text.patterns import compile_pattern
 )
 def test_pattern_that_means_what_it_says_is_accepted_without_a_warning(pattern, text, recwarn):
     assert compile_pattern(pattern).fullmatch(text)
+    assert search(f"(?:{pattern})$", f"{text}\r\n")
     assert not recwarn
 
 
