@@ -5,6 +5,7 @@
     total >= 7      The comparison becomes true
     commit 21       The same as `commit >= 21`
     vote, truncate  The node votes, or deletes log entries
+    log, log 7      The node writes or deletes log entries, or writes entry 7
 
 Field names and values are compared without regard to case.
 """
@@ -28,15 +29,17 @@ FieldChanges = Mapping[str, tuple[FieldValue, FieldValue]]  # the old and new va
 
 VOTE: Final = "vote"  # its value is the candidate
 TRUNCATE: Final = "truncate"  # its value is the first deleted index
+LOG: Final = "log"  # its values are the last index that a change left alone, and the last index
 # The field that a node must report for each word that is not itself a field.
 FIELD_BY_KEYWORD: Final = {
     VOTE: "voted_for",
     TRUNCATE: "last_index",
+    LOG: "last_index",
     "leader": "role",
     "candidate": "role",
     "election": "role",
 }
-_NUMERIC_FIELDS: Final = ("term", "commit", "last_index", TRUNCATE)
+_NUMERIC_FIELDS: Final = ("term", "commit", "last_index", TRUNCATE, LOG)
 _ORDERINGS: Final = {"<": operator.lt, ">": operator.gt, "<=": operator.le, ">=": operator.ge}
 _CONDITION: Final = re.compile(r"([^\s=!<>]+)\s*([!<>]=|[=<>]|)\s*([^\s=!<>]*)")
 _OPERATOR: Final = re.compile(r"!=|[=<>]")
@@ -102,5 +105,5 @@ def parse_state_condition(words: Word) -> StateCondition:
     if needs_number and not _NUMBER.fullmatch(value):
         raise ParseError(words.column + match.start(3), f"invalid argument {value!r}: expected a number")
     if value and not comparison:
-        comparison = ">=" if field == "commit" else "="
+        comparison = ">=" if field in ("commit", LOG) else "="
     return StateCondition(field, comparison, value)

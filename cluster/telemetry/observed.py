@@ -17,7 +17,7 @@ from functools import lru_cache
 
 import msgspec
 
-from cluster.commands.state_conditions import TRUNCATE, UNKNOWN, VOTE, FieldChanges, FieldValue
+from cluster.commands.state_conditions import LOG, TRUNCATE, UNKNOWN, VOTE, FieldChanges, FieldValue
 from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.reported_state import ReportedLog, ReportedState
 from cluster.telemetry.traffic import MessageRecord
@@ -145,7 +145,7 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def actions(self) -> FieldChanges:
-        """A vote and a truncation of the log, in the form in which a `StateCondition` matches them."""
+        """A vote and the changes of the log, in the form in which a `StateCondition` matches them."""
         actions: dict[str, tuple[FieldValue, FieldValue]] = {}
         candidate = self.after.value("voted_for")
         # A vote that a process reports first has been read from disk. A node can vote alike in consecutive terms.
@@ -153,6 +153,12 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
             actions[VOTE] = (UNKNOWN, candidate)
         if self.deleted_range is not None:
             actions[TRUNCATE] = (UNKNOWN, self.deleted_range[0])
+        if (log := self.changed_log) and log.changed_index:
+            has_written = log.changed_index <= log.last_index
+            actions[LOG] = (
+                log.changed_index - 1 if has_written else log.last_index + log.deleted_count,
+                log.last_index,
+            )
         return actions
 
     @property

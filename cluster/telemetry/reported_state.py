@@ -29,6 +29,8 @@ SHOWN_VALUE_CHARS_MAX: Final = 1_000  # an event truncates a longer value, and e
 SHOWN_ENTRIES_MAX: Final = 4
 SHOWN_ENTRY_CHARS_MAX: Final = 160
 FACTS_MAX: Final = 12
+# The text of a warning in a repro's recording. Readers recognize it, so do not reword it.
+STATES_MERGED: Final = "older changes of state are merged to fit the recording; to see each one, add the program"
 
 
 class ReportedLog(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -48,6 +48,8 @@ ALLOWED = {
         "cluster/external/servers/redis_client.py",
         "cluster/external/sim/process.py",
         "cluster/external/sim/runtimes.py: go: downloading",
+        "cluster/external/sim/shims/faultline_shim/watches.py",
+        "cluster/external/sim/watch_typos.py",
         "api/faultline/_engine/options.py: str(error)",
     ),
     "parses a trainee's free-text answer": (

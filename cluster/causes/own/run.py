@@ -33,10 +33,11 @@ from cluster.telemetry.events import (
     FaultEnded,
     FreezeChanged,
     LabOpened,
+    NodeWarning,
     ProcessChanged,
     RoleReported,
 )
-from cluster.telemetry.reported_state import StateReported, StateViolated
+from cluster.telemetry.reported_state import STATES_MERGED, StateReported, StateViolated
 from cluster.telemetry.traffic import MessageRecord
 
 STEPS_MAX: Final = 100_000  # a message takes up to two steps: its sending, and its delivery or loss
@@ -79,6 +80,7 @@ class ObservedRun(LoggedRun):
         self._evidence.workload = opened.workload
         self._evidence.is_simulated = opened.run == SIMULATED_RUN
         self._steps_max = steps_max
+        self._state_gap = ""
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
         self._violated_state_checks: set[str] = set()
@@ -100,8 +102,11 @@ class ObservedRun(LoggedRun):
 
     @property
     def gap_warning(self) -> str:
-        """A one-line warning if messages are missing from the trace, or ""."""
-        return f"{self.untraced_count:,} messages above the rate limit are not traced" if self.untraced_count else ""
+        """A one-line warning if messages or changes of state are missing from the trace, or ""."""
+        messages = (
+            f"{self.untraced_count:,} messages above the rate limit are not traced" if self.untraced_count else ""
+        )
+        return "; ".join(filter(None, (messages, self._state_gap)))
 
     def to_trace_time(self, host_us: Micros) -> Micros:
         return host_us - self.opened.at_us
@@ -125,6 +130,8 @@ class ObservedRun(LoggedRun):
                     self._evidence.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
             case traffic.RunChecked():
                 self._evidence.result = event
+            case NodeWarning() if event.message == STATES_MERGED:
+                self._state_gap = event.message
             case StateReported():
                 self._reports.append((event.node, event))
             case StateViolated():

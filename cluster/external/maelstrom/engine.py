@@ -114,6 +114,7 @@ class Engine:
         )
         self._interceptor = Interceptor(self.network, clock, self.outbox)
         self._leaders = LeaderTracker(len(spec.nodes), options.leader_type, options.leader_field, clock, self.outbox)
+        self._invariants = invariants
         self.states = NodeStates(spec.nodes, invariants, self._leaders, clock, self.outbox)
         self.states.listeners.append(self._interceptor.observe_state)
         self._hangs = HangDetector(spec.nodes, self._clients, clock, self.outbox)
@@ -322,7 +323,7 @@ class Engine:
             timeouts=self._clients.timeouts,
             stale_leaders=self._leaders.stale_leaders,
             state_checks=self.states.count_checked(),
-            state_notes=self.states.list_notes(),
+            state_notes=(*self.states.list_notes(), *filter(None, (each.describe_gap() for each in self._invariants))),
         )
 
     # ---- commands ---------------------------------------------------------------------------------------------------

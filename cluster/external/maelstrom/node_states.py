@@ -24,7 +24,6 @@ from cluster.telemetry.reported_state import FACTS_MAX, FIELD_NAME_CHARS_MAX, St
 _EVENTS_PER_TICK_MAX: Final = 20  # per node, in real time; further changes are checked, but shown together
 _BURST_GAP_US: Final[Micros] = 5 * MS
 _BURST_WAIT_US: Final[Micros] = 30 * MS  # for the rest of the last burst
-_INVARIANT_ERRORS_MAX: Final = 40  # before a warning, in real time
 
 
 @dataclass(slots=True)
@@ -89,12 +88,11 @@ class NodeStates:
         return self.raft.count_checked() | {each.name: each.checked for each in self._invariants if each.checked}
 
     def describe_unusable_code(self) -> str:
-        """Return why one of the user's expressions or invariants has not worked, or ""."""
-        for name, error in self._invalid_watches.items():
-            return f"--watch {name} had an invalid value: {error}"
-        for name, error in self._watch_errors.items():
-            return f"--watch {name} never had a value: {error}"
-        return next(filter(None, (each.describe_failure() for each in self._invariants)), "")
+        """Return why each of the user's expressions and invariants that has not worked failed, or ""."""
+        problems = {name: f"never had a value: {error}" for name, error in self._watch_errors.items()}
+        problems |= {name: f"had an invalid value: {error}" for name, error in self._invalid_watches.items()}
+        watches = [f"--watch {name} {problem}" for name, problem in problems.items()]
+        return "; ".join(filter(None, (*watches, *(each.describe_failure() for each in self._invariants))))
 
     def list_notes(self) -> tuple[str, ...]:
         """Return why checks that the user may expect did not run."""
@@ -212,8 +210,8 @@ class NodeStates:
                 self._end_burst(node)
         self._check_invariants(self._last_reporter, CONFIRM_US)
         for invariant in self._invariants:  # the final checks would be the first sign of a typo
-            if invariant.skipped == _INVARIANT_ERRORS_MAX and not invariant.checked:
-                self._outbox.report_problem("", invariant.name, invariant.describe_failure(), ProblemKind.WARNING)
+            if warning := invariant.take_warning():
+                self._outbox.report_problem("", invariant.name, warning, ProblemKind.WARNING)
 
     # ---- virtual time -----------------------------------------------------------------------------------------------
 

@@ -44,7 +44,7 @@ class MessageRouter:
         self._router = router
         self._clock = router.clock
         self._outbox = router.outbox
-        invariants = load_invariants(router.spec.options.invariant_files)
+        invariants = load_invariants(router.spec.options.invariant_files, router.spec.nodes)
         self._engine = Engine(router.spec, router.clock, router.outbox, router.create_rng, invariants=invariants)
         router.stderr_log.take_state_line = self._take_state_line
         router.stderr_log.on_line = self._engine.receive_stderr

@@ -23,6 +23,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS
+from cluster.check.states.custom import InvariantTimeout
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.clock.lab_clock import LabClock
 from cluster.commands.script import ScriptLine
@@ -45,6 +46,7 @@ from cluster.external.sim.operations import Invocations, KeyedRng, PlannedGenera
 from cluster.external.sim.pins import Pins
 from cluster.external.sim.process import NodeHung, NodeRefused, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
+from cluster.external.sim.watched_roles import WatchedRoles
 from cluster.processes.limits import describe_full_disk
 from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
@@ -126,6 +128,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         downtime_us: See `RecoveryCheck.downtime_us`.
         state_checks: The checks of the nodes' reported state that examined anything.
         unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
+        invariant_mistakes, known_keys: See `list_mistakes` and `known_literals` of `CustomInvariant`.
     """
 
     setup: ProgramSetup
@@ -157,6 +160,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     downtime_us: Micros = 0
     state_checks: tuple[str, ...] = ()
     unusable_code: str = ""
+    invariant_mistakes: dict[str, str] = {}
+    known_keys: frozenset[str] = frozenset()
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
@@ -192,6 +197,8 @@ def run_program(
 
     Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start.
     """
+    if listener is not None and "role" in dict(launcher.state_options.watches):
+        listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
         run = _Run(launcher, setup, Path(data_dir), listener, outputs, watch)
@@ -227,13 +234,14 @@ class _Run:
             name: KeyedRng(setup.seed, name) for name in ("commands", "services", "network", "workload", "rate")
         }
         self._started: list[PlannedOperation] = []
+        self._invariants = load_invariants(launcher.state_options.invariant_paths, setup.nodes)
         self._engine = Engine(
             control.RouterSpec(options=setup.options, nodes=setup.nodes, clients=setup.clients, seed=setup.seed),
             clock,
             Outbox(clock),
             self._rngs.__getitem__,
             partial(PlannedGenerator, setup.operations, self._started, self._rngs["workload"]),
-            load_invariants(launcher.state_options.invariant_files),
+            self._invariants,
         )
         self._engine.network.choose_delay = self._choose_delay
         self._engine.network.log.set_rate_limit(0 if listener is None else sys.maxsize)
@@ -364,6 +372,9 @@ class _Run:
                 self._tick(must_report=self._ticks % _TICKS_PER_REPORT == 0)
 
     def _tick(self, *, must_report: bool) -> None:
+        for invariant in self._invariants:
+            if isinstance(invariant.error, InvariantTimeout):  # every other seed and rerun would wait as long
+                raise UsageError(invariant.describe_failure())
         self._engine.tick(self.nodes.inspect_pipes)
         self._handle_reports()
         if must_report or self._engine.unconfirmed_finish_request is not None:
@@ -509,6 +520,8 @@ class _Run:
             downtime_us=self._checkers.recovery.downtime_us,
             state_checks=tuple(self._engine.states.count_checked()),
             unusable_code=self._engine.states.describe_unusable_code(),
+            invariant_mistakes={key: text for each in self._invariants for key, text in each.list_mistakes().items()},
+            known_keys=frozenset(key for each in self._invariants for key in each.known_literals if key),
         )
 
     def _estimate_cost(self, *, has_hung: bool) -> int:

@@ -444,6 +444,8 @@ class NodeProcess:
         message = f"{self._node} {problem}: it loops without waiting, or blocks in a call that is not simulated"
         error = NodeHung(message, self._node, turn)
         error.stack = self._request_stack()
+        if watch := re.search(r'File "<watch (.+?)>"', "".join(error.stack)):
+            return self._refuse(f"--watch {watch[1]} did not return within {self._busy_limit_s:g} s on {self._node}")
         self.close()
         return error
 

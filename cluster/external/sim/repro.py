@@ -27,6 +27,7 @@ from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.plan import SweepPlan, check_plan
 from cluster.external.sim.runtimes import Runtime, list_arguments
 from cluster.external.sim.setup import ProgramSetup, check_setup
+from cluster.external.sim.state_trimming import trim_states
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
 from cluster.sim.repro import PROGRAM_VERSIONS, read_version
@@ -110,7 +111,8 @@ def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome)
     if outcome.unusable_code and options != program.identity.options:
         raise UsageError(outcome.unusable_code)
     is_omitted = options and options != program.identity.options and repro.finding.is_of_state
-    if is_omitted and check not in outcome.state_checks and not outcome.find(repro.finding.kind):
+    checks = (*outcome.state_checks, *program.launcher.state_options.invariant_names)
+    if is_omitted and check not in checks and not outcome.find(repro.finding.kind):
         raise UsageError(
             f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "
             f"read them, and add them to this command: {shlex.join(options)}"
@@ -162,12 +164,15 @@ def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOu
 def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
     """Return the compressed frames of a run.
 
-    If it is too large, truncate the long bodies, and then omit the oldest stderr, messages and history.
+    If it is too large, truncate the long bodies, and then omit the oldest states, stderr, messages and history.
     """
     batches = (item.records for item in items if isinstance(item, MessagesLogged))
     sizes = [sum(len(record.body.encode()) for record in records) for records in batches]
     if sum(sizes) > RECORDING_BYTES_MAX // 2 or max(sizes, default=0) > FRAME_BYTES_MAX // 2:
         items = [_truncate_bodies(item) if isinstance(item, MessagesLogged) else item for item in items]
+    if len(frames := _encode_frames(items)) <= RECORDING_BYTES_MAX:
+        return zlib.compress(frames)
+    items = trim_states(items, RECORDING_BYTES_MAX // 2)
     for stderr_share, share in ((1, 1), (1 / 4, 1), (1 / 16, 1), (1 / 16, 1 / 4), (0, 1 / 16), (0, 0)):
         kept = [
             _omit(item)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
@@ -16,11 +17,18 @@ _WATCH_BYTES_MAX: Final = 8_000  # of all expressions, which are part of a reque
 class StateOptions(NamedTuple):
     """`watches` has the name and the Python expression of each field.
 
-    Both fields are code. They must come from the user's command, and never from a repro.
+    The watches and the files are code. They must come from the user's command, and never from a repro. `cwd` is the
+    directory of that command, which a Dask worker does not share.
     """
 
     watches: tuple[tuple[str, str], ...] = ()
     invariant_files: tuple[str, ...] = ()
+    cwd: str = ""
+    invariant_names: tuple[str, ...] = ()  # as checks
+
+    @property
+    def invariant_paths(self) -> list[str]:
+        return [os.path.join(self.cwd, path) for path in self.invariant_files]
 
     def list_arguments(self) -> tuple[str, ...]:
         """Return the command-line arguments that give these options."""
@@ -38,8 +46,8 @@ def parse_state_options(watches: Sequence[str], invariant_files: Sequence[str]) 
     if len(expressions) > FIELDS_MAX or len(ascii(expressions)) > _WATCH_BYTES_MAX:
         raise UsageError(f"--watch: the limits are {FIELDS_MAX} fields and {_WATCH_BYTES_MAX:,} characters in all")
     paths = tuple(invariant_files)
-    load_invariants(paths)
-    return StateOptions(tuple(expressions.items()), paths)
+    names = tuple(each.name for each in load_invariants(paths))
+    return StateOptions(tuple(expressions.items()), paths, os.getcwd(), names)
 
 
 def _parse_watch(text: str) -> tuple[str, str]:

@@ -42,6 +42,7 @@ from cluster.external.sim.runtimes import resolve_runtime
 from cluster.external.sim.state_options import StateOptions
 from cluster.external.sim.sweep_repros import SweepRepros
 from cluster.external.sim.totals import VACUOUS_KINDS, FailureGroup, ProgramTotals, was_stopped
+from cluster.external.sim.watch_typos import WatchTypos
 from cluster.processes.cleaner import remove_on_exit
 from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
 from cluster.sweep.seeds import collect_outcomes
@@ -90,11 +91,12 @@ def sweep_program(
     repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify)
     latest: ProgramOutcome
     is_verified = False
+    known_keys: set[str] = set()
 
     def add(outcome: ProgramOutcome) -> None:
         nonlocal latest
-        if not is_verified and outcome.unusable_code and not outcome.findings and not was_stopped(outcome):
-            raise UsageError(outcome.unusable_code)
+        known_keys.update(outcome.known_keys)
+        _reject_unusable_code(outcome, totals, known_keys, is_first=not is_verified)
         latest = outcome
         totals.add(outcome)
 
@@ -116,7 +118,7 @@ def sweep_program(
     def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
         totals.detail = f"at {now_us / SECOND:.3f} s"
 
-    run_seed = partial(_run_seed, program.launcher, plan, watch if engine is serial_engine else None)
+    run_seed = partial(_run_seed, program.launcher, plan, watch if engine is serial_engine else None, seeds[0])
     chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
     try:
         progress(totals)
@@ -134,6 +136,20 @@ def sweep_program(
         totals.interrupted = True
         totals.error_message = totals.hang
     return totals
+
+
+def _reject_unusable_code(
+    outcome: ProgramOutcome, totals: ProgramTotals, known_keys: set[str], *, is_first: bool
+) -> None:
+    """Raise `UsageError` for a broken watch or invariant, unless there is a failure to report."""
+    if outcome.findings or was_stopped(outcome):
+        return
+    if is_first and outcome.unusable_code:
+        raise UsageError(outcome.unusable_code)
+    # A mistake in a rare branch of an invariant would only make a few seeds vacuous, and the sweep would pass.
+    mistakes = [text for key, text in outcome.invariant_mistakes.items() if key not in known_keys]
+    if mistakes and not totals.failing_seeds:
+        raise UsageError(f"seed {outcome.setup.seed}: {'; '.join(mistakes)}")
 
 
 def _settle_vacuous_seeds(launcher: Launcher, totals: ProgramTotals) -> FailureGroup | None:
@@ -155,7 +171,9 @@ def _settle_vacuous_seeds(launcher: Launcher, totals: ProgramTotals) -> FailureG
     return group
 
 
-def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, seed: int) -> ProgramOutcome:
+def _run_seed(
+    launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, first_seed: int, seed: int
+) -> ProgramOutcome:
     """Run a seed. If its traffic surges with thread stalls, and it has a message loop without them, return that run.
 
     Stalls make a loop slow to simulate, and hide which message caused which.
@@ -164,11 +182,14 @@ def _run_seed(launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, se
     messages = 0
     loop: ProgramOutcome | None = None
     should_probe = True
+    typos = WatchTypos(launcher.runtime.program)
 
     def probe(now_us: Micros, node: NodeId, turn: Turn) -> None:
         nonlocal messages, loop, should_probe
         if watch is not None:
             watch(now_us, node, turn)
+        if seed == first_seed:
+            typos.check(now_us, turn)
         messages += len(turn.lines)
         if (
             should_probe

@@ -227,7 +227,9 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     print_error(f"the stored run no longer fails; sweeping seeds {seeds[0]}..{seeds[1]} again", GOOD)
     report = _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replay}
     check = repro.finding.check
-    if report["exit_code"] == GOOD and repro.finding.is_of_state and check not in report["state_checks"]:
+    # After a fix, an invariant may run without ever reaching its assert.
+    checks = (*report["state_checks"], *program.launcher.state_options.invariant_names)
+    if report["exit_code"] == GOOD and repro.finding.is_of_state and check not in checks:
         reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
         return report | {"verdict": "unknown", "exit_code": int(UNKNOWN), "reason": reason}
     return report

@@ -24,6 +24,7 @@ from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.logged_run import LoggedRun
+from cluster.causes.own.run import ObservedRun
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
@@ -208,4 +209,5 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         fork_step=run.fork_step,
         fork_command=run.branch_command,
         violation="" if violation is None else format_violation(violation.check_name, violation.evidence),
+        own_lab=run.opened if isinstance(run, ObservedRun) else None,
     )

@@ -15,6 +15,7 @@ from cluster.text.phrases import format_count
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
+from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import Branch, DebugView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -33,6 +34,7 @@ class DebuggerScreen(ModeScreen):
     )
     # The WHY pane has another title while it shows command output instead of causes.
     WHY_PANE_WITH_OUTPUT = Pane("debugger_why", "ANSWER")
+    MESSAGE_PANE_WITH_LOGS = Pane("message", "RAFT LOGS")
     OTHER_BRANCH_PANE = Pane("other_branch", "TIMELINE")  # the second diagram in a comparison
     VIEW = DebugView
     # The IDs, in `DebuggerMode.panes`, of the bars above and below the panes.
@@ -40,7 +42,7 @@ class DebuggerScreen(ModeScreen):
     SUMMARY_BAR_ID = "debugger_summary"
     NARRATION_BAR_ID = "debugger_narrator"
     _compared_branches: tuple[Branch, Branch] | None = None
-    _shows_output = _why_focused = _why_has_entries = False
+    _shows_output = _shows_logs = _why_focused = _why_has_entries = False
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -52,6 +54,8 @@ class DebuggerScreen(ModeScreen):
 
     def shown_panes(self) -> tuple[Pane, ...]:
         panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.WHY_PANE_WITH_OUTPUT)
+        if self._shows_logs:
+            panes = (panes[0], self.MESSAGE_PANE_WITH_LOGS, *panes[2:])
         return (*panes, self.OTHER_BRANCH_PANE) if self._compared_branches is not None else panes
 
     def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
@@ -63,9 +67,11 @@ class DebuggerScreen(ModeScreen):
             self._layout_key = ()
         self._compared_branches = branches
         self._shows_output = has_output and not view.reasons
+        self._shows_logs = ui.mode_state(DebuggerState).shows_logs
         self._why_focused = ui.pane == WHY_PANE
         self._why_has_entries = has_output or bool(why_entries(view, ui))
         self.set_class(branches is not None, "-compares")
+        self.set_class(self._shows_logs, "-logs")
         self.set_class(has_output, "-answers")
         return super().repaint(view, ui, position)
 

@@ -32,6 +32,7 @@ class DebuggerState(ModeState, frozen=True):
         notice: A line of feedback, such as why the last key had no effect.
         sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
         voters_only: Whether only Raft voters have a column. If None, this depends on the cluster size.
+        shows_logs: Whether the logs of user-supplied nodes replace the MESSAGE pane.
     """
 
     source: RunSource = RunSource.SIMULATION
@@ -47,6 +48,7 @@ class DebuggerState(ModeState, frozen=True):
     notice: str = ""
     sort_by_side: bool = False
     voters_only: bool | None = None
+    shows_logs: bool = False
 
     @property
     def match_text(self) -> str:

@@ -14,6 +14,7 @@ from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.reasons import Reason
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import LabOpened
 from tui.state import ModeView
 
 
@@ -30,6 +31,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         fork_step: The step of `parent` after which this branch diverges.
         fork_command: The command that created this branch.
         violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
+        own_lab: Describes the lab, if its nodes are user-supplied.
     """
 
     name: str
@@ -45,6 +47,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     fork_step: int = 0
     fork_command: str = ""
     violation: str = ""
+    own_lab: LabOpened | None = None
 
 
 class DebugView(ModeView, frozen=True, eq=False, kw_only=True):

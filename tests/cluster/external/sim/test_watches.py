@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from cluster.external.sim.process import NodeProcess
+from cluster.external.sim.process import NodeProcess, NodeRefused
 from tests.cluster.external.sim.programs import run, write_program
 
 CLASSES = """
@@ -118,3 +118,24 @@ def test_state_is_not_read_while_a_thread_is_stalled(tmp_path):
     assert any(not turn.is_settled for turn in turns)
     assert pairs[-1] == [200, 200]
     assert all(first == second for first, second in pairs)
+
+
+def test_errors_suggest_similar_names(tmp_path):
+    source = "node = RaftNode(); node._RaftNode__votes = node.commit_index = 0; node.serve()"
+    ((_, errors),) = watch(tmp_path, source, (), a="node.trem", b="node.__votes", c="node.commit", d="ndoe.term")
+    suggestions = [error.partition("did you mean ")[2] for error in errors.values()]
+    assert suggestions == ["'term'?)", "'_RaftNode__votes'?)", "'commit_index'?)", "'node'?)"]
+
+
+@pytest.mark.parametrize("placeholder", [0, {"term": -1}, {"Term": 0}])
+def test_log_with_a_placeholder_is_sent_whole(tmp_path, placeholder):
+    steps = watch(tmp_path, "RaftNode().serve()", log=f"[{placeholder}] + [each.term for each in raft.log]")
+    assert steps[-1][0] == {"log": [placeholder, 1, 2]}
+
+
+@pytest.mark.exhaustive
+def test_endless_expression_is_named(tmp_path):
+    runtime = write_program(tmp_path, "node.py", "input()")
+    node = NodeProcess(runtime, "n0", 0, watches=[("total", "sum(iter(int, 1))")], busy_limit_s=1)
+    with node, pytest.raises(NodeRefused, match="--watch total did not return within 1 s"):
+        node.start()

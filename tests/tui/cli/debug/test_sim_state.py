@@ -6,6 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from cluster.core.errors import UsageError
+from cluster.external.sim.plan import build_plan
+from cluster.external.sim.state_options import parse_state_options
+from cluster.external.sim.sweep import open_program, sweep_program
+from cluster.sweep.engines import run_chunk
+from cluster.telemetry.specs import UserNodeOptions
 from tests.cluster.external.sim.programs import PYTHON
 from tests.e2e import cli_process
 from tests.e2e.conftest import runtime  # noqa: F401 - fixture
@@ -151,3 +157,35 @@ def test_state_is_checked_in_real_time(runtime, tmp_path):  # noqa: F811
     assert states.items() >= {("election safety", "violated"), ("invariant nobody_leads", "violated")}
     assert states["term never falls"] == "ok"
     assert sum(row.endswith("is leader in term 1") for row in report["state_witness"]) == 2
+
+
+@pytest.mark.exhaustive
+def test_typo_ends_the_first_seed_early_but_a_late_attribute_works(cli):
+    Path("node.py").write_text(
+        USURPER.replace('if "report"', 'if self.served > 5: self.late = 1\n            if "report"')
+    )
+    assert cli("sim", *NODE, *SMALL, "--watch", "late=self.late")[0] == 0
+    _, _, err = cli("sim", *NODE, *SMALL, "--watch", "late=self.late", "--watch", "role=self.rol")
+    assert ("late has no value yet" in err, "did you mean 'role'?" in err) == (True, True)
+
+
+@pytest.mark.exhaustive
+def test_worker_checks_the_users_file_and_a_typo_in_a_later_seed_is_an_error(monkeypatch):
+    rules = Path("rules.py").absolute()
+    Path("worker").mkdir()
+    for path in (rules, Path("worker/rules.py")):
+        path.write_text("def rule(states): return True")
+
+    def engine(chunks):
+        monkeypatch.chdir("worker")
+        yield run_chunk(next(chunks))
+        rules.write_text("def rule(states): assert states['n0']['served'] != 2 or states['n0']['typo']")
+        yield from map(run_chunk, chunks)
+
+    options = UserNodeOptions(command=(), workload="echo")
+    plan = build_plan(
+        options, ("n0",), 1, rate=20, varies_latency=False, duration_us=1_000_000, faults="none", script=[]
+    )
+    state_options = parse_state_options(["served=self.served"], ["rules.py"])
+    with open_program(NODE, state_options) as program, pytest.raises(UsageError, match=r"seed 1: .*KeyError: 'typo'"):
+        sweep_program(program, plan, range(3), engine)

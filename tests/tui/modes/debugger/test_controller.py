@@ -29,12 +29,12 @@ from tui.shell.store import Store
 class Driver:
     """Sends keys to a debugger controller, and acts as its dashboard. Background tasks run synchronously."""
 
-    def __init__(self, run: DebugRun | None = None) -> None:
+    def __init__(self, run: DebugRun | None = None, mode: type[DebuggerMode] = DebuggerMode) -> None:
         self.run = run or new_debug_run()
         self.store = Store(EMPTY, ui_state(screen="timeline", has_lab=False))
         self.notices: list[str] = []
         self.expanded_folds: list[str] = []
-        context = build_context(self.store, self, DebuggerMode(self.run))
+        context = build_context(self.store, self, mode(self.run))
         self.keyboard = Keyboard(context)
         context.controller_for_class(DebuggerMode).enter()
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from cluster.causes.claims import InputHandled
 from cluster.causes.debug_commands import command_name
 from cluster.causes.debugger import WriteFile
@@ -18,7 +20,7 @@ from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.own.run import ObservedRun
 from cluster.causes.participants import is_node
 from cluster.telemetry.observed import ObservedMessage
-from tui.modes.debugger.controller import DebuggerController
+from tui.modes.debugger.controller import DIAGRAM_PANE, MESSAGE_PANE, DebuggerController
 from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, selection, why
 from tui.modes.debugger.target import DebugTarget
@@ -30,6 +32,7 @@ from tui.modes.own.timeline.panes import message
 from tui.modes.own.timeline.tab import UserNodeTimelineTab
 from tui.shell.controller import Context
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.reducer import StateChanged
 from tui.state import PreviewLine, UiState, hints
 from tui.widgets.drawing.spans import text_of
 
@@ -72,6 +75,11 @@ class ProgramDebuggerController(DebuggerController):
     def __init__(self, context: Context, target: DebugTarget | None) -> None:
         super().__init__(context, target)
         self._handlers["open-pdb"] = partial(self.run_command, "pdb")
+        self._handlers["toggle-logs"] = self._toggle_logs
+
+    def _toggle_logs(self) -> None:
+        self._store.dispatch(StateChanged(replace(self._state, shows_logs=not self._state.shows_logs)))
+        self._focus_pane(MESSAGE_PANE if self._state.shows_logs else DIAGRAM_PANE)  # a small terminal shows one pane
 
     def row_text(self) -> str:
         panes = (message.rows, why.rows)

@@ -86,6 +86,16 @@ _OPEN_PDB = Action(
     "Needs faultline debug REPRO PROGRAM.",
     keywords="source debugger, breakpoint",
 )
+# In the dashboard, the same key opens the Raft screen.
+_TOGGLE_LOGS = Action(
+    name="toggle-logs",
+    scope="edit-run",
+    keys=("2",),
+    key_label="2",
+    group="debugger",
+    label="Logs",
+    description="Show or hide the logs, terms and votes that the nodes have reported at the selected step.",
+)
 # The debugger for a simulated run of the user's program has the keys for branches, and none for interception.
 PROGRAM_DEBUGGER_ACTIONS = (
     *with_descriptions(
@@ -93,6 +103,7 @@ PROGRAM_DEBUGGER_ACTIONS = (
         {"search-run": _DESCRIPTIONS["search-run"]},
     ),
     _OPEN_PDB,
+    _TOGGLE_LOGS,
 )
 ACTIONS = (
     *with_descriptions(
@@ -104,6 +115,7 @@ ACTIONS = (
         _DESCRIPTIONS,
     ),
     _OPEN_PDB,
+    _TOGGLE_LOGS,
     _build_interception_action(
         "hold-type", ("h",), "Hold", "Hold new messages that match the selected one. The lab keeps running."
     ),
@@ -135,7 +147,7 @@ ACTIONS = (
 
 def scopes(ui: UiState) -> frozenset[str]:
     """Return the active scopes. The "interception" scope requires a running cluster."""
-    shared = debugger_keys.scopes(ui) - {"edit-run"}
+    shared = debugger_keys.scopes(ui)
     return shared | {"interception"} if ui.mode_state(DebuggerState).source is RunSource.LIVE else shared
 
 

@@ -6,6 +6,7 @@ Invariant: an evaluation takes no virtual time, and an expression without side e
 from __future__ import annotations
 
 import builtins
+import difflib
 import enum
 import gc
 import json
@@ -25,6 +26,8 @@ from .scheduler import SCHEDULER
 _DEPTH_MAX = 12
 _ITEMS_MAX = 200_000  # per value; an object can refer to most of the program
 _SEARCHES_MAX = 20  # of the whole heap, for one name
+_PLACEHOLDER_TERMS = (0, -1)
+_SUGGESTIONS_MAX = 3
 _UNSET: Any = object()
 
 
@@ -86,8 +89,7 @@ class _Names(dict[str, Any]):
         count = self._searches[name] = self._searches.get(name, 0) + 1
         if count > _SEARCHES_MAX and count & (count - 1):  # the object may be created much later, so search rarely
             raise KeyError(name)
-        objects = {id(each): each for each in (*_list_user_objects(), *(ref() for ref in self._startup_objects))}
-        named = [(_split_words(type(each).__name__), each) for each in objects.values() if each is not None]
+        named = [(_split_words(type(each).__name__), each) for each in self._list_objects()]
         found = [each for words, each in named if words == name] or [
             each for words, each in named if words.startswith(f"{name}_")
         ]
@@ -96,6 +98,38 @@ class _Names(dict[str, Any]):
         if not found:
             raise KeyError(name)
         return found[0]
+
+    def _list_objects(self) -> list[Any]:
+        objects = {id(each): each for each in (*_list_user_objects(), *(ref() for ref in self._startup_objects))}
+        return [each for each in objects.values() if each is not None]
+
+    def suggest(self, error: Exception) -> str:
+        """Return a suffix for an error about a missing name or attribute, with the similar ones that exist."""
+        if missing := re.match(r"name '(\w+)' is not defined", str(error)):
+            names = {
+                *vars(sys.modules["__main__"]),
+                *(_split_words(type(each).__name__) for each in self._list_objects()),
+            }
+            names.update(name for frame in _list_frames() for name in frame.f_code.co_varnames)
+        elif missing := re.search(r"has no attribute '(\w+)'", str(error)):
+            # Python 3.9 only names the object's class.
+            of_class = (each for each in self._list_objects() if str(error).startswith(repr(type(each).__name__)))
+            owner = error.obj if hasattr(error, "obj") else next(of_class, None)
+            names = set(object.__dir__(owner))  # `dir` could run the program's code
+        else:
+            return ""
+        similar = _find_similar(missing[1], sorted(name for name in names - {missing[1]} if not name.endswith("__")))
+        return f" (did you mean {' or '.join(map(repr, similar))}?)" if similar else ""
+
+
+def _find_similar(missing: str, names: list[str]) -> list[str]:
+    """Return the closest names. A private name such as `_Store__entries` is compared as `entries`."""
+    wanted = missing.rpartition("__")[2].lower()
+    stems = {name: name.rpartition("__")[2].lower() for name in names}
+    close = difflib.get_close_matches(wanted, set(stems.values()), cutoff=0.7)  # admits two swapped letters of four
+    similar = [name for stem in close for name in names if stems[name] == stem]
+    longer = [name for name in names if wanted in _split_words(name).split("_")]  # `current_term` for `term`
+    return list(dict.fromkeys(similar + longer))[:_SUGGESTIONS_MAX]
 
 
 def _list_user_objects() -> list[Any]:
@@ -159,11 +193,22 @@ class _Watch:
         self.code: CodeType | str = expression
         self.value: Any = _UNSET
         self.error = ""
+        self._exception = ""
+        self._suggestion = ""
+        self._failures = 0
+
+    def describe(self, error: Exception, names: _Names) -> str:
+        text = f"{type(error).__name__}: {error}"[:300]
+        self._failures = self._failures + 1 if text == self._exception else 1
+        self._exception = text
+        if not self._failures & (self._failures - 1):  # similar names can appear later, but the search is slow
+            self._suggestion = names.suggest(error)
+        return (text + self._suggestion).encode(errors="replace").decode()
 
     def evaluate(self, names: _Names) -> Any:
         """Return the report of the new value, or `_UNSET` if it is unchanged."""
         if isinstance(self.code, str):
-            self.code = compile(self.code, "<watch>", "eval")
+            self.code = compile(self.code, f"<watch {self.name}>", "eval")
         value = eval(self.code, names)  # noqa: S307 - the user typed it
         earlier = self.value
         if type(value) is type(earlier) and value == earlier:
@@ -182,7 +227,10 @@ class _Watch:
 
 def _starts_at_one(first_entry: Any) -> bool:
     """Return whether a log's first entry has index 1. It may be a placeholder, or have an index of its own."""
-    return not first_entry.keys() & {"index", "Index"} if isinstance(first_entry, dict) else first_entry is not None
+    if not isinstance(first_entry, dict):
+        return first_entry not in (None, *_PLACEHOLDER_TERMS)
+    is_placeholder = any(first_entry.get(key) in _PLACEHOLDER_TERMS for key in ("term", "Term"))
+    return not is_placeholder and not first_entry.keys() & {"index", "Index"}
 
 
 class _Watcher:
@@ -202,7 +250,8 @@ class _Watcher:
                     values[watch.name] = value
                 watch.error = ""
             except Exception as error:  # noqa: BLE001 - the user's expression can raise anything
-                text = f"{type(error).__name__}: {error}"[:300].encode(errors="replace").decode()
+                with SCHEDULER.freeze():
+                    text = watch.describe(error, names)
                 if text != watch.error:
                     errors[watch.name] = watch.error = text
                 watch.value = _UNSET

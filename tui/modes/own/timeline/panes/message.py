@@ -31,6 +31,7 @@ from cluster.telemetry.turns import LostMessage, Turn
 from tui.modes.debugger.panes import message as debugger_message
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
+from tui.modes.own.timeline.panes import logs
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, fit, wrap_to_rows
 
@@ -63,6 +64,8 @@ def latest_form(traced: TracedMessage) -> ObservedMessage:
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    if selection.debugger_state(ui).shows_logs:
+        return logs.rows(view, ui, width, height)
     row = selection.selected_row(view, ui)
     trace = view.branch.trace
     # Of the external events, only the violation of a state check shares its step with a turn.
