@@ -44,7 +44,7 @@ ALLOWED = {
         "cluster/external/lab/crash_logs.py",
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
         "cluster/external/maelstrom/stderr_errors.py",
-        "cluster/external/servers/disks.py: no space left on device",
+        "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/redis_client.py",
         "cluster/external/sim/process.py",
         "cluster/external/sim/runtimes.py: go: downloading",
