@@ -188,7 +188,8 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         cpu_us: The router's own CPU time.
         effective_faults: For servers, the faults other than partitions that affected data since the previous event.
         state_checks: How many cases each check of the nodes' reported state has examined.
-        state_notes: Why some of those checks do not run.
+        state_notes: Advice on how the state is reported.
+        state_gaps: What each of the other checks of that state has lacked so far.
     """
 
     at_us: Micros
@@ -208,6 +209,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     effective_faults: tuple[int, ...] = ()
     state_checks: dict[str, int] = {}
     state_notes: tuple[str, ...] = ()
+    state_gaps: dict[str, str] = {}
 
     def count_effects(self, verb: str) -> int:
         """Return the number of messages that faults with this verb have affected (see `LinkTraffic.effects`)."""

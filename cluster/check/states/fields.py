@@ -1,7 +1,4 @@
-"""Parses state lines, and applies their updates to a node's `ProgramState`.
-
-Invariant: a field whose new value is invalid becomes unknown. Its old value would be stale, and could fail a check.
-"""
+"""`ProgramState`: the fields that a node has reported, and their validation."""
 
 from __future__ import annotations
 
@@ -12,16 +9,12 @@ from typing import Any, Final
 import msgspec
 
 from cluster.check.states.log import InvalidState, StateLog, format_value, is_number, update_log
-from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.reported_state import FIELD_NAME_CHARS_MAX, FIELDS_MAX, SHOWN_VALUE_CHARS_MAX, StateReported
 
-LINE_BYTES_MAX: Final = 1024 * 1024
 VALUE_BYTES_MAX: Final = 64 * 1024
 FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}")
 
-# A logger may put a timestamp first. A traceback that quotes the program's own source must not match.
-_MARKER = re.compile(r"""^[\s\ufeff]*faultline[-_]state\b:?|(?<!["'`])faultline[-_]state:?\s*(?=\{)""", re.IGNORECASE)
 _ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
 _SYNONYMS: Final = {"currentterm": "term", "commitindex": "commit", "vote": "voted_for"}
 
@@ -65,27 +58,6 @@ class ProgramState(msgspec.Struct, frozen=True):
         elif self.log is not None and self.log != earlier.log:
             log = self.log.describe_change(earlier.log or StateLog())
         return StateReported(at_us, node, epoch, fields, log) if fields or log else None
-
-
-def find_update(line: str) -> str | None:
-    """Return the text after a state line's marker, or None for any other line."""
-    marker = _MARKER.search(line) if "faultline" in line.lower() else None
-    return None if marker is None else line[marker.end() :].strip()
-
-
-def parse_update(text: str) -> dict[str, Any]:
-    """Return the fields of an update, with the documented names in lower case. Raise `InvalidState` if malformed."""
-    if len(text) > LINE_BYTES_MAX:
-        raise InvalidState(f'the line is longer than {LINE_BYTES_MAX >> 20} MiB; report a log\'s changes with "from"')
-    try:
-        update = msgspec.json.decode(text)
-    except UNDECODABLE as error:
-        raise InvalidState(
-            f"{error}: {text[:60] or '(nothing)'}; write one JSON object on one line, as json.dumps does"
-        ) from None
-    if not isinstance(update, dict):
-        raise InvalidState(f"expected a JSON object, got {format_value(update)}")
-    return {normalize_name(name): value for name, value in update.items()}
 
 
 def normalize_name(name: str) -> str:

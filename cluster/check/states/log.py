@@ -42,6 +42,24 @@ def is_number(value: Any, lowest: int = 0) -> bool:
     return type(value) is int and lowest <= value < NUMBER_MAX
 
 
+def have_conflict(one: Any, other: Any) -> bool:
+    """Return whether two copies of an entry hold different commands.
+
+    Programs keep notes in their entries, such as a `committed` flag, or a client that only the leader knows. Flags, and
+    fields that one copy lacks or has as null, therefore do not count.
+    """
+    if not isinstance(one, dict) or not isinstance(other, dict) or one == other:
+        return False
+    for name, value in one.items():
+        pair = (value, other.get(name))
+        if all(isinstance(each, dict) for each in pair):
+            if have_conflict(*pair):
+                return True
+        elif pair[0] != pair[1] and not any(isinstance(each, bool | None) for each in pair):
+            return True
+    return False
+
+
 class StateLog(msgspec.Struct, frozen=True, dict=True):
     """The entries from `first_index` on, and their terms. The lists are shared, and never modified."""
 
@@ -71,14 +89,29 @@ class StateLog(msgspec.Struct, frozen=True, dict=True):
     def entry(self, index: int) -> Any:
         return self.entries[index - self.first_index]
 
-    def digest(self, index: int) -> int:
-        return zlib.crc32(_encode_sorted(self.entry(index)))
+    @property
+    def is_indexed(self) -> bool:
+        """Whether the entries have their own index."""
+        return bool(self.entries) and _find_key(self.entries[0], "index") is not None
+
+    def is_stub(self, index: int) -> bool:
+        """Return whether an entry may only mark the end of a snapshot, as the first of many compacted logs does."""
+        entry = self.entry(index)
+        if index != self.first_index or index == 1 or not isinstance(entry, dict):
+            return False
+        return not any(value for name, value in entry.items() if name.lower() not in ("term", "index"))
 
     def find_deleted(self, later: StateLog) -> range:
         """Return the indexes of the entries that `later` has deleted or replaced, but not compacted."""
         start = max(self.first_index, later.first_index)
-        kept = _count_common(self.terms[start - self.first_index :], later.terms[start - later.first_index :])
-        return range(start + kept, self.last_index + 1)
+        index = start + _count_common(
+            self.entries[start - self.first_index :], later.entries[start - later.first_index :]
+        )
+        while self.holds(index) and later.holds(index) and self.term(index) == later.term(index):
+            if have_conflict(self.entry(index), later.entry(index)) and not later.is_stub(index):
+                break
+            index += 1
+        return range(index, self.last_index + 1)
 
     def describe_change(self, earlier: StateLog) -> ReportedLog:
         deleted = earlier.find_deleted(self)

@@ -1,50 +1,34 @@
 """Raft's rules for votes and commits, checked against all nodes at the step in which one node applies them.
 
 These monitors find a bug long before a safety property fails. They need every node's state at the same instant, so
-they run only in a simulation. A node whose state may be out of date gets the benefit of the doubt.
+they run only in a simulation. A node whose state is unknown gets the benefit of the doubt.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import NamedTuple
+from collections.abc import Mapping, Sequence
 
-from cluster.check.invariants.monitor import Handler, Monitor
-from cluster.check.states.log import StateLog
-from cluster.check.states.raft_node import RaftNode
+from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
+from cluster.check.states.log import ENTRIES_MAX
+from cluster.check.states.step import RaftState, Step
 from cluster.check.violation import Observation, Violation
-from cluster.core.types import Micros, NodeId, Role
+from cluster.core.types import NodeId, Role
 from cluster.text.phrases import format_count
 
 
-class ClusterStep(NamedTuple):
-    """A step of `node`, and the state of all nodes after it."""
-
-    at_us: Micros
-    node: RaftNode
-    nodes: Mapping[NodeId, RaftNode]
-
-    def list_voters(self) -> list[RaftNode]:
-        """Return the voters that the node reports, or else all nodes that are not learners."""
-        if voters := self.node.state.fields.get("voters"):
-            return [self.nodes[name] for name in voters]
-        return [each for each in self.nodes.values() if each.state.fields.get("role") != Role.LEARNER]
-
-    def cite_voters(self) -> list[Observation]:
-        voters = self.node.state.fields.get("voters")
-        return [Observation(self.node.name, self.at_us, f"reports the voters {', '.join(voters)}")] if voters else []
+def _list_voters(step: Step) -> list[RaftState]:
+    """Return the voters that the node reports, or else all nodes that are not learners."""
+    if step.after.voters:
+        return [step.cluster[node] for node in step.after.voters]
+    return [each for each in step.cluster.values() if each.role != Role.LEARNER]
 
 
-class Elected(ClusterStep):
-    """The node has become the leader."""
+def _cite_voters(state: RaftState) -> list[Observation]:
+    return [state.observe(f"reports the voters {', '.join(state.voters)}")] if state.voters else []
 
 
-class Voted(ClusterStep):
-    """The node has voted for another node."""
-
-
-class Committed(ClusterStep):
-    """The node has advanced its commit index."""
+def _leaves_majority(missing_count: int, voters: Sequence[RaftState]) -> bool:
+    return not missing_count or 2 * missing_count < len(voters)
 
 
 class ElectionQuorum(Monitor):
@@ -53,34 +37,36 @@ class ElectionQuorum(Monitor):
     name = "election quorum"
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {Elected: self._on_elected}
+        return {Step: self._on_step}
 
-    def _on_elected(self, step: Elected) -> Violation | None:
+    def _on_step(self, step: Step) -> Violation | None:
+        leader = step.after
+        if leader.led_term in (None, step.before.led_term):
+            return None
         self.checked += 1
-        leader = step.node
-        voters = step.list_voters()
+        voters = _list_voters(step)
         withheld = [each for each in voters if each is not leader and _has_withheld_vote(each, leader)]
-        if not withheld or 2 * len(withheld) < len(voters):
+        if _leaves_majority(len(withheld), voters):
             return None
         votes = f"{len(voters) - len(withheld)} of {format_count(len(voters), 'vote')}"
         return self._violated(
-            step.at_us,
-            f"{leader.name} becomes leader of term {leader.term} with at most {votes}",
-            Observation(leader.name, step.at_us, f"is leader in term {leader.term}"),
-            *step.cite_voters(),
-            *(Observation(each.name, each.vote_us, _describe_vote(each)) for each in withheld),
+            leader.at_us,
+            f"{leader.node} becomes leader of term {leader.term} with at most {votes}",
+            leader.observe(f"is leader in term {leader.term}"),
+            *_cite_voters(leader),
+            *(Observation(each.node, each.vote_us, _describe_vote(each)) for each in withheld),
         )
 
 
-def _has_withheld_vote(voter: RaftNode, leader: RaftNode) -> bool:
+def _has_withheld_vote(voter: RaftState, leader: RaftState) -> bool:
     # A voter that is in a later term may have voted for the leader first.
-    if not voter.is_current or not voter.knows("term") or voter.term > leader.term:
+    if "term" not in voter.known or voter.term > leader.term:
         return False
-    return voter.term < leader.term or (voter.knows("voted_for") and voter.vote != leader.name)
+    return voter.term < leader.term or ("voted_for" in voter.known and voter.vote != leader.node)
 
 
-def _describe_vote(voter: RaftNode) -> str:
-    if not voter.knows("voted_for"):
+def _describe_vote(voter: RaftState) -> str:
+    if "voted_for" not in voter.known:
         return f"is in term {voter.term}"
     return f"votes for {voter.vote} in term {voter.term}" if voter.vote else f"term {voter.term}, no vote"
 
@@ -90,85 +76,169 @@ class ElectionRestriction(Monitor):
 
     name = "election restriction"
 
-    def handlers(self) -> Mapping[type, Handler]:
-        return {Voted: self._on_voted}
+    def __init__(self) -> None:
+        super().__init__()
+        self._committed_terms: dict[int, int] = {}  # by index; a snapshot ends at a committed entry
 
-    def _on_voted(self, step: Voted) -> Violation | None:
-        voter = step.node
-        candidate = step.nodes[voter.vote or voter.name]
-        # Only a node that is still a candidate in this term is certain to have the log that its request described.
-        if not candidate.is_current or not candidate.has_role(Role.CANDIDATE) or candidate.term != voter.term:
+    def handlers(self) -> Mapping[type, Handler]:
+        return {Step: self._on_step}
+
+    def _on_step(self, step: Step) -> Violation | None:
+        voter = step.after
+        self._record_commits(step)
+        if voter.vote is None or voter.vote == voter.node or step.before_restart:
             return None
-        own_end = _find_end(voter.state.log)
-        candidate_end = _find_end(candidate.state.log)
+        # In a later step, the log may have grown since the vote.
+        if voter.vote_us != voter.at_us or (voter.term, voter.vote) == (step.before.term, step.before.vote):
+            return None
+        candidate = step.cluster[voter.vote]
+        # Only a node that is still a candidate in this term is certain to have the log that its request described.
+        if candidate.role != Role.CANDIDATE or candidate.term != voter.term:
+            return None
+        own_end = self._find_end(voter)
+        candidate_end = self._find_end(candidate)
         if own_end is None or candidate_end is None or own_end[0] >= voter.term:  # another node has won meanwhile
             return None
         self.checked += 1
         if candidate_end >= own_end:
             return None
         return self._violated(
-            step.at_us,
-            f"{voter.name} votes for {candidate.name} in term {voter.term}, although its own log is more up to date",
-            Observation(voter.name, step.at_us, f"log ends at entry {own_end[1]} of term {own_end[0]}"),
-            Observation(candidate.name, step.at_us, f"log ends at entry {candidate_end[1]} of term {candidate_end[0]}"),
+            voter.at_us,
+            f"{voter.node} votes for {candidate.node} in term {voter.term}, although its own log is more up to date",
+            *(
+                Observation(node, voter.at_us, f"log ends at entry {index} of term {term}")
+                for node, (term, index) in ((voter.node, own_end), (candidate.node, candidate_end))
+            ),
         )
 
+    def _record_commits(self, step: Step) -> None:
+        for index in step.committed:
+            self._committed_terms[index] = step.log.term(index)
+        forget_oldest(self._committed_terms, ENTRIES_MAX)
 
-def _find_end(log: StateLog | None) -> tuple[int, int] | None:
-    """Return the term and index of the last entry, or None if they are unknown."""
-    if log is None or (not log.terms and log.last_index):
-        return None
-    return (log.terms[-1] if log.terms else 0), log.last_index
+    def _find_end(self, state: RaftState) -> tuple[int, int] | None:
+        """Return the term and index of the last entry, or None if they are unknown."""
+        log = state.log
+        if "log" not in state.known:
+            return None
+        if not log.last_index:
+            return 0, 0
+        term = log.terms[-1] if log.terms else self._committed_terms.get(log.last_index)
+        return None if term is None else (term, log.last_index)
 
 
-class CommitQuorum(Monitor):
-    """When an entry is first committed, a majority of the nodes hold it (Raft §5.3)."""
-
-    name = "commit quorum"
+class _FirstCommits(Monitor):
+    """Checks each step that commits a higher index than any node has before."""
 
     def __init__(self) -> None:
         super().__init__()
         self._highest_index = 0
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {Committed: self._on_committed}
+        return {Step: self._on_step}
 
-    def _on_committed(self, step: Committed) -> Violation | None:
-        node = step.node
-        log = node.state.log
-        assert log is not None, "the check needs this field"
-        index = min(node.commit, log.last_index)
-        if index <= self._highest_index or not log.holds(index):
+    def _on_step(self, step: Step) -> Violation | None:
+        index = min(step.after.commit, step.log.last_index)
+        if index <= self._highest_index:
             return None
         self._highest_index = index
+        return self._check_commit(step, index) if step.log.holds(index) else None
+
+    def _check_commit(self, step: Step, index: int) -> Violation | None:
+        raise NotImplementedError
+
+
+class CommitQuorum(_FirstCommits):
+    """When an entry is first committed, a majority of the nodes hold it (Raft §5.3)."""
+
+    name = "commit quorum"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._last_deletions: dict[NodeId, Step] = {}
+
+    def _on_step(self, step: Step) -> Violation | None:
+        if step.deleted:
+            self._last_deletions[step.after.node] = step
+        return super()._on_step(step)
+
+    def _check_commit(self, step: Step, index: int) -> Violation | None:
         self.checked += 1
-        term = log.term(index)
-        voters = step.list_voters()
-        lacking = [each for each in voters if each.is_current and _lacks_entry(each.state.log, index, term)]
-        if not lacking or 2 * len(lacking) < len(voters):
+        state = step.after
+        voters = _list_voters(step)
+        lacking = _list_lacking(step, index)
+        if _leaves_majority(len(lacking), voters):
             return None
-        entry = f"entry {index} of term {term}"
+        entry = f"entry {index} of term {step.log.term(index)}"
         copies = f"{len(voters) - len(lacking)} of {format_count(len(voters), 'node')}"
-        commit = Observation(node.name, step.at_us, f"commits {entry}")
-        logs = step.cite_voters()
-        logs += [Observation(each.name, step.at_us, _describe_log(each.state.log, index)) for each in lacking]
+        facts = [state.observe(f"commits {entry}"), *_cite_lacking(step, index)]
         # A leader of the same term never causes a deletion. The leader counted a real copy, and its owner is at fault.
         deletions = [
-            Observation(each.name, deletion.at_us, f"deletes entries {deletion.indexes[0]}–{deletion.indexes[-1]}")
-            for each in lacking
-            if (deletion := each.deletion) and index in deletion.indexes and deletion.log.term(index) == deletion.term
+            deletion.after.observe(f"deletes entries {deletion.deleted[0]}–{deletion.deleted[-1]}")
+            for deletion in filter(None, (self._last_deletions.get(each.node) for each in lacking))
+            if index in deletion.deleted and deletion.before.log.term(index) == deletion.after.term
         ]
-        if 2 * (len(lacking) - len(deletions)) < len(voters):
+        if _leaves_majority(len(lacking) - len(deletions), voters):
             last = max(deletions, key=lambda each: each.at_us)
-            evidence = f"{last.node} deletes {entry}, which {node.name} then commits on only {copies}"
-            return self._violated(last.at_us, evidence, last, commit, *logs)
-        return self._violated(step.at_us, f"{node.name} commits {entry}, which is on only {copies}", commit, *logs)
+            evidence = f"{last.node} deletes {entry}, which {state.node} then commits on only {copies}"
+            return self._violated(last.at_us, evidence, last, *facts)
+        return self._violated(state.at_us, f"{state.node} commits {entry}, which is on only {copies}", *facts)
 
 
-def _lacks_entry(log: StateLog | None, index: int, term: int) -> bool:
-    return log is not None and (index > log.last_index or (log.holds(index) and log.term(index) != term))
+class CommitTerm(_FirstCommits):
+    """A leader does not commit an entry of an earlier term by counting its copies (Raft §5.4.2).
+
+    The entry is safe if every voter has it, or if a majority has a later entry of the leader's own term.
+
+    Attributes:
+        note: Describes the first commit that only the former made safe. The program may not have checked for that.
+    """
+
+    name = "current-term commit"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.note = ""
+
+    def _check_commit(self, step: Step, index: int) -> Violation | None:
+        leader = step.after
+        if leader.role != Role.LEADER or leader.commit == step.before.commit:
+            return None
+        self.checked += 1
+        term = step.log.term(index)
+        if not 0 < term < leader.term:  # entries of term 0 are part of the initial state
+            return None
+        newest = step.log.runs[-1]
+        lacking_newest = _list_lacking(step, newest.first_index)
+        if newest.term == leader.term and _leaves_majority(len(lacking_newest), _list_voters(step)):
+            return None
+        commit = f"commits entry {index} of term {term} as leader of term {leader.term}"
+        if not _list_lacking(step, index):
+            self.note = self.note or f"{leader.node} {commit}, which is safe only if every node has it (Raft §5.4.2)"
+            return None
+        return self._violated(
+            leader.at_us,
+            f"{leader.node} {commit}, before a majority has an entry of term {leader.term} (Raft §5.4.2)",
+            leader.observe(commit),
+            *_cite_lacking(step, index),
+        )
 
 
-def _describe_log(log: StateLog | None, index: int) -> str:
-    assert log is not None, "only a known log can lack an entry"
-    return f"entry {index} is of term {log.term(index)}" if log.holds(index) else f"log ends at {log.last_index}"
+def _list_lacking(step: Step, index: int) -> list[RaftState]:
+    """Return the voters that are known to lack the node's entry at `index`."""
+    term = step.log.term(index)
+    return [
+        each
+        for each in _list_voters(step)
+        if "log" in each.known
+        if index > each.log.last_index or (each.log.holds(index) and each.log.term(index) != term)
+    ]
+
+
+def _cite_lacking(step: Step, index: int) -> list[Observation]:
+    facts = _cite_voters(step.after)
+    for each in _list_lacking(step, index):
+        log = each.log
+        text = f"entry {index} is of term {log.term(index)}" if log.holds(index) else f"log ends at {log.last_index}"
+        facts.append(Observation(each.node, step.after.at_us, text))
+    return facts

@@ -1,4 +1,4 @@
-"""`RaftChecks`: translates the documented fields into the events of built-in nodes, and feeds them to the monitors.
+"""`RaftChecks`: feeds each step to the monitors, also as the events of built-in nodes, and reports what was checked.
 
 Invariants:
 - A monitor sees a node only while all the fields that it needs are known.
@@ -8,8 +8,8 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any, Final
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Final, NamedTuple, cast
 
 from msgspec.structs import replace
 
@@ -17,25 +17,33 @@ from cluster.check.invariants.commit_durability import CommitDurability
 from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.invariants.leader_append_only import LeaderAppendOnly
 from cluster.check.invariants.leader_completeness import LeaderCompleteness
-from cluster.check.invariants.log_matching import LogMatching
 from cluster.check.invariants.log_order import LogOrder
-from cluster.check.invariants.monitor import Monitor, forget_oldest
+from cluster.check.invariants.monitor import Monitor
 from cluster.check.invariants.monotonic_commit import MonotonicCommit
 from cluster.check.invariants.monotonic_term import MonotonicTerm
-from cluster.check.invariants.state_machine_safety import DIGESTS_KEPT_MAX, StateMachineSafety
 from cluster.check.invariants.vote_once import VoteOnce
-from cluster.check.states.fields import ProgramState
-from cluster.check.states.log import format_value
-from cluster.check.states.quorums import CommitQuorum, Committed, Elected, ElectionQuorum, ElectionRestriction, Voted
-from cluster.check.states.raft_node import Deletion, RaftNode
-from cluster.check.violation import Observation, Violation
-from cluster.core.types import Micros, NodeId, Role
+from cluster.check.states.entries import CommittedEntries, EntryMatching
+from cluster.check.states.quorums import CommitQuorum, CommitTerm, ElectionQuorum, ElectionRestriction
+from cluster.check.states.step import RaftState, Step
+from cluster.check.violation import Violation
+from cluster.core.types import Role
 from cluster.telemetry import events
-from cluster.telemetry.reported_state import BLANK_NODE_STATE, SHOWN_ENTRY_CHARS_MAX
+from cluster.telemetry.reported_state import BLANK_NODE_STATE
+from cluster.text.phrases import join_words
 
 
 class _CommitDurability(CommitDurability):
     applied_words = ("committed", "committing")  # these nodes do not report what they apply
+
+    def _on_digest_reported(self, event: events.DigestReported) -> None:
+        self.checked += 1  # an entry that is never deleted is a case too
+        super()._on_digest_reported(event)
+
+
+class _LeaderCompleteness(LeaderCompleteness):
+    def _on_node_state(self, event: events.NodeState) -> Violation | None:
+        has_case = self._find_highest_commit_before(event.term) is not None
+        return super()._on_node_state(event) if has_case else None
 
 
 class _LogOrder(LogOrder):
@@ -43,110 +51,110 @@ class _LogOrder(LogOrder):
         return f"commit {event.commit}, last {event.last_index} (the first entry has index 1)"
 
 
-# The fields that each monitor needs. If one step violates several checks, the first of them is reported.
-FIELDS_BY_MONITOR: Final[Mapping[type[Monitor], tuple[str, ...]]] = {
-    ElectionSafety: ("role", "term"),
-    MonotonicTerm: ("term",),
-    VoteOnce: ("term", "voted_for"),
-    LeaderAppendOnly: ("role", "term", "log"),
-    _CommitDurability: ("term", "commit", "log"),
-    LogMatching: ("log",),
-    StateMachineSafety: ("commit", "log"),
-    LeaderCompleteness: ("role", "term", "commit", "log"),
-    ElectionQuorum: ("role", "term", "voted_for"),
-    ElectionRestriction: ("role", "term", "voted_for", "log"),
-    CommitQuorum: ("commit", "log"),
-    MonotonicCommit: ("commit",),
-    _LogOrder: ("commit", "log"),
-}
-_PROMPT_FIELD_BY_MONITOR: Final[Mapping[type[Monitor], str]] = {
-    ElectionQuorum: "voted_for",
-    ElectionRestriction: "log",
-    CommitQuorum: "log",
-}
-# A program can break these rules without harm, so they must not hide a later violation.
-_MINOR_MONITORS: Final = (MonotonicCommit, _LogOrder)
+class Needs(NamedTuple):
+    """What a monitor needs: its fields, a case (`lack` says that there was none), and perhaps a prompt field."""
+
+    fields: tuple[str, ...]
+    lack: str = "no node had all its fields"
+    prompt_field: str = ""
 
 
-def is_vote(message_type: str) -> bool:
-    """Return whether a message of this type can carry a vote."""
-    name = message_type.lower()
-    return "vote" in name and "pre" not in name
+# If one step violates several checks, the first of them is reported.
+NEEDS_BY_MONITOR: Final[Mapping[type[Monitor], Needs]] = {
+    ElectionSafety: Needs(("role", "term"), 'no node had the role "leader"'),
+    MonotonicTerm: Needs(("term",)),
+    VoteOnce: Needs(("term", "voted_for"), "no node voted"),
+    LeaderAppendOnly: Needs(("role", "term", "log"), 'no node had the role "leader"'),
+    _CommitDurability: Needs(("term", "commit", "log"), "no commit was seen"),
+    EntryMatching: Needs(("log",), "no entry was in two logs"),
+    CommittedEntries: Needs(("commit", "log"), "no entry was committed in two logs"),
+    _LeaderCompleteness: Needs(("role", "term", "commit", "log"), "no election followed a commit"),
+    ElectionQuorum: Needs(("role", "term", "voted_for"), 'no node had the role "leader"', "voted_for"),
+    ElectionRestriction: Needs(("role", "term", "voted_for", "log"), "no vote had two logs to compare", "log"),
+    CommitQuorum: Needs(("commit", "log"), "no commit was seen", "log"),
+    CommitTerm: Needs(("role", "term", "commit", "log"), "no leader's commit was seen", "log"),
+    MonotonicCommit: Needs(("commit",)),
+    _LogOrder: Needs(("commit", "log")),
+}
+_RAFT_FIELDS: Final = frozenset(name for needs in NEEDS_BY_MONITOR.values() for name in needs.fields)
+# A program can break these rules without immediate harm, so they must not hide a later violation.
+_MINOR_MONITORS: Final = (CommitTerm, MonotonicCommit, _LogOrder)
 
 
 class RaftChecks:
-    """Checks the states of one run's nodes.
+    """Checks the steps of one run."""
 
-    Attributes:
-        prompt_fields: The fields that the nodes are known to report in the step that changes them. The monitors of
-            `quorums` run only for those. The caller maintains it.
-        invalid_fields: The fields that have had an invalid value. The caller maintains it too.
-    """
-
-    def __init__(self, nodes: Sequence[NodeId]) -> None:
-        self.nodes = {name: RaftNode(name) for name in nodes}
-        self.prompt_fields: set[str] = set()
-        self.invalid_fields: set[str] = set()
-        self._monitors = {kind: kind() for kind in FIELDS_BY_MONITOR}
+    def __init__(self) -> None:
+        self._monitors = {kind: kind() for kind in NEEDS_BY_MONITOR}
         self._handlers = {kind: monitor.handlers() for kind, monitor in self._monitors.items()}
-        self._committed: dict[int, Any] = {}  # the first entry that was committed at each index
+        self._seen_fields: set[str] = set()
+        self._lost_vote = ""
         self._has_failed = False
 
-    def count_checked(self) -> dict[str, int]:
-        """Return how many cases each check has examined, without the checks that could not do their job."""
-        return {each.name: each.checked for kind, each in self._monitors.items() if each.violations or self._runs(kind)}
+    @property
+    def note(self) -> str:
+        return cast("CommitTerm", self._monitors[CommitTerm]).note
 
-    def _runs(self, kind: type[Monitor]) -> bool:
-        if not self.invalid_fields.isdisjoint(FIELDS_BY_MONITOR[kind]) or not self._is_prompt(kind):
-            return False
-        if kind is _CommitDurability:  # it counts only deletions
-            return any(node.digested_index and node.knows("term") for node in self.nodes.values())
-        return self._monitors[kind].checked > 0
+    def summarize(
+        self, flaws: Mapping[str, str], explain_lag: Callable[[str], str]
+    ) -> tuple[dict[str, int], dict[str, str]]:
+        """Return the number of cases of each check that ran, and what each other check lacked.
 
-    def _is_prompt(self, kind: type[Monitor]) -> bool:
-        return kind not in _PROMPT_FIELD_BY_MONITOR or _PROMPT_FIELD_BY_MONITOR[kind] in self.prompt_fields
+        Args:
+            flaws: Why some fields cannot be trusted.
+            explain_lag: Returns why a field is not prompt, or "".
+        """
+        counts: dict[str, int] = {}
+        gaps: dict[str, str] = {}
+        if _RAFT_FIELDS.isdisjoint({*self._seen_fields, *flaws}):
+            return counts, gaps
+        for kind, monitor in self._monitors.items():
+            if monitor.violations or not (gap := self._explain_gap(kind, flaws, explain_lag)):
+                counts[monitor.name] = monitor.checked
+            else:
+                gaps[monitor.name] = gap
+        return counts, gaps
 
-    def start_process(self, name: NodeId, epoch: int) -> None:
-        self.nodes[name] = RaftNode(name, epoch, is_recovering=self.nodes[name].epoch > 0)
+    def _explain_gap(self, kind: type[Monitor], flaws: Mapping[str, str], explain_lag: Callable[[str], str]) -> str:
+        needs = NEEDS_BY_MONITOR[kind]
+        if flaw := next(filter(None, map(flaws.get, needs.fields)), ""):
+            return flaw
+        if missing := [name for name in needs.fields if name not in self._seen_fields]:
+            return f"no {join_words(missing, 'or')} field"
+        if needs.prompt_field and (lag := explain_lag(needs.prompt_field)):
+            return lag
+        if not self._monitors[kind].checked:
+            return "no case before the violation" if self._has_failed else needs.lack
+        return self._lost_vote if kind is VoteOnce else ""
 
     def forget_disks(self, wipe: events.FaultBegan) -> None:
         for handlers in self._handlers.values():
             if events.FaultBegan in handlers:
                 handlers[events.FaultBegan](wipe)
 
-    def record_message(self, sender: NodeId, receiver: NodeId, message_type: str) -> None:
-        """Record a message between two nodes. Once a node has sent its vote, it must remember that vote."""
-        node = self.nodes[sender]
-        node.has_sent = True
-        if receiver != node.vote or node.sent_vote_term == node.term or node.is_recovering:
-            return
-        if is_vote(message_type) and node.knows(*FIELDS_BY_MONITOR[VoteOnce]):
-            node.sent_vote_term = node.term
-            self._handlers[VoteOnce][events.NodeState](_build_state(node, node.vote_us))
-
-    def check(self, name: NodeId, state: ProgramState, reported: Collection[str], at_us: Micros) -> list[Violation]:
-        """Check a node's settled state, whose updates had the fields in `reported`. Return the new violations."""
-        node = self.nodes[name]
-        before = node.state
-        was_leader = node.has_role(Role.LEADER)
-        node.update(state, reported, at_us)
-        node.is_current = node.has_sent or not node.is_recovering
-        if self._has_failed or not node.is_current:
+    def check(self, step: Step) -> list[Violation]:
+        """Return the step's violations of the checks that had none before."""
+        self._seen_fields |= step.after.known
+        if self._has_failed:
             return []
-        changes = list(self._list_events(node, before, was_leader, at_us))
+        if _loses_unsent_vote(step):
+            self._lost_vote = f"{step.after.node} lost a vote in a restart, but no message is known to have sent it"
+        changes = [*_list_events(step), step]
         violations = []
         for kind, monitor in self._monitors.items():
-            if monitor.violations or not self._is_prompt(kind) or not (violation := self._feed(kind, node, changes)):
-                continue
-            violations.append(self._show_entries(violation, node, changes) if kind is StateMachineSafety else violation)
-            if kind not in _MINOR_MONITORS:
-                self._has_failed = True
-                break
+            if not monitor.violations and (violation := self._feed(kind, step, changes)):
+                violations.append(violation)
+                if kind not in _MINOR_MONITORS:
+                    self._has_failed = True
+                    break
         return violations
 
-    def _feed(self, kind: type[Monitor], node: RaftNode, changes: Sequence[object]) -> Violation | None:
+    def _feed(self, kind: type[Monitor], step: Step, changes: Sequence[object]) -> Violation | None:
         handlers = self._handlers[kind]
-        if not node.knows(*FIELDS_BY_MONITOR[kind]):
+        needs = NEEDS_BY_MONITOR[kind]
+        if needs.prompt_field and needs.prompt_field not in step.prompt_fields:
+            return None
+        if not step.after.known.issuperset(needs.fields):
             # The monitor must still learn of a restart, or it would compare the states of two processes.
             changes = [each for each in changes if type(each) is events.NodeReady and kind is not MonotonicTerm]
         for event in changes:
@@ -154,78 +162,49 @@ class RaftChecks:
                 if kind.reads_only_leaders and event.role != Role.LEADER:
                     continue
                 if kind in (VoteOnce, MonotonicTerm):  # a restart is checked later than the step that lost the vote
-                    event = replace(event, at_us=node.vote_us)
+                    event = replace(event, at_us=step.after.vote_us)
             if type(event) in handlers and (violation := handlers[type(event)](event)):
                 return violation
         return None
 
-    def _list_events(self, node: RaftNode, before: ProgramState, was_leader: bool, at_us: Micros) -> Iterator[object]:
-        name = node.name
-        log = node.state.log
-        is_leader = node.has_role(Role.LEADER)
-        has_new_term = node.term != before.fields.get("term")
-        if node.is_recovering:
-            node.is_recovering = False
-            yield events.NodeReady(name, node.vote_us, node.epoch, 0, node.term, 0)
-        elif before.log is not None and log is not None and (deleted := before.log.find_deleted(log)):
-            node.deletion = Deletion(at_us, deleted, before.log, node.term)
-            yield events.LogTruncated(name, at_us, deleted[0], deleted[-1], node.term)
-        state = _build_state(node, at_us)
-        if is_leader != was_leader or has_new_term:
-            yield events.RoleReported(name, at_us, state.role, node.term, None, "")
-        yield state
-        yield from self._list_commits(node, at_us)
-        if is_leader and node.commit != before.fields.get("commit"):
-            yield events.LeaderCommit(name, at_us, node.commit, node.term)
-        if is_leader and not was_leader:
-            yield Elected(at_us, node, self.nodes)
-        if node.vote not in (None, name) and node.vote_us == at_us:
-            yield Voted(at_us, node, self.nodes)
-        yield Committed(at_us, node, self.nodes)
 
-    def _list_commits(self, node: RaftNode, at_us: Micros) -> Iterator[events.DigestReported]:
-        if (log := node.state.log) is None:
-            return
-        for index in range(max(node.digested_index + 1, log.first_index), min(node.commit, log.last_index) + 1):
-            node.digested_index = index
-            self._committed.setdefault(index, log.entry(index))
-            yield events.DigestReported(node.name, at_us, index, log.term(index), log.digest(index))
-        forget_oldest(self._committed, DIGESTS_KEPT_MAX)
-
-    def _show_entries(self, violation: Violation, node: RaftNode, changes: Sequence[object]) -> Violation:
-        """Replace the digests in a violation of state-machine safety with the entries themselves."""
-        log = node.state.log
-        assert log is not None, "the check needs this field"
-        indexes = (each.index for each in changes if isinstance(each, events.DigestReported))
-        index = next((each for each in indexes if self._committed.get(each) != log.entry(each)), None)
-        if index is None:
-            return violation
-        first, second = (
-            Observation(each.node, each.at_us, f"commits entry {index}{_format_entry(entry)}")
-            for each, entry in zip(violation.observations, (self._committed.get(index), log.entry(index)), strict=True)
-        )
-        evidence = f"{node.name} commits a different entry at index {index} than {first.node} did"
-        return replace(violation, evidence=evidence, observations=(first, second))
+def _loses_unsent_vote(step: Step) -> bool:
+    old = step.before_restart
+    if old is None or old.vote in (None, old.node) or old.is_vote_sent:
+        return False
+    return step.after.term <= old.term and step.after.vote != old.vote
 
 
-def _format_entry(entry: Any) -> str:
-    return f" of term {entry}" if isinstance(entry, int) else f": {format_value(entry, SHOWN_ENTRY_CHARS_MAX)}"
+def _list_events(step: Step) -> Iterator[object]:
+    before, after = step.before, step.after
+    node, at_us = after.node, after.at_us
+    if step.before_restart:
+        yield events.NodeReady(node, after.vote_us, after.epoch, 0, after.term, 0)
+    if step.deleted:
+        yield events.LogTruncated(node, at_us, step.deleted[0], step.deleted[-1], after.term)
+    state = _build_event(after)
+    if after.led_term != before.led_term:
+        yield events.RoleReported(node, at_us, state.role, after.term, None, "")
+    yield state
+    for index in step.committed:
+        yield events.DigestReported(node, at_us, index, step.log.term(index), 0)
+    if after.role == Role.LEADER and after.commit > before.commit:
+        yield events.LeaderCommit(node, at_us, after.commit, after.term)
 
 
-def _build_state(node: RaftNode, at_us: Micros) -> events.NodeState:
-    log = node.state.log
-    is_leader = node.has_role(Role.LEADER)
+def _build_event(state: RaftState) -> events.NodeState:
+    is_leader = state.role == Role.LEADER
     return replace(
         BLANK_NODE_STATE,
-        node=node.name,
-        at_us=at_us,
-        epoch=node.epoch,
+        node=state.node,
+        at_us=state.at_us,
+        epoch=state.epoch,
         role=(Role.LEADER if is_leader else Role.FOLLOWER).value,
-        term=node.term,
-        vote=node.vote,
-        commit=node.commit,
-        last_index=log.last_index if log else 0,
-        log=log.runs if log else (),
+        term=state.term,
+        vote=state.vote,
+        commit=state.commit,
+        last_index=state.log.last_index,
+        log=state.log.runs,
         # `VoteOnce` takes an idle disk as proof that the vote is durable.
-        disk_busy_us=0 if is_leader or node.sent_vote_term == node.term else 1,
+        disk_busy_us=0 if is_leader or state.is_vote_sent else 1,
     )

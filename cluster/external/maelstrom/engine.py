@@ -114,7 +114,6 @@ class Engine:
         )
         self._interceptor = Interceptor(self.network, clock, self.outbox)
         self._leaders = LeaderTracker(len(spec.nodes), options.leader_type, options.leader_field, clock, self.outbox)
-        self._invariants = invariants
         self.states = NodeStates(spec.nodes, invariants, self._leaders, clock, self.outbox)
         self.states.listeners.append(self._interceptor.observe_state)
         self._hangs = HangDetector(spec.nodes, self._clients, clock, self.outbox)
@@ -189,15 +188,20 @@ class Engine:
             elif handshake is not None and message.dest == SETUP_CLIENT:
                 network.send_immediately(message)  # a `hold` rule must not make the handshake time out
             elif self._clients.exists(message.dest):
+                self._observe(message)
                 network.send(message)
             else:
                 self._reject_destination(message)
 
     def _observe(self, message: Message) -> None:
-        if message.dest in self._nodes:
-            self.states.record_message(message.sender, message.dest, message.type)
-            if message.type in self._leaders.leader_message_types:
-                self._leaders.observe(message)
+        if self.states.is_active and message.dest not in self._services:  # a node may recover its state from a service
+            is_response = message.header.in_reply_to is not None
+            now_us = self._clock.machine_us
+            self.states.tracker.record_message(
+                message.sender, message.dest, message.type, now_us, is_response=is_response
+            )
+        if message.dest in self._nodes and message.type in self._leaders.leader_message_types:
+            self._leaders.observe(message)
 
     def _check_envelope(self, message: Message) -> None:
         if message.flaw:
@@ -316,14 +320,16 @@ class Engine:
             )
             for each in counts.nodes
         )
+        state_checks, state_gaps = self.states.summarize()
         return replace(
             counts,
             nodes=nodes,
             late=self._clients.late,
             timeouts=self._clients.timeouts,
             stale_leaders=self._leaders.stale_leaders,
-            state_checks=self.states.count_checked(),
-            state_notes=(*self.states.list_notes(), *filter(None, (each.describe_gap() for each in self._invariants))),
+            state_checks=state_checks,
+            state_gaps=state_gaps,
+            state_notes=self.states.list_notes(),
         )
 
     # ---- commands ---------------------------------------------------------------------------------------------------
@@ -380,6 +386,7 @@ class Engine:
 
     def _end_final_reads(self, _has_converged: bool) -> None:
         self._clients.abandon_timed_out()
+        self.states.finish()
         self.unconfirmed_finish_request = self._finish_request
         self._finish_request = None
         self._final_reads = None

@@ -1,45 +1,34 @@
-"""`NodeStates`: collects the state that the nodes report, emits its changes, and checks it.
-
-In a simulation, the lines of a step are checked together. Real time has no steps, so a *burst* takes their place: lines
-that arrive close together, and do not repeat a field.
-"""
+"""`NodeStates`: passes the nodes' reports to a `StateTracker`, and emits the changes, warnings and violations."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from cluster.check.states.advice import ReportAdvice
 from cluster.check.states.custom import CONFIRM_US, CustomInvariant
-from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, find_near_misses, find_update, parse_update
+from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState
+from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
-from cluster.check.states.raft import RaftChecks, is_vote
+from cluster.check.states.raft import RaftChecks
+from cluster.check.states.step import Step
+from cluster.check.states.tracker import StateTracker
 from cluster.check.violation import Violation
-from cluster.core.types import MS, Micros, NodeId, Role
+from cluster.core.types import Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.leader import LeaderTracker
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.reported_state import FACTS_MAX, FIELD_NAME_CHARS_MAX, StateFact, StateReported, StateViolated
 
 _EVENTS_PER_TICK_MAX: Final = 20  # per node, in real time; further changes are checked, but shown together
-_BURST_GAP_US: Final[Micros] = 5 * MS
-_BURST_WAIT_US: Final[Micros] = 30 * MS  # for the rest of the last burst
 
 
 @dataclass(slots=True)
 class _Process:
-    """`state` is the newest state, and `emitted` that of the last event. `unchecked` names the fields since a check.
-
-    `reported_us` is the time of the last line of an unfinished burst, or 0.
-    """
-
     epoch: int = 0
-    state: ProgramState = field(default_factory=ProgramState)
-    emitted: ProgramState = field(default_factory=ProgramState)
-    unchecked: set[str] = field(default_factory=set)
-    reported_us: Micros = 0
+    emitted: ProgramState = field(default_factory=ProgramState)  # the state of the last event
     is_running: bool = False
-    is_settled: bool = True
     events_left: int = _EVENTS_PER_TICK_MAX
 
 
@@ -59,33 +48,43 @@ class NodeStates:
         clock: Clock,
         outbox: Outbox,
     ) -> None:
-        self.raft = RaftChecks(nodes)
+        self.raft = RaftChecks()
+        self.tracker = StateTracker(nodes, self._report_role, self._check_raft)
         self.listeners: list[Callable[[StateReported], None]] = []
         self.is_active = False
-        self._nodes = nodes
+        self._advice = ReportAdvice(nodes)
         self._invariants = invariants
         self._leaders = leaders
         self._clock = clock
         self._outbox = outbox
         self._processes = {node: _Process() for node in nodes}
-        self._watched: set[str] = set()
         self._watch_errors: dict[str, str] = {}  # of the expressions that have had no value yet
         self._invalid_watches: dict[str, str] = {}
-        self._late_fields: set[str] = set()
+        self._is_shifted = False
         self._last_reporter: NodeId = ""  # in real time
 
     def start_process(self, node: NodeId, epoch: int) -> None:
         self._processes[node] = _Process(epoch, is_running=True)
-        self.raft.start_process(node, epoch)
+        self.tracker.start_process(node, epoch)
 
     def end_process(self, node: NodeId) -> None:
         self._emit(node)
         self._processes[node].is_running = False
-        self._processes[node].reported_us = 0  # the process may have been killed in the middle of a burst
-        self.raft.nodes[node].is_current = False
+        self.tracker.end_process(node)
 
-    def count_checked(self) -> dict[str, int]:
-        return self.raft.count_checked() | {each.name: each.checked for each in self._invariants if each.checked}
+    def summarize(self) -> tuple[dict[str, int], dict[str, str]]:
+        """Return the number of cases of each check that ran, and what each other check lacked."""
+        flaws = dict.fromkeys(self.tracker.invalid, "a report was invalid")
+        if self._is_shifted:
+            flaws["commit"] = "the indexes look shifted"
+        counts, gaps = self.raft.summarize(flaws, self.tracker.explain_lag)
+        return counts | {each.name: each.checked for each in self._invariants if each.checked}, gaps
+
+    def finish(self) -> None:
+        """Give the warnings that need the whole run."""
+        if warning := self._advice.describe_shift():
+            self._is_shifted = True
+            self._outbox.report_problem("", "shifted indexes", warning, ProblemKind.WARNING)
 
     def describe_unusable_code(self) -> str:
         """Return why each of the user's expressions and invariants that has not worked failed, or ""."""
@@ -95,27 +94,12 @@ class NodeStates:
         return "; ".join(filter(None, (*watches, *(each.describe_failure() for each in self._invariants))))
 
     def list_notes(self) -> tuple[str, ...]:
-        """Return why checks that the user may expect did not run."""
-        near_misses = {}
-        for process in self._processes.values():
-            near_misses.update(find_near_misses(process.state.fields))
-        notes = []
-        if near_misses:
-            renames = ", ".join(f"{name} to {meaning}" for name, meaning in near_misses.items())
-            notes.append(f"Raft's checks ignore some of the fields; to have them checked, rename {renames}")
-        if late := " and ".join(sorted(self._late_fields)):
-            notes.append(f"some quorum checks did not run, because {late} changed in a step without a message")
-        return tuple(notes)
-
-    def record_message(self, sender: NodeId, receiver: NodeId, message_type: str) -> None:
-        """Record a message between two nodes."""
-        if self._processes[sender].reported_us and is_vote(message_type):
-            self._end_burst(sender)
-        self.raft.record_message(sender, receiver, message_type)
+        fields = {name: value for state in self._list_states().values() for name, value in state.fields.items()}
+        return tuple(filter(None, (*self._advice.list_notes(fields), self.raft.note)))
 
     # ---- updates ----------------------------------------------------------------------------------------------------
 
-    def read_line(self, node: NodeId, line: str) -> bool:
+    def read_line(self, node: NodeId, line: str, *, is_real_time: bool = False) -> bool:
         """Apply a line of stderr if it is a state line. Return whether it was a well-formed one."""
         text = find_update(line)
         if text is None:
@@ -123,56 +107,46 @@ class NodeStates:
         try:
             update = parse_update(text)
         except InvalidState as error:
-            self._end_burst(node)
             self._warn(node, "state line", f"ignored a malformed faultline-state line: {error}")
-            self._processes[node].state = ProgramState()  # the line may have changed any field
+            if is_real_time:
+                self.tracker.begin_line(node, DOCUMENTED_FIELDS, self._clock.machine_us)
+            self._forget_all(node)
             return False
-        process = self._processes[node]
-        is_late = self._clock.machine_us - process.reported_us > _BURST_GAP_US
-        if process.reported_us and (is_late or not process.unchecked.isdisjoint(update)):
-            self._end_burst(node)
-        for name, reason in self._apply(node, update).items():
+        if is_real_time:
+            self.tracker.begin_line(node, update, self._clock.machine_us)
+        for name, reason in self._apply(node, update, is_watched=False).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
-            self._warn(node, code, f"ignored {name!r} in a faultline-state line: {reason}")
+            self._warn(node, code, f"ignored {name[:FIELD_NAME_CHARS_MAX]!r} in a faultline-state line: {reason}")
         return True
 
     def read_watches(self, node: NodeId, text: str, errors: Mapping[str, str]) -> None:
         """Apply the changed values of `--watch` expressions. Those in `errors` have raised an exception."""
-        process = self._processes[node]
         for name, reason in errors.items():
-            if name not in self._watched:
+            if name not in self.tracker.watched:
                 self._watch_errors[name] = reason
-            elif process.state.has(name):  # until then, the process may still be starting
+            elif self.tracker.read_reported(node).has(name):  # until then, the process may still be starting
                 self._warn(node, f"watch {name}", f"--watch {name} failed: {reason}")
-            process.state = process.state.without(name)
+        self.tracker.forget(node, errors, is_invalid=False)
         try:
             values = parse_update(text)
         except InvalidState as error:
             self._warn(node, "watch", f"ignored the values of --watch: {error}")
-            process.state = ProgramState()
+            self._forget_all(node)
             return
-        for name, reason in self._apply(node, values).items():
+        for name, reason in self._apply(node, values, is_watched=True).items():
             self._warn(node, f"watch {name}", f"ignored the value of --watch {name}: {reason}")
             self._invalid_watches.setdefault(name, reason)
-        for name in filter(process.state.has, values):
-            self._watched.add(name)
-            self.raft.prompt_fields.add(name)
+        for name in self.tracker.watched:
             self._watch_errors.pop(name, None)
 
-    def _apply(self, node: NodeId, update: Mapping[str, Any]) -> dict[str, str]:
-        """Apply the valid fields of an update, and return the error of each other one."""
+    def _apply(self, node: NodeId, update: Mapping[str, Any], *, is_watched: bool) -> dict[str, str]:
         self.is_active = True
-        process = self._processes[node]
-        errors = {}
-        for name, value in update.items():
-            try:
-                process.state = process.state.updated(name, value, self._nodes)
-                process.unchecked.add(name)
-            except InvalidState as error:
-                process.state = process.state.without(name)
-                self.raft.invalid_fields.update({name}.intersection(DOCUMENTED_FIELDS))
-                errors[name[:FIELD_NAME_CHARS_MAX]] = str(error)
-        return errors
+        self._advice.observe_update(node, update)
+        return self.tracker.update(node, update, is_watched=is_watched)
+
+    def _forget_all(self, node: NodeId) -> None:
+        """Handle a malformed update, which may have changed any field."""
+        self.tracker.forget(node, (*DOCUMENTED_FIELDS, *self.tracker.read_reported(node).fields), is_invalid=True)
 
     def _warn(self, node: NodeId, code: str, text: str) -> None:
         self._outbox.report_problem(node, code, f"{node}: {text}", ProblemKind.WARNING)
@@ -182,22 +156,15 @@ class NodeStates:
     def receive_line(self, node: NodeId, line: str) -> bool:
         """Do the same as `read_line`, and emit the change. It is checked when its burst ends."""
         process = self._processes[node]
-        before = process.state
-        is_state_line = self.read_line(node, line)
-        if process.state is before:
+        before = self.tracker.read_reported(node)
+        is_state_line = self.read_line(node, line, is_real_time=True)
+        if self.tracker.read_reported(node) is before:
             return is_state_line
         self._last_reporter = node
         if process.events_left > 0:
             process.events_left -= 1
             self._emit(node)
-        process.reported_us = self._clock.machine_us
         return is_state_line
-
-    def _end_burst(self, node: NodeId) -> None:
-        process = self._processes[node]
-        if at_us := process.reported_us:
-            process.reported_us = 0
-            self._check_raft(node, at_us)
 
     def tick(self) -> None:
         """Emit the changes above the rate limit, end the old bursts, and run the user's invariants."""
@@ -206,8 +173,7 @@ class NodeStates:
         for node, process in self._processes.items():
             process.events_left = _EVENTS_PER_TICK_MAX
             self._emit(node)
-            if self._clock.machine_us - process.reported_us >= _BURST_WAIT_US:
-                self._end_burst(node)
+        self.tracker.tick(self._clock.machine_us)
         self._check_invariants(self._last_reporter, CONFIRM_US)
         for invariant in self._invariants:  # the final checks would be the first sign of a typo
             if warning := invariant.take_warning():
@@ -217,63 +183,45 @@ class NodeStates:
 
     def end_step(self, node: NodeId, *, had_input: bool, is_settled: bool) -> None:
         """Check what a node has reported in a step. Call this before routing the step's messages."""
-        process = self._processes[node]
-        checked = self.raft.nodes[node]
-        checked.is_current = is_settled and not checked.is_recovering
-        was_settled = process.is_settled
-        process.is_settled = is_settled
         self._emit(node)
-        if not is_settled or (process.state is checked.state and was_settled):
-            return
-        if was_settled and not checked.is_recovering:
-            self._classify_reports(node, had_input)
-        self._check_raft(node, self._clock.machine_us)
-        if all(each.is_settled or not each.is_running for each in self._processes.values()):
+        has_news = self.tracker.end_turn(node, self._clock.machine_us, had_input=had_input, is_settled=is_settled)
+        if has_news and self.tracker.is_settled:
             self._check_invariants(node, 0)
-
-    def _classify_reports(self, node: NodeId, had_input: bool) -> None:
-        """Learn which fields are reported promptly. Only a message can make a follower vote or append an entry."""
-        before = self.raft.nodes[node].state
-        after = self._processes[node].state
-        vote = after.fields.get("voted_for")
-        has_grown = after.log and before.log and after.log.last_index > before.log.last_index
-        caused_by_input = {
-            "voted_for": vote not in (None, node, before.fields.get("voted_for")),
-            "log": has_grown and after.fields.get("role") != Role.LEADER,
-        }
-        for name, has_changed in caused_by_input.items():
-            if has_changed and name not in self._watched:
-                (self.raft.prompt_fields if had_input else self._late_fields).add(name)
-        self.raft.prompt_fields -= self._late_fields
 
     # ---- events and checks ------------------------------------------------------------------------------------------
 
     def _emit(self, node: NodeId) -> None:
         process = self._processes[node]
-        if process.state is process.emitted:
+        state = self.tracker.read_reported(node)
+        if state is process.emitted:
             return
-        event = process.state.describe_change(process.emitted, self._clock.machine_us, node, process.epoch)
-        process.emitted = process.state
+        event = state.describe_change(process.emitted, self._clock.machine_us, node, process.epoch)
+        process.emitted = state
         if event is not None:
             self._outbox.emit_later(event)
             for listener in self.listeners:
                 listener(event)
 
-    def _check_raft(self, node: NodeId, at_us: Micros) -> None:
-        process = self._processes[node]
-        violations = self.raft.check(node, process.state, process.unchecked, at_us)
+    def _report_role(self, node: NodeId, named: Collection[str]) -> None:
+        fields = self.tracker.read_reported(node).fields
         # The leader is the target of faults, so a watched role would change the run.
-        if "role" in process.unchecked and "role" in process.state.fields and "role" not in self._watched:
-            self._leaders.report_role(node, process.state.fields["role"], self.raft.nodes[node].term)
-        process.unchecked = set()
-        for violation in violations:
+        if "role" in named and "role" in fields and "role" not in self.tracker.watched:
+            self._leaders.report_role(node, fields["role"], fields.get("term", 0))
+
+    def _check_raft(self, step: Step) -> None:
+        self._advice.observe_step(step)
+        for violation in self.raft.check(step):
             self._report(violation)
+
+    def _list_states(self) -> dict[NodeId, ProgramState]:
+        """Return the state of each running node that has one."""
+        states = {node: self.tracker.read_reported(node) for node, each in self._processes.items() if each.is_running}
+        return {node: state for node, state in states.items() if state.fields or state.log}
 
     def _check_invariants(self, node: NodeId, confirm_us: Micros) -> None:
         if not self._invariants:
             return
-        running = ((name, each.state) for name, each in self._processes.items() if each.is_running)
-        states = {name: state for name, state in running if state.fields or state.log}
+        states = self._list_states()
         for invariant in self._invariants if states else ():
             if violation := invariant.check(states, node, self._clock.machine_us, confirm_us):
                 self._report(violation)

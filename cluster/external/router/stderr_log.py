@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from cluster.check.states.fields import LINE_BYTES_MAX
+from cluster.check.states.lines import LINE_BYTES_MAX
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind

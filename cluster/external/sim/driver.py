@@ -127,6 +127,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         imports: The paths of the files that the nodes imported, apart from the standard library.
         downtime_us: See `RecoveryCheck.downtime_us`.
         state_checks: The checks of the nodes' reported state that examined anything.
+        state_gaps: What each of the others lacked.
         unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
         invariant_mistakes, known_keys: See `list_mistakes` and `known_literals` of `CustomInvariant`.
     """
@@ -159,6 +160,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     imports: tuple[str, ...] = ()
     downtime_us: Micros = 0
     state_checks: tuple[str, ...] = ()
+    state_gaps: dict[str, str] = {}
     unusable_code: str = ""
     invariant_mistakes: dict[str, str] = {}
     known_keys: frozenset[str] = frozenset()
@@ -488,6 +490,7 @@ class _Run:
         notes = {_derive_code(note): note for note in (view.traffic.result.notes if view.traffic.result else ())}
         machines = self.nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
+        state_checks, state_gaps = self._engine.states.summarize()
         return ProgramOutcome(
             setup=self._commands.striker.resolve_setup(),
             verdict=verdict_name(view, verdict.code),
@@ -518,7 +521,8 @@ class _Run:
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
             imports=tuple(sorted(self._imports)),
             downtime_us=self._checkers.recovery.downtime_us,
-            state_checks=tuple(self._engine.states.count_checked()),
+            state_checks=tuple(state_checks),
+            state_gaps=state_gaps,
             unusable_code=self._engine.states.describe_unusable_code(),
             invariant_mistakes={key: text for each in self._invariants for key, text in each.list_mistakes().items()},
             known_keys=frozenset(key for each in self._invariants for key in each.known_literals if key),

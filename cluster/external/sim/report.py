@@ -76,6 +76,7 @@ def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: Prog
         "succeeded": totals.succeeded,
         "faults": dict(totals.faults),
         "state_checks": list(totals.state_checks),
+        "unchecked": totals.state_gaps,
         "virtual_s": round(totals.virtual_us / SECOND, 3),
         "wall_s": round(totals.wall_s, 3),
         "violating_seeds": totals.violating_seeds,

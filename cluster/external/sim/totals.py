@@ -72,6 +72,7 @@ class ProgramTotals(BaseTotals):
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
         state_checks: The checks of the nodes' reported state that examined anything.
+        state_gaps: What each check that ran in no seed lacked in the first.
         outages: The first vacuous runs that ended while the service was down.
         strict_seed: The first seed that only `--strict` would fail.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
@@ -91,6 +92,7 @@ class ProgramTotals(BaseTotals):
     outages: list[ProgramSetup] = msgspec.field(default_factory=list)
     strict_seed: int | None = None
     state_checks: tuple[str, ...] = ()
+    state_gaps: dict[str, str] = msgspec.field(default_factory=dict)
     activity: str = ""
     detail: str = ""
 
@@ -134,6 +136,8 @@ class ProgramTotals(BaseTotals):
         verbs = (display_command(line.command.verb) for line in outcome.injected)
         self.faults.update("partition" if verb == "isolate" else verb for verb in verbs)
         self.state_checks = tuple(dict.fromkeys((*self.state_checks, *outcome.state_checks)))
+        gaps = outcome.state_gaps | self.state_gaps
+        self.state_gaps = {check: gap for check, gap in gaps.items() if check not in self.state_checks}
         self.merge_script_results(outcome.script_results)
         for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
             for code, text in remarks.items():

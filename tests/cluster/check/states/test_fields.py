@@ -4,8 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.check.states import fields, log
-from cluster.check.states.fields import ProgramState, find_update, parse_update
+from cluster.check.states import fields, lines, log
+from cluster.check.states.fields import ProgramState
+from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState, StateLog, update_log
 from cluster.telemetry.reported_state import FIELDS_MAX, ReportedState
 
@@ -22,6 +23,14 @@ NODES = ("n0", "n1", "n2")
         '2009/11/10 23:00:00 faultline-state {"term": 3}',
         'INFO:root:faultline-state {"term": 3}',
         '[n1]faultline-state { "term": 3}',
+        '\x1b[32mINFO faultline-state {\x1b[1m"term"\x1b[0m: 3}\x1b[0m',
+        'faultline-state {"term": 3}   node.py:12',
+        r'level=INFO msg="faultline-state {\"term\": 3}" node=n1',
+        r'{"level":"info","msg":"faultline-state {\"term\":3}\n","time":1}',
+        r'  "message": "n1: faultline-state {\"term\": 3}",',
+        r'{"log": "msg=\"faultline-state {\\\"term\\\": 3}\""}',
+        r'"faultline-state {\"term\": 3}"',
+        """event='faultline-state {"term": 3}' level='info'""",
     ],
 )
 def test_spellings_of_a_state_line_give_the_same_update(line):
@@ -34,6 +43,9 @@ def test_spellings_of_a_state_line_give_the_same_update(line):
         '    print(f"faultline-state {json.dumps(state)}", file=sys.stderr)',
         """    log('faultline-state {"term": %d}' % term)""",
         '  "faultline-state " + json.dumps(state),',
+        """console.error('faultline-state {"term": 3}')""",
+        """    line = 'faultline-state {"term": 3}'""",
+        "dir=faultline-state/n1",
         "writing a faultline-state line",
         'File "/tmp/faultline-sim/node.py", line 3',
     ],
@@ -47,13 +59,18 @@ def test_other_line_that_mentions_the_marker_is_not_a_state_line(line):
     [
         ("faultline-state {'term': 3}", "object keys must be strings"),
         ("12:00 faultline-state {'term': 3}", "object keys must be strings"),
+        ("level=INFO msg=faultline-state term=3", "one JSON object"),
+        ("12:00 faultline-state term=3", "one JSON object"),
+        ('{"msg": "faultline-state", "term": 3}', "one JSON object"),
+        ('faultline-state {"term": 3}faultline-state {"term": 2}', "one JSON object"),
+        (r'faultline-state {"name": "\ud800"}', "one JSON object"),
         ("faultline-state", "(nothing)"),
         ("faultline-state {", "one JSON object on one line"),
         ("faultline-state [1]", "expected a JSON object, got [1]"),
         ("faultline-state " + "[" * 100_000, "one JSON object"),
-        ("faultline-state " + "x" * (fields.LINE_BYTES_MAX + 1), "longer than 1 MiB"),
+        ("faultline-state " + "x" * (lines.LINE_BYTES_MAX + 1), "longer than 1 MiB"),
     ],
-    ids=range(7),
+    ids=range(12),
 )
 def test_malformed_line_names_its_cause(line, cause):
     with pytest.raises(InvalidState) as error:
@@ -97,6 +114,10 @@ def test_invalid_field_names_its_cause(name, value, cause):
     with pytest.raises(InvalidState) as error:
         ProgramState().updated(name, value, NODES)
     assert cause in str(error.value)
+
+
+def test_numbers_that_json_lacks_become_strings():
+    assert parse_update('{"term": 3, "due": [Infinity, -Infinity, NaN]}') == {"term": 3, "due": ["inf", "-inf", "nan"]}
 
 
 def test_number_of_fields_is_bounded():

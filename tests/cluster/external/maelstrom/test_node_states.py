@@ -10,7 +10,7 @@ import textwrap
 import pytest
 
 from cluster.check.states.custom import CONFIRM_US
-from cluster.check.states.raft import FIELDS_BY_MONITOR
+from cluster.check.states.raft import NEEDS_BY_MONITOR
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
 from cluster.external.router.invariant_files import load_invariants
@@ -32,6 +32,18 @@ n1 log=[1,1]
 n0 commit=1
 n1 commit=1
 """
+# Then n1 leads term 2, with the vote of n0.
+SECOND_TERM = """
+n1 timer role="candidate" term=2 voted_for="n1"
+n0 role="follower" term=2 voted_for="n1"
+n1 role="leader"
+"""
+# Or n0 campaigns again, with a log that is behind that of n1.
+SECOND_CAMPAIGN = """
+n0 restart
+n0 > n1 hello
+n0 timer role="candidate" term=2 voted_for="n0" commit=0 log=[1]
+"""
 
 
 class Cluster(Harness):
@@ -51,14 +63,14 @@ class Cluster(Harness):
             elif words == ["restart"]:
                 self.engine.disconnect(node)
                 self.engine.forget_process(node)
-                self.engine.connect(node, self.states.raft.nodes[node].epoch + 1, 0)
+                self.engine.connect(node, len(self.times) + 1, 0)
             elif words == ["wipe"]:
                 self.states.raft.forget_disks(FaultBegan(0, 1, "wipe", "", "", (node,), 0, ""))
             else:
                 self._report(node, words)
             self.settle()
         if not self.is_simulated:
-            self.run(50 * MS, 50 * MS)
+            self.run(150 * MS, 50 * MS)
         return self
 
     def _report(self, node, words):
@@ -91,14 +103,15 @@ BROKEN = {
     "election quorum": ("n1", -1, 'n1 role="leader" term=2 voted_for="n1"'),
     "election restriction": ("n1", -1, 'n2 role="candidate" term=2 voted_for="n2" \n n1 term=2 voted_for="n2"'),
     "commit quorum": ("n0", -1, "n0 log=[1,1,1] commit=3"),
+    "current-term commit": ("n1", -1, SECOND_TERM + "n1 commit=2"),
     "monotonic commit index": ("n1", -1, "n1 commit=0"),
     "applied ≤ commit ≤ last": ("n2", -1, "n2 commit=1"),
 }
-NEED_VIRTUAL_TIME = ("election quorum", "election restriction", "commit quorum")
+NEED_VIRTUAL_TIME = ("election quorum", "election restriction", "commit quorum", "current-term commit")
 
 
 def test_every_check_has_a_planted_bug():
-    assert set(BROKEN) == {display_check(kind.name) for kind in FIELDS_BY_MONITOR}
+    assert set(BROKEN) == {display_check(kind.name) for kind in NEEDS_BY_MONITOR}
 
 
 @pytest.mark.parametrize("is_simulated", [True, False])
@@ -156,6 +169,31 @@ CORRECT = {
     "follower reports on a timer": "n0 log=[1,1,1,1] \n n1 timer log=[1,1,1] \n n0 commit=4",
     "follower is stalled": "n0 log=[1,1,1] \n n1 stalled \n n0 commit=3",
     "follower crashed before its report": "n0 log=[1,1,1] \n n1 restart \n n0 commit=3",
+    "message overtakes the role's line": 'n0 term=2 stalled \n n0 > n1 x \n n0 role="follower" voted_for=null',
+    "leader fails its requests before it steps down": 'n0 term=2 \n n0 > c1 error \n n0 role="follower"',
+    "vote is not cleared in a new term": 'n1 term=2 \n n1 > n2 vote_res \n n1 > n0 x \n n1 voted_for="n2"',
+    "own vote is not cleared": 'n0 role="follower" term=2 \n n0 > n2 vote_res \n n0 voted_for="n1"',
+    "uncleared vote is for a later candidate": SECOND_CAMPAIGN.replace("term=2", "term=3")
+    + "n1 term=2 \n n1 > n2 x \n n1 term=3 \n n1 > n0 vote_res",
+    "loser records the leader as its vote": 'n2 timer term=1 voted_for="n2" \n n2 voted_for="n0" \n n2 > n0 ack',
+    "vote is lost after an unrelated message": """
+        n1 timer role="candidate" term=2 voted_for="n1"
+        n2 term=2 voted_for="n1"
+        n2 > n1 ping
+        n2 restart
+        n2 > n1 ping
+        n2 term=2 voted_for=null
+    """,
+    "node rejects requests while it recovers": "n0 restart \n n0 term=0 \n n0 > c1 error \n n0 term=1 \n n0 > n1 x",
+    "node recovers from a service": "n0 restart \n n0 term=0 \n n0 > lin-kv read \n n0 term=1 \n n0 > n1 x",
+    "entries have notes": """
+        n0 log=[1,1,{"term":1,"op":{"key":1,"client":"c1"},"done":false,"result":null}]
+        n1 log=[1,1,{"term":1,"op":{"key":1},"done":true,"result":7}]
+    """,
+    "old entry is on every node": SECOND_TERM + "n2 log=[1,1] \n n1 commit=2",
+    "old entry precedes a replicated one": SECOND_TERM + "n1 log=[1,1,2,2] \n n0 log=[1,1,2] \n n1 commit=2",
+    "old entry was committed in its term": "n0 commit=2" + SECOND_TERM + "n1 commit=2",
+    "all other voters have moved on": 'n0 role="follower" term=3 voted_for=null \n n1 role="leader" term=2 voted_for="n1"',
     "voter has moved on": 'n1 role="candidate" term=2 voted_for="n1" \n n2 term=3 \n n1 role="leader"',
 }
 
@@ -165,6 +203,161 @@ CORRECT = {
 def test_correct_behavior_is_no_violation(name, is_simulated):
     cluster = Cluster(is_simulated=is_simulated).play(ELECTED + CORRECT[name])
     assert (cluster.violations, cluster.problems) == ([], [])
+
+
+OPS = 'n0 log=[1,1,{"term":1,"op":"a"}] \n n1 log=[1,1,{"term":1,"op":"a"}] \n'
+REWRITE = 'log={"from":3,"entries":[{"term":1,"op":"b"}]}'
+MORE_BUGS = {
+    "leader keeps its role": (
+        "election safety",
+        "n0",
+        -2,
+        'n2 term=2 voted_for="n1" \n n1 role="leader" term=2 \n n0 term=2 \n n0 > c1 ok',
+    ),
+    "same candidate, then another": (
+        "one vote per term",
+        "n1",
+        -1,
+        'n1 term=2 \n n1 > n0 aye \n n1 commit=1 \n n1 voted_for="n2"',
+    ),
+    "same candidate, with a stale log": (
+        "election restriction",
+        "n1",
+        -2,
+        SECOND_CAMPAIGN + "n1 term=2 \n n1 > n0 aye",
+    ),
+    "second vote reaches the leader": (
+        "one vote per term",
+        "n2",
+        -2,
+        'n2 term=1 voted_for="n2" \n n2 voted_for="n0" \n n2 > n0 vote_res',
+    ),
+    "commands differ": ("log matching", "n2", -1, OPS + 'n2 log=[1,1,{"term":1,"op":"b"}]'),
+    "follower rewrites an entry": ("log matching", "n1", -1, f"{OPS} n1 {REWRITE}"),
+    "leader rewrites an entry": ("leader append-only", "n0", -1, f"{OPS} n0 {REWRITE}"),
+    "committed entry is rewritten": (
+        "commit durability",
+        "n1",
+        -1,
+        f"{OPS} n0 commit=3 \n n1 commit=3 \n n1 {REWRITE}",
+    ),
+    "half of the votes": ("election quorum", "n1", -1, 'n1 voters=["n1","n2"] role="leader" term=2 voted_for="n1"'),
+    "half of the copies": ("commit quorum", "n0", -1, 'n0 voters=["n0","n2"] commit=2'),
+    "votes went elsewhere": (
+        "election quorum",
+        "n1",
+        -1,
+        'n2 term=2 voted_for="n2" \n n1 role="leader" term=2 voted_for="n1"',
+    ),
+    "copy has another term": ("commit quorum", "n1", -1, "n0 log=[1,1,1]" + SECOND_TERM + "n1 log=[1,1,2] commit=3"),
+    "commit is compacted at once": ("commit quorum", "n0", -1, 'n0 log=[1,1,1] \n n0 commit=3 log={"first":4}'),
+    "own entry is not replicated": ("current-term commit", "n1", -1, SECOND_TERM + "n1 log=[1,1,2] commit=2"),
+    "voter has only a snapshot": (
+        "election restriction",
+        "n0",
+        -1,
+        'n0 commit=2 log={"first":3} \n n2 role="candidate" term=2 voted_for="n2" \n n0 role="follower" term=2 voted_for="n2"',
+    ),
+}
+
+
+@pytest.mark.parametrize("is_simulated", [True, False])
+@pytest.mark.parametrize("name", MORE_BUGS)
+def test_variant_of_a_bug_is_reported_at_its_step(name, is_simulated):
+    check, node, step, transcript = MORE_BUGS[name]
+    expected = [(check, node, step)] if is_simulated or check not in NEED_VIRTUAL_TIME else []
+    assert Cluster(is_simulated=is_simulated).play(ELECTED + transcript).violations == expected
+
+
+INDEXED = """
+n0 role="leader" term=1 commit=0 log=[{"term":1,"index":1,"op":"a"},{"term":1,"index":2,"op":"b"}]
+n1 role="follower" term=1 commit=0 log=[]
+n0 commit=2
+"""
+
+
+@pytest.mark.parametrize(
+    ("transcript", "expected"),
+    [
+        ('n0 log=[] \n n0 log=[{"term":1,"index":3}]', []),
+        ("n1 commit=1 \n n1 commit=2", []),
+        ('n0 restart \n n0 > n1 x \n n0 role="leader" term=2 commit=0 log=[]', []),
+        ('n0 log=[{"term":1,"index":2,"op":""}] \n n1 commit=2 log=[{"term":1,"index":2,"op":""}]', []),
+        ('n0 log={"from":3,"entries":[{"term":1,"index":3}]} \n n0 log=[]', [("leader append-only", "n0", -1)]),
+        ('n1 role="leader" term=2', [("leader completeness", "n1", -1)]),
+        ('n1 role="leader" term=2 commit=1', [("leader completeness", "n1", -1)]),
+    ],
+    ids=["taken", "installed", "restart", "stub", "uncommitted entry", "none", "too short"],
+)
+def test_snapshot_of_a_log_with_indexes_ends_at_the_commit_index(transcript, expected):
+    assert Cluster().play(INDEXED + transcript).violations == expected
+
+
+@pytest.mark.parametrize(
+    ("transcript", "remedy"),
+    [
+        ('n0 commit=0 log=[{"term":0}] \n n0 commit=1 log=[{"term":0},1]', "report log[1:]"),
+        ("n0 commit=-1 log=[] \n n0 commit=1 log=[1,1]", "add 1 to it"),
+        ("n0 commit=1 log=[0,1] \n n0 commit=2 \n n0 commit=3 log=[0,1,1,1]", ""),
+        ("n0 commit=1 log=[1,1]", ""),
+        ("n0 commit=0 log=[0,1]", ""),
+    ],
+)
+def test_shifted_indexes_are_a_warning(transcript, remedy):
+    cluster = Cluster().play(transcript)
+    cluster.states.finish()
+    cluster.settle()
+    assert [problem.text.endswith(remedy) for problem in cluster.problems] == [True] * bool(remedy)
+    assert ("applied ≤ commit ≤ last" in cluster.engine.count_traffic().state_gaps) == bool(remedy)
+
+
+@pytest.mark.parametrize(
+    ("transcript", "check", "gap"),
+    [
+        ('n0 role="follower" term=1', "election safety", 'no node had the role "leader"'),
+        ("n0 term=1", "committed entries stay", "no commit or log field"),
+        ("n0 commit=1 log=[1]", "log matching", "no entry was in two logs"),
+        ("n0 commit=1 log=[1]", "state-machine safety", "no entry was committed in two logs"),
+        ("n0 commit=1 log=[1]", "commit quorum", "no message changed a follower's log"),
+        (ELECTED, "leader completeness", "no election followed a commit"),
+        (ELECTED + "n1 term=0", "leader completeness", "no case before the violation"),
+        (ELECTED + 'n1 term="1"', "election safety", "a report was invalid"),
+        (ELECTED + CORRECT["unsent vote is lost"], "one vote per term", "n2 lost a vote in a restart"),
+    ],
+    ids=range(9),
+)
+def test_check_without_a_case_says_what_it_lacked(transcript, check, gap):
+    counts = Cluster().play(transcript).engine.count_traffic()
+    assert check not in counts.state_checks
+    assert counts.state_gaps[check].startswith(gap)
+
+
+@pytest.mark.parametrize("is_simulated", [True, False])
+def test_two_terms_give_every_check_a_case(is_simulated):
+    transcript = ELECTED + SECOND_TERM + "n1 log=[1,1,2] \n n0 log=[1,1,2] \n n1 commit=3"
+    counts = Cluster(is_simulated=is_simulated).play(transcript).engine.count_traffic()
+    assert counts.state_gaps == ({} if is_simulated else dict.fromkeys(NEED_VIRTUAL_TIME, "only in sim"))
+    assert {
+        display_check(name) for name, count in counts.state_checks.items() if count > 0
+    } == BROKEN.keys() - counts.state_gaps
+    assert counts.state_notes == ()
+
+
+@pytest.mark.parametrize(
+    ("transcript", "note"),
+    [
+        ("n1 term=1", "did not cover n0 and n2"),
+        (ELECTED + "n1 log=[1] \n n1 log=[]", 'after a snapshot, report {"first"'),
+        (ELECTED + CORRECT["old entry is on every node"], "entry 2 of term 1 as leader of term 2, which is safe only"),
+    ],
+    ids=range(3),
+)
+def test_doubtful_report_gets_a_note(transcript, note):
+    assert [note in each for each in Cluster().play(transcript).engine.count_traffic().state_notes] == [True]
+
+
+def test_program_that_is_not_raft_has_no_gaps():
+    assert Cluster().play("n0 size=1 suspects=[]").states.summarize() == ({}, {})
 
 
 def test_stale_follower_may_lose_an_entry_that_a_later_term_committed():
@@ -203,7 +396,7 @@ def test_checks_that_cannot_run_are_explained_and_not_listed():
     assert list(counts.state_checks) == ["commit never falls"]
     assert counts.state_notes[0].endswith("rename state to role, currentTerm to term")
     late = Cluster().play(ELECTED + CORRECT["follower reports on a timer"]).engine.count_traffic()
-    assert "log changed in a step without a message" in late.state_notes[0]
+    assert late.state_gaps["commit quorum"] == "log changed in a step without a message"
     assert "commit quorum" not in late.state_checks
 
 

@@ -1,0 +1,58 @@
+"""`ReportAdvice`: notices reports that probably do not mean what the checks take them to mean."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from cluster.check.states.fields import find_near_misses
+from cluster.check.states.step import Step
+from cluster.core.types import NodeId
+from cluster.text.phrases import join_words
+
+
+class ReportAdvice:
+    """Observes one run's updates and steps."""
+
+    def __init__(self, nodes: Sequence[NodeId]) -> None:
+        self._nodes = nodes
+        self._reporters: set[NodeId] = set()
+        self._shift_remedy = ""
+        self._uncommitted_min: int | None = None  # the fewest uncommitted entries that a log had after a commit
+        self._has_lost_prefix = False
+
+    def observe_update(self, node: NodeId, update: Mapping[str, Any]) -> None:
+        self._reporters.add(node)
+        if update.get("commit") == -1:
+            self._shift_remedy = "it starts at -1, so add 1 to it"
+
+    def observe_step(self, step: Step) -> None:
+        log = step.after.log
+        if log.holds(1) and not log.term(1) and not log.is_indexed:
+            self._shift_remedy = "if log[0] is a placeholder, report log[1:]"
+        if step.committed:
+            count = log.last_index - step.after.commit
+            self._uncommitted_min = count if self._uncommitted_min is None else min(count, self._uncommitted_min)
+        if step.deleted and log.first_index == 1 and not log.is_indexed:
+            dropped_count = step.before.log.last_index - log.last_index
+            is_suffix = step.before.log.entries[dropped_count:] == log.entries
+            self._has_lost_prefix |= is_suffix and step.deleted.start <= dropped_count <= step.after.commit
+
+    def describe_shift(self) -> str:
+        """Return a warning if the commit index seems to count from another entry than the log does, or ""."""
+        # Some programs count their placeholder as entry 1. Their commit index reaches the end of the log.
+        if not self._shift_remedy or (self._uncommitted_min or 0) < 1:
+            return ""
+        return f"the indexes look shifted, because commit never reached the end of a log; {self._shift_remedy}"
+
+    def list_notes(self, fields: Mapping[str, Any]) -> list[str]:
+        """Return the other advice. `fields` has the current fields of all nodes."""
+        notes = []
+        if near_misses := find_near_misses(fields):
+            renames = ", ".join(f"{name} to {meaning}" for name, meaning in near_misses.items())
+            notes.append(f"Raft's checks ignore some of the fields; to have them checked, rename {renames}")
+        if self._reporters and (silent := [node for node in self._nodes if node not in self._reporters]):
+            notes.append(f"the state checks did not cover {join_words(silent)}, which reported no state")
+        if self._has_lost_prefix:
+            notes.append('a log lost its first entries; after a snapshot, report {"first": INDEX, "entries": [...]}')
+        return notes

@@ -1,0 +1,72 @@
+"""Finds and parses state lines, also after a logger has prefixed, colored or quoted them."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import suppress
+from typing import Any, Final
+
+import msgspec
+
+from cluster.check.states.fields import normalize_name
+from cluster.check.states.log import InvalidState, format_value
+from cluster.core.errors import UNDECODABLE
+
+LINE_BYTES_MAX: Final = 1024 * 1024
+
+_COLOR = re.compile(r"\x1b\[[\d;:]*[mK]")
+_MARKER = re.compile(r"faultline[-_]state(?![\w/.-]):?", re.IGNORECASE)
+_FIELDS_START = re.compile(r"\{|\w+=")
+# What precedes the message of a structured logger: `msg=`, `msg="` or `"msg": "`.
+_MESSAGE_KEY = re.compile(r"""(?:\w=|": ?)\\*["']?$""")
+# What precedes a string in a traceback's source line: indentation, a call or an assignment, and then a quote.
+_SOURCE_QUOTE = re.compile(r"""(?:^\s.*|(?:\(| = )\w?)["'`]$""")
+_ESCAPED_OBJECT = re.compile(r'\{\s*\\+"')
+# Python writes Infinity and NaN, which JSON lacks. They become the same strings as in a watch.
+_DECODER = json.JSONDecoder(parse_constant=lambda name: str(float(name)))
+
+
+def find_update(line: str) -> str | None:
+    """Return the text after a state line's marker, or None for any other line."""
+    if "faultline" not in line.lower():
+        return None
+    line = _COLOR.sub("", line)
+    marker = _MARKER.search(line)
+    if marker is None:
+        return None
+    prefix = line[: marker.start()]
+    text = line[marker.end() :].strip()
+    if not prefix.strip("\ufeff \t") or _MESSAGE_KEY.search(prefix):
+        return text
+    return text if _FIELDS_START.match(text) and not _SOURCE_QUOTE.search(prefix) else None
+
+
+def parse_update(text: str) -> dict[str, Any]:
+    """Return the fields of an update, with the documented names in lower case. Raise `InvalidState` if malformed."""
+    if len(text) > LINE_BYTES_MAX:
+        raise InvalidState(f'the line is longer than {LINE_BYTES_MAX >> 20} MiB; report a log\'s changes with "from"')
+    try:
+        update = msgspec.json.decode(text)
+    except UNDECODABLE as error:
+        update = _decode_logged(text)
+        if update is None:
+            raise InvalidState(
+                f"{error}: {text[:60] or '(nothing)'}; write one JSON object on one line, as json.dumps does"
+            ) from None
+    if not isinstance(update, dict):
+        raise InvalidState(f"expected a JSON object, got {format_value(update)}")
+    return {normalize_name(name): value for name, value in update.items()}
+
+
+def _decode_logged(text: str) -> Any:
+    """Return the object at the start of a logger's message, which may be escaped, or None if there is none."""
+    with suppress(ValueError, RecursionError):
+        while _ESCAPED_OBJECT.match(text):
+            text, _ = _DECODER.raw_decode(f'"{text}')
+        update, end = _DECODER.raw_decode(text)
+        msgspec.json.encode(update)  # rejects half of a surrogate pair, which no event could hold
+        # A second marker means that two threads wrote at once, and the order of their updates is unknown.
+        if isinstance(update, dict) and not _MARKER.search(text, end):
+            return update
+    return None

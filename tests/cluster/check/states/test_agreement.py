@@ -1,0 +1,67 @@
+"""The verdict on the example Raft, and on each of its planted bugs, does not depend on how it reports its state."""
+
+from itertools import product
+
+import pytest
+
+from tests.cluster.check.states.traces import Style, generate, judge, load_raft
+from tui.tools.bench.planted_bugs import PlantedBug, load_bugs
+
+PROGRAMS = {
+    **{name: bug for name, bug in load_bugs().items() if bug.can_report_state},
+    "correct": PlantedBug("", "", ()),
+    "old-term-commit": PlantedBug(
+        "",
+        "",
+        (('self.storage.log[replicated]["term"] == self.storage.term', "True"), ("self.propose(None)", "pass")),
+    ),
+}
+# The first seed whose trace shows each bug, and the check that it fails. The other programs keep their state correct.
+FAILURES = {
+    "late-append": (2, "commit durability"),
+    "stale-vote": (4, "election quorum"),
+    "stale-append": (2, "leader append-only"),
+    "double-vote": (6, "one vote per term"),
+    "forgotten-vote": (0, "one vote per term"),
+    "longest-log": (5, "election restriction"),
+    "unchecked-term": (3, "log matching"),
+    "optimistic-ack": (0, "commit quorum"),
+    "misplaced-ack": (, "commit quorum"),
+    "old-term-commit": (2, "current-term commit"),
+}
+ONLY_IN_SIM = ("election quorum", "election restriction", "commit quorum", "current-term commit")
+SOME_STYLES = (
+    Style("watches", "changes", "indexed", "uniform"),
+    Style("lines", "split", "first", "renamed"),
+    Style("after sending", "changes", "from", "renamed"),
+    Style("before sending", "split", "indexed", "original"),
+)
+ALL_STYLES = tuple(
+    Style(*each)
+    for each in product(
+        ("lines", "watches", "before sending", "after sending"),
+        ("whole", "changes", "split"),
+        ("list", "from", "first", "indexed"),
+        ("original", "renamed", "uniform"),
+    )
+)
+
+
+@pytest.mark.parametrize("styles", [SOME_STYLES, pytest.param(ALL_STYLES, marks=pytest.mark.slow)], ids=["some", "all"])
+@pytest.mark.parametrize("name", PROGRAMS)
+def test_every_style_gives_the_same_check_node_and_step(name, styles):
+    seed, check = FAILURES.get(name, (0, None))
+    turns = generate(load_raft(PROGRAMS[name].edits), PROGRAMS[name].nodes, seed)
+    simulated = judge(turns, Style())
+    assert (simulated and simulated[0]) == check
+    in_real_time = judge(turns, Style("before sending")) if check in ONLY_IN_SIM else simulated
+    expected = {style: in_real_time if style.is_real_time else simulated for style in styles}
+    assert {style: judge(turns, style) for style in styles} == expected
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("node_count", [3, 4])
+def test_correct_raft_passes_in_every_style(node_count):
+    module = load_raft(())
+    verdicts = {style: judge(generate(module, node_count, seed), style) for seed, style in enumerate(ALL_STYLES)}
+    assert verdicts == dict.fromkeys(ALL_STYLES)
