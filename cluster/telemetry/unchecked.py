@@ -45,17 +45,23 @@ def explain_unchecked(case_counts: Mapping[str, int]) -> dict[str, str]:
 
 def find_unchecked(view: ClusterView) -> dict[str, str]:
     """Like `explain_unchecked`, for a live lab. Also list the checks that never published a status."""
-    excluded = {*_CHECKS_WITHOUT_CASES, *view.traffic.counts.state_checks}  # the state checks write their own notes
     passed = (each for each in view.checks.values() if each.state == "ok")
-    counts = {each.check_name: each.checked_count for each in passed if each.check_name not in excluded}
+    counts = {each.check_name: each.checked_count for each in passed if each.check_name not in _CHECKS_WITHOUT_CASES}
     expected = {} if view.has_user_nodes else dict(_LIVE_GOSSIP_LACKS)
     if view.servers:
         expected["no crashes"] = "no server that faultline started"
     if len(view.servers) > 1:
         has_roles = any(server.has_role for server in view.servers)
         expected["election safety"] = "no leader with a role.term" if has_roles else "no role probe"
-    return explain_unchecked(counts) | {name: lack for name, lack in expected.items() if name not in view.checks}
+    unpublished = {name: lack for name, lack in expected.items() if name not in view.checks}
+    # Election safety can be checked from the nodes' messages, too.
+    ran = {name for name, check in view.checks.items() if check.checked_count or check.state != "ok"}
+    state_gaps = {name: lack for name, lack in view.traffic.counts.state_gaps.items() if name not in ran}
+    return explain_unchecked(counts) | unpublished | state_gaps
 
 
 def describe_unchecked(lacks: Mapping[str, str]) -> str:
-    return ", ".join(f"{display_check(name)} ({lack})" for name, lack in lacks.items())
+    names: dict[str, list[str]] = {}
+    for name, lack in lacks.items():
+        names.setdefault(lack, []).append(display_check(name))
+    return "; ".join(f"{', '.join(checks)} ({lack})" for lack, checks in names.items())

@@ -150,7 +150,8 @@ class StateTracker:
         self._last_states = dict(self._cluster)
         self._last_votes: dict[NodeId, tuple[int, NodeId]] = {}  # with their terms; they outlive a process
         self._role_terms: dict[tuple[NodeId, str], int] = {}  # the highest term in which a node had a role
-        self._indexed_logs: set[NodeId] = set()  # the nodes that have reported entries with their own index
+        # For each node that has had indexed entries or a snapshot, the log of its last process if that was empty.
+        self._final_logs: dict[NodeId, StateLog | None] = {}
         # What the run has shown about the program.
         self._prompt: set[str] = set()
         self._late: set[str] = set()
@@ -163,8 +164,12 @@ class StateTracker:
 
     def end_process(self, node: NodeId) -> None:
         """Discard the process's unfinished step."""
-        self._processes[node].is_in_step = False
-        self._processes[node].messages.clear()
+        process = self._processes[node]
+        log = process.reported.log
+        if node in self._final_logs:
+            self._final_logs[node] = None if process.is_in_step or log is None or log.entries else log
+        process.is_in_step = False
+        process.messages.clear()
         self._cluster[node] = RaftState(node)
 
     def read_reported(self, node: NodeId) -> ProgramState:
@@ -228,13 +233,14 @@ class StateTracker:
     def _locate_empty_log(self, process: _Process) -> None:
         state = process.reported
         if state.log is not None and state.log.is_indexed:
-            self._indexed_logs.add(process.node)
-        if not process.has_empty_list or not self._indexed_logs:
+            self._final_logs[process.node] = None
+        if not process.has_empty_list or not self._final_logs:
             return
         if commit := state.fields.get("commit"):
+            self._final_logs[process.node] = None
             process.reported = ProgramState(state.fields, StateLog(commit + 1))
-        elif process.node in self._indexed_logs:  # it may have a snapshot: a commit index can restart at 0
-            process.reported = state.without("log")
+        elif process.node in self._final_logs:  # a commit index can restart at 0, below the snapshot
+            process.reported = ProgramState(state.fields, self._final_logs[process.node])
 
     # ---- steps ------------------------------------------------------------------------------------------------------
 
@@ -362,6 +368,10 @@ class StateTracker:
 
     def _apply_old_messages(self, process: _Process, now_us: Micros) -> None:
         """Apply the messages that no future line can belong to, in real time."""
+        # Term 0 may be a default that the node's next periodic report replaces.
+        if process.is_recovering and process.term and now_us - (process.first_message_us or now_us) >= _BURST_WAIT_US:
+            process.is_recovering = False
+            self._publish(process)
         for message, sent_us in list(process.messages.items()):
             if now_us - sent_us > _MESSAGE_LEAD_US:
                 del process.messages[message]

@@ -221,6 +221,8 @@ class UserNodeCheckers(Checkers):
             checked[NO_CRASHES] = started
         if any(server.client and server.client.command for server in self._servers):
             checked[PROTOCOL] = self.stats.counts["invoke"]
+        # A check of the nodes' state loses its cases if a field turns out to be invalid.
+        checked |= {check: 0 for check in self._traffic.state_gaps if check in self._statuses}
         if self._terms_seen:
             checked[ELECTION_SAFETY] = self._terms_seen
         return checked | self._traffic.state_checks

@@ -16,7 +16,7 @@ from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.script_report import Row, format_rows, script_rows, verdict_row, warning_rows
+from tui.cli.script_report import Row, format_rows, script_rows, unchecked_rows, verdict_row, warning_rows
 
 _SEEDS_SHOWN_MAX = 8
 _FAULTS_SHOWN_MAX = 8
@@ -37,6 +37,7 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
         rows += _summary_rows(report)
     if report["state_checks"]:
         rows += _state_check_rows(report["state_checks"])
+    rows += unchecked_rows(report)
     rows += [*script_rows(report["script"] if report["seeds"] else ()), *warning_rows(report)]
     if "strict_command" in report:
         rows.append(("", f"to shrink a warning: {report['strict_command']}"))

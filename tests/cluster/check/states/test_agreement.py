@@ -18,16 +18,16 @@ PROGRAMS = {
 }
 # The first seed whose trace shows each bug, and the check that it fails. The other programs keep their state correct.
 FAILURES = {
-    "late-append": (2, "commit durability"),
-    "stale-vote": (4, "election quorum"),
-    "stale-append": (2, "leader append-only"),
-    "double-vote": (6, "one vote per term"),
+    "late-append": (1, "commit durability"),
+    "stale-vote": (19, "election quorum"),
+    "stale-append": (1, "leader append-only"),
+    "double-vote": (8, "one vote per term"),
     "forgotten-vote": (0, "one vote per term"),
-    "longest-log": (5, "election restriction"),
-    "unchecked-term": (3, "log matching"),
+    "longest-log": (0, "election restriction"),
+    "unchecked-term": (0, "log matching"),
     "optimistic-ack": (0, "commit quorum"),
-    "misplaced-ack": (, "commit quorum"),
-    "old-term-commit": (2, "current-term commit"),
+    "misplaced-ack": (13, "commit quorum"),
+    "old-term-commit": (7, "current-term commit"),
 }
 ONLY_IN_SIM = ("election quorum", "election restriction", "commit quorum", "current-term commit")
 SOME_STYLES = (

@@ -91,8 +91,8 @@ class Generator:
 
     def replicate(self, name):
         if (raft := self.rafts[name]).role == "leader":
-            for peer in raft.node.peers:
-                raft.send_append_entries(peer)
+            raft.heartbeat_due[self.rng.choice(raft.node.peers)] = 0
+            raft.tick()
             self.end_turn(name, "timer")
 
     def write(self, name):

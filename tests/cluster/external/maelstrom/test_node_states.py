@@ -193,7 +193,7 @@ CORRECT = {
     "old entry is on every node": SECOND_TERM + "n2 log=[1,1] \n n1 commit=2",
     "old entry precedes a replicated one": SECOND_TERM + "n1 log=[1,1,2,2] \n n0 log=[1,1,2] \n n1 commit=2",
     "old entry was committed in its term": "n0 commit=2" + SECOND_TERM + "n1 commit=2",
-    "all other voters have moved on": 'n0 role="follower" term=3 voted_for=null \n n1 role="leader" term=2 voted_for="n1"',
+    "only voter has moved on": 'n0 role="follower" term=3 voted_for=null \n n1 role="leader" term=2 voted_for="n1"',
     "voter has moved on": 'n1 role="candidate" term=2 voted_for="n1" \n n2 term=3 \n n1 role="leader"',
 }
 
@@ -202,7 +202,8 @@ CORRECT = {
 @pytest.mark.parametrize("name", CORRECT)
 def test_correct_behavior_is_no_violation(name, is_simulated):
     cluster = Cluster(is_simulated=is_simulated).play(ELECTED + CORRECT[name])
-    assert (cluster.violations, cluster.problems) == ([], [])
+    assert cluster.violations == []
+    assert {problem.code for problem in cluster.problems} <= {"no request"}  # a transcript has no client requests
 
 
 OPS = 'n0 log=[1,1,{"term":1,"op":"a"}] \n n1 log=[1,1,{"term":1,"op":"a"}] \n'
@@ -249,14 +250,14 @@ MORE_BUGS = {
         -1,
         'n2 term=2 voted_for="n2" \n n1 role="leader" term=2 voted_for="n1"',
     ),
-    "copy has another term": ("commit quorum", "n1", -1, "n0 log=[1,1,1]" + SECOND_TERM + "n1 log=[1,1,2] commit=3"),
+    "copy has another term": ("commit quorum", "n1", -1, "n2 log=[1,1,1]" + SECOND_TERM + "n1 log=[1,1,2] commit=3"),
     "commit is compacted at once": ("commit quorum", "n0", -1, 'n0 log=[1,1,1] \n n0 commit=3 log={"first":4}'),
     "own entry is not replicated": ("current-term commit", "n1", -1, SECOND_TERM + "n1 log=[1,1,2] commit=2"),
     "voter has only a snapshot": (
         "election restriction",
         "n0",
         -1,
-        'n0 commit=2 log={"first":3} \n n2 role="candidate" term=2 voted_for="n2" \n n0 role="follower" term=2 voted_for="n2"',
+        'n0 commit=2 log={"first":3} \n n2 role="candidate" term=2 \n n0 role="follower" term=2 voted_for="n2"',
     ),
 }
 
