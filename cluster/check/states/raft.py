@@ -29,7 +29,6 @@ from cluster.check.violation import Violation
 from cluster.core.types import Role
 from cluster.telemetry import events
 from cluster.telemetry.reported_state import BLANK_NODE_STATE
-from cluster.text.phrases import join_words
 
 
 class _CommitDurability(CommitDurability):
@@ -120,7 +119,7 @@ class RaftChecks:
         if flaw := next(filter(None, map(flaws.get, needs.fields)), ""):
             return flaw
         if missing := [name for name in needs.fields if name not in self._seen_fields]:
-            return f"no {join_words(missing, 'or')} field"
+            return f"no {missing[-1]} field"
         if needs.prompt_field and (lag := explain_lag(needs.prompt_field)):
             return lag
         if not self._monitors[kind].checked:

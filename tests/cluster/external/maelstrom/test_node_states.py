@@ -316,7 +316,7 @@ def test_shifted_indexes_are_a_warning(transcript, remedy):
     ("transcript", "check", "gap"),
     [
         ('n0 role="follower" term=1', "election safety", 'no node had the role "leader"'),
-        ("n0 term=1", "committed entries stay", "no commit or log field"),
+        ("n0 term=1", "committed entries stay", "no log field"),
         ("n0 commit=1 log=[1]", "log matching", "no entry was in two logs"),
         ("n0 commit=1 log=[1]", "state-machine safety", "no entry was committed in two logs"),
         ("n0 commit=1 log=[1]", "commit quorum", "no message changed a follower's log"),

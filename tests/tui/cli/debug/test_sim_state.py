@@ -85,7 +85,16 @@ def test_watch_finds_a_violation_without_changing_the_run(cli):
         assert (code, failure["monitor"], failure["operations"]) == (1, "election safety", 6)
         assert [row.split(": ")[1] for row in failure["witness"]] == ["is leader in term 1"] * 2
         assert sorted(report["state_checks"]) == ["election safety", "term never falls"]
+        assert report["unchecked"]["log matching"] == "no log field"
         assert report["trace_hash"] == plain["trace_hash"]
+
+
+def test_watched_leader_that_keeps_its_role_in_a_new_term_is_found(cli):
+    role = "role='leader' if self.served else 'follower'"
+    term = "term=3 if self.served > 1 else 1 + int(request['dest'][1])"
+    code, out, _ = cli("sim", *NODE, *SMALL, "--watch", role, "--watch", term)
+    assert (code, "are both leader in term 3" in out) == (1, True)
+    assert "unchecked  one vote per term, election quorum (no voted_for field); " in out
 
 
 def test_repro_runs_no_expression_or_file_by_itself(cli):
@@ -156,6 +165,7 @@ def test_state_is_checked_in_real_time(runtime, tmp_path):  # noqa: F811
     assert done.returncode == 1
     assert states.items() >= {("election safety", "violated"), ("invariant nobody_leads", "violated")}
     assert states["term never falls"] == "ok"
+    assert report["unchecked"]["log matching"] == "no log field"
     assert sum(row.endswith("is leader in term 1") for row in report["state_witness"]) == 2
 
 
