@@ -69,8 +69,8 @@ def test_report_of_a_passing_run() -> None:
         "acked      4 acknowledged writes, none lost",
         "history    linearizable",
         "invariants 0 violations in 12 checks",
-        "unchecked  monotonic gossip versions (no gossip round), deleted keys stay deleted (no deleted gossip key), "
-        "silent nodes are suspected (no long silence), no conviction after a local pause (no long pause), "
+        "unchecked  monotonic gossip versions (no gossip round); deleted keys stay deleted (no deleted gossip key); "
+        "silent nodes are suspected (no long silence); no conviction after a local pause (no long pause); "
         "live nodes are marked up (no return of a suspected node)",
         "shutdown   clean",
     ]
@@ -84,7 +84,7 @@ def test_check_without_a_case_is_not_shown_as_passed() -> None:
         e.AckedWritesVerified(5, 0, 0, ()),
     )
     assert {"acked      not checked", "history    not checked"} <= set(words)
-    assert "unchecked  linearizability (no completed operation), write durability (" in " ".join(words)
+    assert "unchecked  linearizability (no completed operation); write durability (" in " ".join(words)
 
 
 def test_report_of_a_failing_run() -> None:

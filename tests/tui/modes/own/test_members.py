@@ -150,7 +150,7 @@ def test_report_says_what_the_unchecked_checks_lacked():
     assert [line for line in format_own_report(report).splitlines() if "check" in line[:10]] == [
         "check      strict ok",
         "check      no crashes ok",
-        "unchecked  write durability (no acknowledged write to read back), "
+        "unchecked  write durability (no acknowledged write to read back); "
         "election safety (no leader with a role.term)",
     ]
 
