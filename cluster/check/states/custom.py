@@ -183,13 +183,19 @@ class CustomInvariant:
         return self.describe_failure()
 
     def describe_gap(self) -> str:
+        """Return what an invariant without a result lacked."""
+        if self.skipped and self.describe_failure():
+            return "it had an error"
+        if self._suspected is not None:
+            return "it was false too briefly to count"
+        return "no call reached an assert" if self.returned else "no node reported any state"
+
+    def describe_caveat(self) -> str:
         """Return what an invariant without a failure left unchecked, or ""."""
         if self._is_violated or self.describe_failure():
             return ""
         if self._suspected is not None:
             return f"{self.name} was false at the end, but too briefly to count: {self._suspected.evidence}"
-        if not self._results:
-            return f"{self.name} had no case to check: no call reached an assert"
         unknown = (text for key, text in self._missing.items() if key not in self._keys)
         return next((f"{self.name} skipped some steps: {text}" for text in unknown), "")
 

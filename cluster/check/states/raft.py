@@ -75,6 +75,7 @@ NEEDS_BY_MONITOR: Final[Mapping[type[Monitor], Needs]] = {
     MonotonicCommit: Needs(("commit",)),
     _LogOrder: Needs(("commit", "log")),
 }
+NO_CASE_GAPS: Final = frozenset(needs.lack for needs in NEEDS_BY_MONITOR.values())  # these checks had their fields
 _RAFT_FIELDS: Final = frozenset(name for needs in NEEDS_BY_MONITOR.values() for name in needs.fields)
 # A program can break these rules without immediate harm, so they must not hide a later violation.
 _MINOR_MONITORS: Final = (CommitTerm, MonotonicCommit, _LogOrder)

@@ -78,7 +78,12 @@ class NodeStates:
         if self._is_shifted:
             flaws["commit"] = "the indexes look shifted"
         counts, gaps = self.raft.summarize(flaws, self.tracker.explain_lag)
-        return counts | {each.name: each.checked for each in self._invariants if each.checked}, gaps
+        for invariant in self._invariants:
+            if invariant.checked:
+                counts[invariant.name] = invariant.checked
+            else:
+                gaps[invariant.name] = invariant.describe_gap()
+        return counts, gaps
 
     def finish(self) -> None:
         """Give the warnings that need the whole run."""
@@ -95,7 +100,8 @@ class NodeStates:
 
     def list_notes(self) -> tuple[str, ...]:
         fields = {name: value for state in self._list_states().values() for name, value in state.fields.items()}
-        return tuple(filter(None, (*self._advice.list_notes(fields), self.raft.note)))
+        caveats = (each.describe_caveat() for each in self._invariants)
+        return tuple(filter(None, (*self._advice.list_notes(fields), self.raft.note, *caveats)))
 
     # ---- updates ----------------------------------------------------------------------------------------------------
 

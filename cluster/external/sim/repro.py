@@ -20,6 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Diagnosis
+from cluster.check.states.raft import NO_CASE_GAPS
 from cluster.core.errors import UsageError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.driver import Finding, ProgramOutcome
@@ -111,7 +112,8 @@ def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome)
     if outcome.unusable_code and options != program.identity.options:
         raise UsageError(outcome.unusable_code)
     is_omitted = options and options != program.identity.options and repro.finding.is_of_state
-    checks = (*outcome.state_checks, *program.launcher.state_options.invariant_names)
+    caseless = (name for name, gap in outcome.state_gaps.items() if gap in NO_CASE_GAPS)  # as after a fix
+    checks = (*outcome.state_checks, *caseless, *program.launcher.state_options.invariant_names)
     if is_omitted and check not in checks and not outcome.find(repro.finding.kind):
         raise UsageError(
             f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "

@@ -33,7 +33,7 @@ def check(tmp_path):
 )
 def test_key_that_is_missing_for_a_while_skips_the_step(check, lookup):
     invariant, violation = check(f"assert s['term'] != 2 or {lookup}")
-    assert (invariant.checked, invariant.describe_failure(), invariant.describe_gap(), violation) == (5, "", "", "")
+    assert (invariant.checked, invariant.describe_failure(), invariant.describe_caveat(), violation) == (5, "", "", "")
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_assert_fails_although_its_message_reads_a_node_that_is_down(check):
 @pytest.mark.parametrize(
     ("body", "checked", "gap"),
     [
-        ("if s['term'] > 9: assert s['deep']", 0, "invariant rule had no case to check"),
+        ("if s['term'] > 9: assert s['deep']", 0, "no call reached an assert"),
         ("if s['term'] > 3: assert s['deep']", 2, ""),
         ("if s['term'] > 9: assert False", 6, ""),
         ("if s['term'] > 9: return 'high'", 6, ""),
@@ -68,7 +68,8 @@ def test_assert_fails_although_its_message_reads_a_node_that_is_down(check):
 )
 def test_only_real_results_count_as_checked(check, body, checked, gap):
     invariant, _ = check(body)
-    assert (invariant.checked, invariant.describe_gap().partition(":")[0]) == (checked, gap)
+    text = invariant.describe_caveat() if checked else invariant.describe_gap()
+    assert (invariant.checked, text.partition(":")[0]) == (checked, gap)
     assert not invariant.describe_failure()
 
 

@@ -127,12 +127,6 @@ def test_errors_suggest_similar_names(tmp_path):
     assert suggestions == ["'term'?)", "'_RaftNode__votes'?)", "'commit_index'?)", "'node'?)"]
 
 
-@pytest.mark.parametrize("placeholder", [0, {"term": -1}, {"Term": 0}])
-def test_log_with_a_placeholder_is_sent_whole(tmp_path, placeholder):
-    steps = watch(tmp_path, "RaftNode().serve()", log=f"[{placeholder}] + [each.term for each in raft.log]")
-    assert steps[-1][0] == {"log": [placeholder, 1, 2]}
-
-
 @pytest.mark.exhaustive
 def test_endless_expression_is_named(tmp_path):
     runtime = write_program(tmp_path, "node.py", "input()")

@@ -26,7 +26,6 @@ from .scheduler import SCHEDULER
 _DEPTH_MAX = 12
 _ITEMS_MAX = 200_000  # per value; an object can refer to most of the program
 _SEARCHES_MAX = 20  # of the whole heap, for one name
-_PLACEHOLDER_TERMS = (0, -1)
 _SUGGESTIONS_MAX = 3
 _UNSET: Any = object()
 
@@ -227,10 +226,7 @@ class _Watch:
 
 def _starts_at_one(first_entry: Any) -> bool:
     """Return whether a log's first entry has index 1. It may be a placeholder, or have an index of its own."""
-    if not isinstance(first_entry, dict):
-        return first_entry not in (None, *_PLACEHOLDER_TERMS)
-    is_placeholder = any(first_entry.get(key) in _PLACEHOLDER_TERMS for key in ("term", "Term"))
-    return not is_placeholder and not first_entry.keys() & {"index", "Index"}
+    return not first_entry.keys() & {"index", "Index"} if isinstance(first_entry, dict) else first_entry is not None
 
 
 class _Watcher:
