@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from cluster.check.states.fields import parse_update
+from cluster.check.states.lines import parse_update
 from cluster.check.states.log import InvalidState
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
