@@ -8,15 +8,13 @@ Invariants:
 from __future__ import annotations
 
 import re
-import signal
-import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
 from functools import lru_cache
 from itertools import islice
 from typing import Final
 
 from cluster.core.errors import UsageError
+from cluster.external.router.time_limit import TimeLimitExceeded, call_with_limit
 from cluster.text.patterns import compile_pattern
 
 # A search blocks the proxies, and normally takes under a millisecond. CPU time does not depend on the machine's load.
@@ -45,8 +43,12 @@ def find_matches(pattern: str, text: str, flags: int = 0, count_max: int | None 
         raise PatternTimeout(pattern, text)
     compiled = _compile_for_crlf(pattern, flags) if "\r" in text else compile_pattern(pattern, flags)
     has_long_line = max(map(len, text.split("\n"))) > _LONG_LINE_CHARS
-    with _limit_cpu_time(pattern, text):
-        return list(islice(_scan(compiled, text) if has_long_line else compiled.finditer(text), count_max))
+    matches = islice(_scan(compiled, text) if has_long_line else compiled.finditer(text), count_max)
+    try:
+        return call_with_limit(lambda: list(matches), CPU_LIMIT_S)
+    except TimeLimitExceeded:
+        _timed_out_lengths[pattern] = len(text)
+        raise PatternTimeout(pattern, text) from None
 
 
 def _scan(compiled: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
@@ -68,21 +70,3 @@ def _compile_for_crlf(pattern: str, flags: int) -> re.Pattern[str]:
         return compile_pattern(_TOKEN.sub(lambda token: replacements.get(token[0], token[0]), pattern), flags)
     except UsageError:  # a newline in a lookbehind, which must have a fixed width
         return original
-
-
-@contextmanager
-def _limit_cpu_time(pattern: str, text: str) -> Iterator[None]:
-    def interrupt(*_: object) -> None:
-        _timed_out_lengths[pattern] = len(text)
-        raise PatternTimeout(pattern, text)
-
-    if threading.current_thread() is not threading.main_thread():  # no other thread can handle a signal
-        yield
-        return
-    previous = signal.signal(signal.SIGVTALRM, interrupt)
-    signal.setitimer(signal.ITIMER_VIRTUAL, CPU_LIMIT_S)
-    try:
-        yield
-    finally:
-        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-        signal.signal(signal.SIGVTALRM, previous)
