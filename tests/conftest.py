@@ -11,6 +11,7 @@ from pathlib import Path
 
 import hypothesis
 import pytest
+from hypothesis.internal.conjecture import providers
 from xdist.remote import Producer
 from xdist.scheduler import Scheduling
 
@@ -30,8 +31,8 @@ _LOCK_FILE = "collection.lock"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--exhaustive", action="store_true", help="also run the tests marked exhaustive")
-    parser.addoption("--all", action="store_true", help="also run the tests marked exhaustive or slow")
+    parser.addoption("--exhaustive", action="store_true", help="also run the expensive and real-time tests, as CI does")
+    parser.addoption("--all", action="store_true", help="also run the exhaustive and the slow tests")
     parser.addoption(
         "--third",
         choices=("0", "1", "2", "today"),
@@ -46,11 +47,14 @@ def pytest_configure(config: pytest.Config) -> None:
     if hasattr(config, "workerinput"):
         config.pluginmanager.register(workers.CollectionTurns(Path(config.option.basetemp).with_name(_LOCK_FILE)))
     else:
-        config.pluginmanager.register(costs.Summary(config.getoption("--save-costs")))
+        config.pluginmanager.register(costs.Summary(config.getoption("--save-costs"), tiers.is_default_run(config)))
     # Only `--all` searches for new examples. Otherwise a commit could pass once and then fail.
     changes = {"derandomize": not config.getoption("--all")}
-    if not tiers.Selection.from_config(config).exhaustive:
+    if tiers.is_default_run(config):
         changes["max_examples"] = 25
+        # Hypothesis would parse all our modules for constants to use in examples, which delays a new checkout's first
+        # test by 10 s. It has no setting for this.
+        pytest.MonkeyPatch().setattr(providers, "is_local_module_file", lambda path: False)
     hypothesis.settings.register_profile("tier", hypothesis.settings.get_profile("faultline"), **changes)
     hypothesis.settings.load_profile("tier")
 
@@ -68,6 +72,12 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.freeze()
         gc.set_threshold(_GC_THRESHOLD)
         gc.enable()
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    if collection_path in tiers.UNCOLLECTED_PATHS and tiers.is_default_run(config):
+        return True
+    return None  # False would override `--ignore`
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

@@ -25,6 +25,8 @@ COSTS_PATH = Path(__file__).with_name("costs.csv")
 _SAMPLE_INTERVAL_S = 0.5
 _GROUPS_SHOWN = 10
 _SAVED_CPU_MIN_S = 10  # for deterministic groups, whose cost decides only their order
+# A file in the default run should take about one CPU second. The margin is for slower machines.
+_QUICK_FILE_CPU_MAX_S = 4
 
 
 class Cost(NamedTuple):
@@ -52,6 +54,15 @@ def save(costs: dict[Group, Cost], path: Path) -> None:
         for group, cost in sorted(costs.items()):
             if group.stage is not Stage.DETERMINISTIC or cost.cpu_s >= _SAVED_CPU_MIN_S:
                 writer.writerow([*group, *map(round, cost)])
+
+
+def find_expensive_files(costs: dict[Group, Cost]) -> list[str]:
+    """Return the files whose deterministic tests took too much CPU time for the default run."""
+    return [
+        group.name
+        for group, cost in sorted(costs.items())
+        if group.stage is Stage.DETERMINISTIC and cost.cpu_s > _QUICK_FILE_CPU_MAX_S
+    ]
 
 
 class Meter:
@@ -108,7 +119,8 @@ class ProcessSampler(threading.Thread):
 class Summary:
     """A plugin that prints the cost of each stage and of the most expensive groups, and saves all to `path`, if any."""
 
-    def __init__(self, path: Path | None) -> None:
+    def __init__(self, path: Path | None, is_default_run: bool) -> None:
+        self._is_default_run = is_default_run
         self._path = path
         self._sampler = ProcessSampler()
         self._costs: dict[Group, Cost] = {}
@@ -145,3 +157,7 @@ class Summary:
             terminalreporter.line(
                 f"{stage}: {len(spans_s)} tests from {min(starts_s):.0f} s to {max(ends_s):.0f} s, {cpu_s:.0f} CPU s"
             )
+        if self._is_default_run:
+            for name in find_expensive_files(self._costs):
+                terminalreporter.line(f"{name} is expensive for the default run; see tests/tiers.toml", yellow=True)
+            terminalreporter.line("These were the quick tests. To run the tests of CI, add --exhaustive.")

@@ -28,13 +28,15 @@ class Group(NamedTuple):
     name: str
 
 
+def is_real_time(item: pytest.Item) -> bool:
+    is_marked = any(mark.name in ("processes", "terminal") for mark in item.iter_markers())
+    return is_marked or "browser" in item.fixturenames or "real_runs" in item.fixturenames
+
+
 def classify(item: pytest.Item) -> Group:
     module = item.nodeid.partition("::")[0]
     shares_runs = "real_runs" in item.fixturenames
-    is_real_time = (
-        item.get_closest_marker("processes") or item.get_closest_marker("terminal") or "browser" in item.fixturenames
-    )
-    if not (shares_runs or is_real_time):
+    if not is_real_time(item):
         return Group(Stage.DETERMINISTIC, module)
     name = item.nodeid.replace("_", "-")
     for slug, stage in _stage_by_slug().items():

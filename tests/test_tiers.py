@@ -2,19 +2,28 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from tests import tiers
 from tests.marks import exhaustive_except
 from tests.thirds import assign_thirds
-from tests.tiers import Selection
+from tests.tiers import END_TO_END, EXHAUSTIVE_FILES, EXHAUSTIVE_FUNCTIONS, ROOT, Selection
+
+# These keep the default run at about three minutes on two cores. Measure it before raising one.
+END_TO_END_MAX = 35
+DEFAULT_TESTS_MAX = 11_000
 
 
 def make_item(name, *marks, **module):
     return SimpleNamespace(
         nodeid=f"tests/test_x.py::{name}",
         module=SimpleNamespace(**module),
+        fixturenames=[],
         iter_markers=lambda: marks,
     )
 
@@ -54,6 +63,53 @@ def test_first_cases_stay_in_the_lower_tier(exhaustive, slow, cases):
     item = make_item("sizes", pytest.mark.exhaustive(keep=1), pytest.mark.slow(keep=3))
     selection = Selection(exhaustive, slow, {}, ())
     assert [index for index in range(5) if selection.includes(item, index)] == list(range(cases))
+
+
+@pytest.mark.parametrize(
+    ("marks", "files"),
+    [
+        ([pytest.mark.processes], []),
+        ([pytest.mark.terminal], []),
+        ([pytest.mark.exhaustive], []),
+        ([], ["tests/test_x.py"]),
+    ],
+)
+def test_only_a_named_end_to_end_test_leaves_the_exhaustive_tier(monkeypatch, marks, files):
+    named, other = make_item("lab", *marks), make_item("lab_again", *marks)
+    monkeypatch.setattr(tiers, "EXHAUSTIVE_FILES", files)
+    monkeypatch.setattr(tiers, "END_TO_END", [named.nodeid])
+    default, exhaustive = Selection(False, False, {}, ()), Selection(True, False, {}, ())
+    assert list(filter(default.includes, [named, other])) == [named]
+    assert list(filter(exhaustive.includes, [named, other])) == [named, other]
+
+
+def test_listed_function_is_exhaustive_with_all_its_cases(monkeypatch):
+    monkeypatch.setattr(tiers, "EXHAUSTIVE_FUNCTIONS", ["tests/test_x.py::sweep"])
+    default = Selection(False, False, {}, ())
+    assert [name for name in ("sweep", "sweep[1]", "sweeper") if default.includes(make_item(name))] == ["sweeper"]
+
+
+def test_listed_files_and_functions_exist():
+    for entry in sorted(EXHAUSTIVE_FILES | EXHAUSTIVE_FUNCTIONS | END_TO_END):
+        file, _, function = entry.partition("[")[0].partition("::")
+        path = ROOT / file
+        exists = path.is_file() and (not function or f"def {function}(" in path.read_text(encoding="utf-8"))
+        assert exists, f"update {entry} in tests/tiers.toml"
+
+
+@pytest.mark.exhaustive
+def test_default_run_is_small_and_covers_every_package():
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "-p", "no:cacheprovider"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout[-2_000:]
+    tests = {line for line in done.stdout.splitlines() if "::" in line}
+    assert sorted(END_TO_END - tests) == [], "update tests/tiers.toml"
+    assert len(END_TO_END) <= END_TO_END_MAX
+    assert len(tests) <= DEFAULT_TESTS_MAX, "move the most expensive files to tests/tiers.toml"
+    folders = {path.parent.relative_to(ROOT) for path in ROOT.glob("tests/**/test_*.py")}
+    untested = folders - {Path(test.partition("::")[0]).parent for test in tests}
+    # A folder such as tests/macos mirrors no package.
+    assert sorted(str(folder) for folder in untested if (ROOT / folder.relative_to("tests")).is_dir()) == []
 
 
 def test_exhaustive_except_marks_only_the_other_values():

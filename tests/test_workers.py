@@ -135,7 +135,7 @@ def test_deterministic(number):
 def test_real_xdist_sets_priorities_and_reports_costs(tmp_path):
     (tmp_path / "test_staged.py").write_text(STAGED_TESTS)
     command = [sys.executable, "-m", "pytest", "-p", "tests.conftest", "-n", "2", "--basetemp", tmp_path / "temp"]
-    command += ["--save-costs", "costs.csv", "--timeout", "1000"]
+    command += ["--exhaustive", "--save-costs", "costs.csv", "--timeout", "1000"]
     environment = os.environ | {"PYTHONPATH": str(ROOT)}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
@@ -154,6 +154,15 @@ def test_sampler_counts_a_running_process_once(request):
         sampler.sample(process)
         sampler.sample(process)
     assert round(sampler.cpu_by_test_s[request.node.nodeid]) == 1
+
+
+def test_only_deterministic_files_with_much_cpu_time_are_reported_as_expensive():
+    measured = {
+        Group(Stage.DETERMINISTIC, "expensive"): Cost(9, 9),
+        Group(Stage.DETERMINISTIC, "on a busy machine"): Cost(9, 1),
+        Group(Stage.PROCESSES, "end to end"): Cost(9, 9),
+    }
+    assert costs.find_expensive_files(measured) == ["expensive"]
 
 
 def test_recorded_groups_exist():

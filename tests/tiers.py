@@ -2,9 +2,12 @@
 
 | Tier         | Runs                                                                        |
 |--------------|-----------------------------------------------------------------------------|
-| unmarked     | always                                                                      |
+| default      | always                                                                      |
 | `exhaustive` | with `--exhaustive`, `--third`, `--all` or `-m`, or when paths are given    |
 | `slow`       | with `--all` or `-m`, when its id is given, or when `--third` selects it    |
+
+A test is `exhaustive` if it has that mark, if it depends on real time, or if `tiers.toml` lists it or its file. The
+exceptions are the end-to-end tests that `tiers.toml` names. The default run does not even import the listed files.
 
 On a parametrized test, `exhaustive(keep=2)` or `slow(keep=2)` applies to all but the first two cases.
 
@@ -14,12 +17,27 @@ of the other incidents. CI uses `--exhaustive`.
 
 from __future__ import annotations
 
+import tomllib
 from collections.abc import Mapping
+from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
 from tests import thirds
+from tests.groups import is_real_time
+
+ROOT = Path(__file__).parents[1]
+_LISTS = tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))
+END_TO_END = frozenset(_LISTS["default_end_to_end"])
+EXHAUSTIVE_FILES = frozenset(_LISTS["exhaustive_files"])
+EXHAUSTIVE_FUNCTIONS = frozenset(_LISTS["exhaustive_functions"])
+UNCOLLECTED_PATHS = {ROOT / name for name in EXHAUSTIVE_FILES - {test.partition("::")[0] for test in END_TO_END}}
+
+
+def is_default_run(config: pytest.Config) -> bool:
+    paths_given = config.args_source is pytest.Config.ArgsSource.ARGS
+    return not paths_given and not any(map(config.getoption, ["--exhaustive", "--third", "--all", "-m"]))
 
 
 class Selection(NamedTuple):
@@ -37,13 +55,10 @@ class Selection(NamedTuple):
 
     @classmethod
     def from_config(cls, config: pytest.Config) -> Selection:
-        slow = bool(config.getoption("--all") or config.getoption("-m"))
-        third = config.getoption("--third")
-        paths_given = config.args_source is pytest.Config.ArgsSource.ARGS
         return cls(
-            exhaustive=slow or paths_given or third is not None or config.getoption("--exhaustive"),
-            slow=slow,
-            incidents=thirds.select_incidents(third),
+            exhaustive=not is_default_run(config),
+            slow=bool(config.getoption("--all") or config.getoption("-m")),
+            incidents=thirds.select_incidents(config.getoption("--third")),
             test_ids=tuple(argument for argument in config.args if "::" in argument),
         )
 
@@ -52,9 +67,15 @@ class Selection(NamedTuple):
         if item.nodeid.startswith(self.test_ids):
             return True
         marks = {mark.name for mark in item.iter_markers() if case_index >= mark.kwargs.get("keep", 0)}
-        if "slow" not in marks:
-            return self.exhaustive or "exhaustive" not in marks
-        return self.incidents.get(_incident_slug(item), self.slow)
+        if "slow" in marks:
+            return self.incidents.get(_incident_slug(item), self.slow)
+        if self.exhaustive or item.nodeid in END_TO_END:
+            return True
+        return not ("exhaustive" in marks or is_real_time(item) or _is_listed(item.nodeid))
+
+
+def _is_listed(test_id: str) -> bool:
+    return test_id.partition("::")[0] in EXHAUSTIVE_FILES or test_id.partition("[")[0] in EXHAUSTIVE_FUNCTIONS
 
 
 def _incident_slug(item: pytest.Item) -> str:

@@ -1,7 +1,8 @@
 """Schedules the tests on the xdist workers. `tests.groups` defines stages and groups.
 
 Real-time tests mostly wait, so they are admitted by their CPU use, as recorded in `costs.csv`. The deterministic tests
-run beside them at the lowest priority, on the CPU time that is left.
+run beside them at the lowest priority, on the CPU time that is left. The default run lowers no priority: other programs
+on a busy machine would leave it no CPU time, and its few real-time tests tolerate load.
 
 Invariants:
 - A worker runs no real-time test after a deterministic one, because only root can raise a priority again.
@@ -28,6 +29,7 @@ from xdist.workermanage import WorkerController
 
 from tests.costs import Cost
 from tests.groups import Group, Stage, classify
+from tests.tiers import is_default_run
 
 _HOST_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 # Each worker spends several seconds on collection, so using more cores gains nothing.
@@ -40,7 +42,9 @@ _BACKGROUND_TIMEOUT_FACTOR = 3  # at the lowest priority, a test often waits for
 
 
 def count(config: pytest.Config) -> int:
-    """Return the number of workers. Given paths, start few, because each worker must first collect the tests."""
+    """Return the number of workers. A short run gets few, because each worker must first collect the tests."""
+    if is_default_run(config):
+        return min(CORES + 1, 4)  # one more than the cores, because the end-to-end tests mostly wait
     return 4 if config.args_source is pytest.Config.ArgsSource.ARGS else 2 * CORES + 2
 
 
@@ -49,7 +53,7 @@ def prepare(session: pytest.Session, plan_path: Path) -> None:
     plan = [classify(item) for item in session.items]
     if session.config.workerinput["workerid"] == "gw0":
         plan_path.write_text(json.dumps(plan))  # for the scheduler, to which xdist passes only the ids
-    if any(group.stage is not Stage.DETERMINISTIC for group in plan):
+    if not is_default_run(session.config) and any(group.stage is not Stage.DETERMINISTIC for group in plan):
         session.config.pluginmanager.register(BackgroundPriority())
 
 

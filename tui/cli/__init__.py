@@ -47,7 +47,7 @@ Examples:
 
 \b
 For a command's options, add --help, as in: faultline drill --help
-To run the tests in a checkout: ./faultline test [--all] [ARGS]
+To run the tests in a checkout: ./faultline test [--exhaustive] [ARGS]
 """
 
 # The command list in `--help`: heading -> command -> summary.
