@@ -15,6 +15,7 @@ from pathlib import Path
 from cluster.processes import rundir
 from tests.cluster.supervisor.labs import DEADLINE_S, parent_of
 from tests.e2e.cli_process import ROOT
+from tests.programs import require
 
 BATCHES_DEADLINE_S = 250  # only for hangs: a drill on a busy host slows down, and repeats batches
 _POLL_INTERVAL_S = 0.03
@@ -24,7 +25,7 @@ class Terminal:
     """A private tmux server with its socket in `place`."""
 
     def __init__(self, place: Path, columns: int, rows: int) -> None:
-        self._tmux = ["tmux", "-S", str(place / "tmux"), "-f", "/dev/null"]
+        self._tmux = [require("tmux"), "-S", str(place / "tmux"), "-f", "/dev/null"]
         self._place = place
         # Run faultline from a shell, which can report its exit code and the terminal settings afterwards.
         self._call("new-session", "-d", "-x", str(columns), "-y", str(rows), "sh")
