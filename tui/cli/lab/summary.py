@@ -58,7 +58,7 @@ def format_exit_summary(view: ClusterView) -> str:
     if violated:
         parts.append(f"VIOLATED: {', '.join(violated)}")
     elif states:
-        parts.append("all checks passed" if set(states) == {"ok"} else "some checks inconclusive")
+        parts.append("no check failed" if set(states) == {"ok"} else "some checks inconclusive")
     return " · ".join(parts)
 
 

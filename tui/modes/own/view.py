@@ -144,4 +144,4 @@ def describe_verdict(view: ClusterView) -> VerdictText:
     for check in view.checks.values():
         if check.state == "unknown":
             return VerdictText("UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn")
-    return VerdictText("PASS", "all checks passed" if view.checks else "nothing was checked", "good")
+    return VerdictText("PASS", "no check failed" if view.checks else "nothing was checked", "good")

@@ -113,7 +113,7 @@ def test_exit_summary_is_one_line() -> None:
     begun = [opened(), *up(), role("n1", "leader", 1, 10), fault(1, "pause n2", 20), ops(95_000_000, ok=7, invoked=9)]
     summary = format_exit_summary(fold_all(EMPTY, begun))
     assert summary == "ran 1:35 · 1 fault · 1 leader term · 7 of 9 operations succeeded"
-    assert format_exit_summary(fold_all(EMPTY, [*begun, light("acked", "ok", 5)])).endswith("all checks passed")
+    assert format_exit_summary(fold_all(EMPTY, [*begun, light("acked", "ok", 5)])).endswith("no check failed")
     assert format_exit_summary(fold_all(EMPTY, [*begun, light("acked", "unknown", 5)])).endswith(
         "some checks inconclusive"
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.unchecked import describe_unchecked, find_unchecked
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.own.panes.nodes import format_latency
@@ -37,7 +38,9 @@ def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
     if verdict:
         manual = " (manual)" if view.traffic.interventions else ""
         yield ((" verdict: ", "dim"), (f"{verdict}{manual}", f"{verdict_style}+bold"))
-    for check in sorted(view.checks.values(), key=lambda check: check.state != "violated"):
+    unchecked = find_unchecked(view) if view.traffic.result else {}  # until the end, a case may still come
+    checks = (check for check in view.checks.values() if check.check_name not in unchecked)
+    for check in sorted(checks, key=lambda check: check.state != "violated"):
         glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
         text = display_check(check.check_name) + (f": {check.evidence}" if check.evidence else "")
         yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _WRAPPED_ROWS_MAX)
@@ -58,6 +61,8 @@ def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
         yield ((" witness", "axis"),)
     for line in result.witness:
         yield from wrap_to_rows(line, width, "text", " · ", lines_max=_WRAPPED_ROWS_MAX)
+    if unchecked := describe_unchecked(find_unchecked(view)):
+        yield from wrap_to_rows(f"unchecked: {unchecked}", width, "dim", " ? ", lines_max=_WRAPPED_ROWS_MAX)
     for note in result.notes:
         yield from wrap_to_rows(note, width, "dim", " note: ", lines_max=_WRAPPED_ROWS_MAX)
 
