@@ -200,7 +200,11 @@ class CustomInvariant:
         return next((f"{self.name} skipped some steps: {text}" for text in unknown), "")
 
     def _format_error(self, text: str) -> str:
-        advice = "" if self.returned else "; if it is a helper, start its name with an underscore"
+        advice = (
+            ""
+            if self.returned or any(map(self._suggest, self._missing))
+            else "; if it is a helper, start its name with an underscore"
+        )
         return f"{self.name} had an error in {self.skipped:,} of {self.skipped + self.returned:,} calls: {text}{advice}"
 
 

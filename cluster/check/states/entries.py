@@ -21,11 +21,14 @@ class _Copy(NamedTuple):
     node: NodeId
     at_us: Micros
     index: int
+    term: int
     entry: Any
+    is_stub: bool
 
     @classmethod
     def read(cls, step: Step, index: int) -> _Copy:
-        return cls(step.after.node, step.after.at_us, index, step.log.entry(index))
+        log = step.log
+        return cls(step.after.node, step.after.at_us, index, log.term(index), log.entry(index), log.is_stub(index))
 
     def observe(self, verb: str) -> Observation:
         text = format_value(self.entry, SHOWN_ENTRY_CHARS_MAX)
@@ -47,7 +50,7 @@ class EntryMatching(LogMatching):
     def _on_step(self, step: Step) -> Violation | None:
         log = step.after.log
         self.checked = self._compared  # the base class counts every log, even if it is the only one
-        for index in range(step.deleted.start, log.last_index + 1):
+        for index in step.added:
             term = log.term(index)
             if not term or log.is_stub(index):  # no leader has written it
                 continue
@@ -77,12 +80,10 @@ class CommittedEntries(Monitor):
 
     def _on_step(self, step: Step) -> Violation | None:
         for index in step.committed:
-            if step.log.is_stub(index):
-                continue
             copy = _Copy.read(step, index)
             first = self._first_copies.setdefault(index, copy)
             self.checked += first is not copy
-            if first.entry != copy.entry:
+            if first.term != copy.term or (first.entry != copy.entry and not first.is_stub and not copy.is_stub):
                 evidence = f"{copy.node} commits a different entry at index {index} than {first.node} did"
                 return self._violated(copy.at_us, evidence, first.observe("commits"), copy.observe("commits"))
         forget_oldest(self._first_copies, DIGESTS_KEPT_MAX)

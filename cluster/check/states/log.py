@@ -20,7 +20,7 @@ from cluster.telemetry.events import TermRun
 from cluster.telemetry.reported_state import SHOWN_ENTRIES_MAX, SHOWN_ENTRY_CHARS_MAX, ReportedLog
 
 ENTRIES_MAX: Final = 10_000  # older entries count as compacted
-ENTRY_BYTES_MAX: Final = 4_096  # a larger entry is reduced to its term and a checksum
+ENTRY_BYTES_MAX: Final = 4_096  # a larger entry is reduced to its term, its index and a checksum
 NUMBER_MAX: Final = 2**62
 _RUNS_MAX: Final = 64
 _REPORT_KEYS: Final = ("first", "from", "entries")
@@ -97,7 +97,7 @@ class StateLog(msgspec.Struct, frozen=True, dict=True):
     def is_stub(self, index: int) -> bool:
         """Return whether an entry may only mark the end of a snapshot, as the first of many compacted logs does."""
         entry = self.entry(index)
-        if index != self.first_index or index == 1 or not isinstance(entry, dict):
+        if index != self.first_index or (index == 1 and not self.is_indexed) or not isinstance(entry, dict):
             return False
         return not any(value for name, value in entry.items() if name.lower() not in ("term", "index"))
 
@@ -145,10 +145,9 @@ def update_log(log: StateLog | None, report: Any) -> StateLog:
 def _parse_report(report: Any) -> tuple[int | None, int | None, list[Any] | None]:
     """Return the values of "first", "from" and "entries"."""
     if isinstance(report, list):
+        if report and _is_placeholder(report[0]):
+            report = report[1:]
         index = _find_key(report[0], "index") if report else 1
-        # Many programs keep a placeholder, so that the first real entry is `log[1]`.
-        if report[:1] == [None] or (index == 0 and _find_key(report[0], "term") in (0, -1)):
-            return 1, None, report[1:]
         return index if is_number(index, 1) else 1, None, report
     if not isinstance(report, dict) or not report or not report.keys() <= set(_REPORT_KEYS):
         raise InvalidState(f'expected a list, or "entries" with "from" or "first", got {format_value(report)}')
@@ -160,6 +159,11 @@ def _parse_report(report: Any) -> tuple[int | None, int | None, list[Any] | None
         raise InvalidState(f'"entries" must be a list, not {format_value(entries)}')
     # Go encodes an empty slice as null.
     return first, start, [] if entries is None and (start or "entries" in report) else entries
+
+
+def _is_placeholder(entry: Any) -> bool:
+    """Return whether a list's first item only makes the first real entry `log[1]`."""
+    return entry is None or (_find_key(entry, "index") == 0 and _find_key(entry, "term") in (0, -1))
 
 
 def _compact(log: StateLog, first_index: int) -> StateLog:
@@ -188,5 +192,12 @@ def _read_term(entry: Any, index: int) -> int:
 
 
 def _reduce_entry(entry: Any, term: int) -> Any:
-    text = _encode_sorted(entry)
-    return entry if len(text) <= ENTRY_BYTES_MAX else {"term": term, "checksum": zlib.crc32(text)}
+    if len(_encode_sorted(entry)) <= ENTRY_BYTES_MAX:
+        return entry
+    command = {
+        name: value for name, value in entry.items() if not isinstance(value, bool | None)
+    }  # see `have_conflict`
+    index = _find_key(entry, "index")
+    return {"term": term, "checksum": zlib.crc32(_encode_sorted(command))} | (
+        {"index": index} if is_number(index) else {}
+    )

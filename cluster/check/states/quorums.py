@@ -24,7 +24,8 @@ def _list_voters(step: Step) -> list[RaftState]:
 
 
 def _cite_voters(state: RaftState) -> list[Observation]:
-    return [state.observe(f"reports the voters {', '.join(state.voters)}")] if state.voters else []
+    omission = "" if state.node in state.voters else ", so it does not count itself"
+    return [state.observe(f"reports the voters {', '.join(state.voters)}{omission}")] if state.voters else []
 
 
 def _leaves_majority(missing_count: int, voters: Sequence[RaftState]) -> bool:
@@ -62,12 +63,16 @@ def _has_withheld_vote(voter: RaftState, leader: RaftState) -> bool:
     # A voter that is in a later term may have voted for the leader first.
     if "term" not in voter.known or voter.term > leader.term:
         return False
-    return voter.term < leader.term or ("voted_for" in voter.known and voter.vote != leader.node)
+    if voter.term < leader.term or voter.doubtful_vote not in (None, leader.node):
+        return True
+    return "voted_for" in voter.known and voter.vote != leader.node
 
 
 def _describe_vote(voter: RaftState) -> str:
     if "voted_for" not in voter.known:
-        return f"is in term {voter.term}"
+        return f"is in term {voter.term}" + (
+            f", and last voted for {voter.doubtful_vote}" if voter.doubtful_vote else ""
+        )
     return f"votes for {voter.vote} in term {voter.term}" if voter.vote else f"term {voter.term}, no vote"
 
 

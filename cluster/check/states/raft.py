@@ -87,6 +87,7 @@ class RaftChecks:
     def __init__(self) -> None:
         self._monitors = {kind: kind() for kind in NEEDS_BY_MONITOR}
         self._handlers = {kind: monitor.handlers() for kind, monitor in self._monitors.items()}
+        self._held: dict[type[Monitor], Violation] = {}  # until a later step shows that their field is prompt
         self._seen_fields: set[str] = set()
         self._lost_vote = ""
         self._has_failed = False
@@ -109,7 +110,8 @@ class RaftChecks:
         if _RAFT_FIELDS.isdisjoint({*self._seen_fields, *flaws}):
             return counts, gaps
         for kind, monitor in self._monitors.items():
-            if monitor.violations or not (gap := self._explain_gap(kind, flaws, explain_lag)):
+            is_violated = monitor.violations and kind not in self._held
+            if is_violated or not (gap := self._explain_gap(kind, flaws, explain_lag)):
                 counts[monitor.name] = monitor.checked
             else:
                 gaps[monitor.name] = gap
@@ -123,7 +125,7 @@ class RaftChecks:
             return f"no {missing[-1]} field"
         if needs.prompt_field and (lag := explain_lag(needs.prompt_field)):
             return lag
-        if not self._monitors[kind].checked:
+        if not self._monitors[kind].checked or kind in self._held:
             return "no case before the violation" if self._has_failed else needs.lack
         return self._lost_vote if kind is VoteOnce else ""
 
@@ -143,7 +145,9 @@ class RaftChecks:
         violations = []
         for kind, monitor in self._monitors.items():
             if not monitor.violations and (violation := self._feed(kind, step, changes)):
-                violations.append(violation)
+                self._held[kind] = violation
+            if kind in self._held and NEEDS_BY_MONITOR[kind].prompt_field in ("", *step.prompt_fields):
+                violations.append(self._held.pop(kind))
                 if kind not in _MINOR_MONITORS:
                     self._has_failed = True
                     break
@@ -152,8 +156,6 @@ class RaftChecks:
     def _feed(self, kind: type[Monitor], step: Step, changes: Sequence[object]) -> Violation | None:
         handlers = self._handlers[kind]
         needs = NEEDS_BY_MONITOR[kind]
-        if needs.prompt_field and needs.prompt_field not in step.prompt_fields:
-            return None
         if not step.after.known.issuperset(needs.fields):
             # The monitor must still learn of a restart, or it would compare the states of two processes.
             changes = [each for each in changes if type(each) is events.NodeReady and kind is not MonotonicTerm]

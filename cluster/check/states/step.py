@@ -18,6 +18,7 @@ class RaftState(msgspec.Struct, frozen=True):
     Attributes:
         known: The documented fields that have a value. The attributes of the others have their defaults.
         at_us, vote_us: When any field last changed, and when the term or the vote did.
+        doubtful_vote: The value of `voted_for`, if that is not known to be a vote in this term.
         is_vote_sent: Whether the vote has left the node. Until then, a crash may lose it.
     """
 
@@ -28,6 +29,7 @@ class RaftState(msgspec.Struct, frozen=True):
     role: str = ""
     term: int = 0
     vote: NodeId | None = None
+    doubtful_vote: NodeId | None = None
     vote_us: Micros = 0
     is_vote_sent: bool = False
     commit: int = 0
@@ -62,6 +64,13 @@ class Step(msgspec.Struct, frozen=True, dict=True):
     def deleted(self) -> range:
         """The indexes of the entries that the step deleted or replaced."""
         return self.before.log.find_deleted(self.after.log) if "log" in self.after.known else range(0)
+
+    @property
+    def added(self) -> range:
+        """The indexes of the entries that the step appended or replaced."""
+        return range(
+            self.deleted.start, self.after.log.last_index + 1
+        )  # even an empty range starts after the kept ones
 
     @cached_property
     def log(self) -> StateLog:

@@ -17,7 +17,7 @@ Votes
 Restarts
     A restarted process may report defaults before it has read its disk. Its state counts once it sends a message.
 Empty logs
-    If entries have their own index, an empty list is a log whose snapshot ends at the commit index.
+    Once a list of entries with their own index was compacted, an empty list is a snapshot up to the commit index.
 Promptness
     A field of two nodes can be compared only if it is *prompt*: reported in the step that changes it. A watch is, and
     a line in real time is not. In virtual time, lines are if they follow the messages that cause their changes.
@@ -70,6 +70,8 @@ class _Process:
         named: The fields in the updates of the current step.
         line_us: When the last line of the current burst arrived.
         messages: The messages that may belong to an unfinished or future step, and their times.
+        last_listed_index: The end of the last log whose entries had their own index.
+        before_new_term: The fields just before the line of the current burst that changed the term.
         chosen_led_term: The highest term that the node in `voted_for` had led when it was chosen.
     """
 
@@ -86,6 +88,8 @@ class _Process:
     first_message_us: Micros | None = None
     is_recovering: bool = False
     has_empty_list: bool = False
+    last_listed_index: int = 0
+    before_new_term: ProgramState | None = None
     is_role_carried: bool = False
     vote_doubt: _Doubt | None = None
     chosen_led_term: int = -1
@@ -114,6 +118,7 @@ class _Process:
             role=role,
             term=self.term,
             vote=self.vote if is_vote_known else None,
+            doubtful_vote=None if is_vote_known else self.vote,
             vote_us=self.vote_us,
             is_vote_sent=self.is_vote_sent,
             commit=fields.get("commit", 0),
@@ -150,14 +155,14 @@ class StateTracker:
         self._last_states = dict(self._cluster)
         self._last_votes: dict[NodeId, tuple[int, NodeId]] = {}  # with their terms; they outlive a process
         self._role_terms: dict[tuple[NodeId, str], int] = {}  # the highest term in which a node had a role
-        # For each node that has had indexed entries or a snapshot, the log of its last process if that was empty.
-        self._final_logs: dict[NodeId, StateLog | None] = {}
+        self._empty_logs = dict.fromkeys(nodes, StateLog())  # of the nodes whose log is known to have no entries
         # What the run has shown about the program.
         self._prompt: set[str] = set()
         self._late: set[str] = set()
         self._vote_types: set[str] = set()
         self._names_votes = False
         self._clears_votes = False
+        self._compacts_list = False
 
     def start_process(self, node: NodeId, epoch: int) -> None:
         self._processes[node] = _Process(node, epoch, is_recovering=self._processes[node].epoch > 0)
@@ -165,9 +170,8 @@ class StateTracker:
     def end_process(self, node: NodeId) -> None:
         """Discard the process's unfinished step."""
         process = self._processes[node]
-        log = process.reported.log
-        if node in self._final_logs:
-            self._final_logs[node] = None if process.is_in_step or log is None or log.entries else log
+        if process.is_in_step:  # it may have stored a snapshot
+            self._empty_logs.pop(node, None)
         process.is_in_step = False
         process.messages.clear()
         self._cluster[node] = RaftState(node)
@@ -208,9 +212,11 @@ class StateTracker:
                 self.watched.add(name)
                 self._prompt.add(name)
             if name == "log":
-                process.has_empty_list = value == []
+                process.has_empty_list = isinstance(value, list) and process.reported.log == StateLog()
         self._locate_empty_log(process)
         fields = process.reported.fields
+        if self.is_real_time and before.fields.get("term") not in (None, fields.get("term")):
+            process.before_new_term = before  # a burst can begin with the last lines of the previous term
         if (role := fields.get("role")) in _ELECTED_ROLES:
             self._role_terms[node, role] = max(fields.get("term", 0), self._find_role_term(node, role))
         if (vote := fields.get("voted_for")) and vote != before.fields.get("voted_for"):
@@ -232,15 +238,19 @@ class StateTracker:
 
     def _locate_empty_log(self, process: _Process) -> None:
         state = process.reported
-        if state.log is not None and state.log.is_indexed:
-            self._final_logs[process.node] = None
-        if not process.has_empty_list or not self._final_logs:
+        if not process.has_empty_list:
+            if state.log is not None and state.log.is_indexed:
+                self._empty_logs.pop(process.node, None)
+                self._compacts_list |= state.log.first_index > 1
+                process.last_listed_index = state.log.last_index
             return
-        if commit := state.fields.get("commit"):
-            self._final_logs[process.node] = None
-            process.reported = ProgramState(state.fields, StateLog(commit + 1))
-        elif process.node in self._final_logs:  # a commit index can restart at 0, below the snapshot
-            process.reported = ProgramState(state.fields, self._final_logs[process.node])
+        commit = state.fields.get("commit")
+        if process.last_listed_index and (commit is None or commit >= process.last_listed_index):
+            self._compacts_list = True
+        if self._compacts_list:
+            if commit:  # it can restart at 0, below the snapshot
+                self._empty_logs[process.node] = StateLog(commit + 1)
+            process.reported = ProgramState(state.fields, self._empty_logs.get(process.node))
 
     # ---- steps ------------------------------------------------------------------------------------------------------
 
@@ -299,7 +309,7 @@ class StateTracker:
         process.is_in_step = False
         if process.settled != before:
             process.changed_us = at_us
-            self._read_election(process, before.fields)
+            self._read_election(process, (process.before_new_term or before).fields)
         if process.first_message_us is not None:
             process.is_recovering = False
         for message, sent_us in process.messages.items():
@@ -308,6 +318,7 @@ class StateTracker:
             self._apply_message(process, message, is_certain=is_certain)
         self._on_step_end(process.node, process.named)
         process.named = set()
+        process.before_new_term = None
         self._publish(process)
 
     def _read_election(self, process: _Process, before: Mapping[str, Any]) -> None:
@@ -408,7 +419,9 @@ class StateTracker:
             return False
         if process.vote == process.node:
             return process.settled.fields.get("role", Role.CANDIDATE) not in _ELECTED_ROLES
-        return message.receiver not in (process.vote, "")  # a third node has brought the new term
+        if message.receiver == process.vote:
+            return 0 <= message.candidate_term < process.term  # it has not asked for a vote in this term
+        return bool(message.receiver)  # a third node has brought the new term
 
     def _carries_vote(self, message: _Message, term: int) -> bool:
         if _is_named_vote(message.type) or message.type in self._vote_types:

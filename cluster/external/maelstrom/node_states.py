@@ -60,6 +60,7 @@ class NodeStates:
         self._processes = {node: _Process() for node in nodes}
         self._watch_errors: dict[str, str] = {}  # of the expressions that have had no value yet
         self._invalid_watches: dict[str, str] = {}
+        self._malformed_line = ""
         self._is_shifted = False
         self._last_reporter: NodeId = ""  # in real time
 
@@ -96,7 +97,10 @@ class NodeStates:
         problems = {name: f"never had a value: {error}" for name, error in self._watch_errors.items()}
         problems |= {name: f"had an invalid value: {error}" for name, error in self._invalid_watches.items()}
         watches = [f"--watch {name} {problem}" for name, problem in problems.items()]
-        return "; ".join(filter(None, (*watches, *(each.describe_failure() for each in self._invariants))))
+        failures = list(filter(None, (*watches, *(each.describe_failure() for each in self._invariants))))
+        if failures and self._malformed_line:  # it may be the cause, and this error ends a run without its warnings
+            failures.append(self._malformed_line)
+        return "; ".join(failures)
 
     def list_notes(self) -> tuple[str, ...]:
         fields = {name: value for state in self._list_states().values() for name, value in state.fields.items()}
@@ -113,7 +117,8 @@ class NodeStates:
         try:
             update = parse_update(text)
         except InvalidState as error:
-            self._warn(node, "state line", f"ignored a malformed faultline-state line: {error}")
+            self._malformed_line = f"ignored a malformed faultline-state line: {error}"
+            self._warn(node, "state line", self._malformed_line)
             if is_real_time:
                 self.tracker.begin_line(node, DOCUMENTED_FIELDS, self._clock.machine_us)
             self._forget_all(node)

@@ -163,6 +163,8 @@ def test_size_of_a_log_is_bounded():
     assert (bounded.first_index, bounded.last_index) == (2, log.ENTRIES_MAX + 1)
     assert bounded.entries[-1].keys() == {"term", "checksum"}
     assert bounded.entries[-1] != update_log(None, [{**large, "more": 1}]).entries[0]
+    assert bounded.entries[-1] == update_log(None, [{**large, "committed": True}]).entries[0]
+    assert update_log(None, [{**large, "index": 1}]).is_indexed
 
 
 @given(st.lists(st.tuples(st.integers(0, 6), st.lists(st.integers(1, 3), max_size=4)), max_size=8))

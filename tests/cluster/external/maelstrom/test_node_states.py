@@ -172,6 +172,7 @@ CORRECT = {
     "message overtakes the role's line": 'n0 term=2 stalled \n n0 > n1 x \n n0 role="follower" voted_for=null',
     "leader fails its requests before it steps down": 'n0 term=2 \n n0 > c1 error \n n0 role="follower"',
     "vote is not cleared in a new term": 'n1 term=2 \n n1 > n2 vote_res \n n1 > n0 x \n n1 voted_for="n2"',
+    "uncleared vote is for the old leader": 'n1 term=2 \n n1 > n0 append_res \n n1 voted_for="n2"',
     "own vote is not cleared": 'n0 role="follower" term=2 \n n0 > n2 vote_res \n n0 voted_for="n1"',
     "uncleared vote is for a later candidate": SECOND_CAMPAIGN.replace("term=2", "term=3")
     + "n1 term=2 \n n1 > n2 x \n n1 term=3 \n n1 > n0 vote_res",
@@ -219,7 +220,7 @@ MORE_BUGS = {
         "one vote per term",
         "n1",
         -1,
-        'n1 term=2 \n n1 > n0 aye \n n1 commit=1 \n n1 voted_for="n2"',
+        'n0 role="candidate" term=2 \n n1 term=2 \n n1 > n0 aye \n n1 commit=1 \n n1 voted_for="n2"',
     ),
     "same candidate, with a stale log": (
         "election restriction",
@@ -243,6 +244,12 @@ MORE_BUGS = {
         f"{OPS} n0 commit=3 \n n1 commit=3 \n n1 {REWRITE}",
     ),
     "half of the votes": ("election quorum", "n1", -1, 'n1 voters=["n1","n2"] role="leader" term=2 voted_for="n1"'),
+    "uncleared vote is counted": (
+        "election quorum",
+        "n2",
+        -1,
+        'n1 term=2 \n n1 > n2 no \n n2 role="leader" term=2 commit=1 log=[1,1]',
+    ),
     "half of the copies": ("commit quorum", "n0", -1, 'n0 voters=["n0","n2"] commit=2'),
     "votes went elsewhere": (
         "election quorum",
@@ -281,14 +288,30 @@ n0 commit=2
     ("transcript", "expected"),
     [
         ('n0 log=[] \n n0 log=[{"term":1,"index":3}]', []),
-        ("n1 commit=1 \n n1 commit=2", []),
-        ('n0 restart \n n0 > n1 x \n n0 role="leader" term=2 commit=0 log=[]', []),
+        ("n0 log=[] \n n1 commit=1 \n n1 commit=2", []),
+        ('n0 log=[] \n n0 restart \n n0 > n1 x \n n0 role="leader" term=2 commit=0 log=[]', []),
         ('n0 log=[{"term":1,"index":2,"op":""}] \n n1 commit=2 log=[{"term":1,"index":2,"op":""}]', []),
         ('n0 log={"from":3,"entries":[{"term":1,"index":3}]} \n n0 log=[]', [("leader append-only", "n0", -1)]),
         ('n1 role="leader" term=2', [("leader completeness", "n1", -1)]),
-        ('n1 role="leader" term=2 commit=1', [("leader completeness", "n1", -1)]),
+        ('n0 log=[] \n n1 role="leader" term=2 commit=1', [("leader completeness", "n1", -1)]),
+        ("n1 commit=2", [("applied ≤ commit ≤ last", "n1", -1)]),
+        ('n0 log=[null,{"term":1,"index":2,"op":"b"}] \n n1 commit=1 \n n0 log=[null]', []),
+        ('n0 log=[] \n n1 stalled \n n1 restart \n n1 > n0 x \n n1 role="leader" term=2 commit=0 log=[]', []),
+        ('n1 commit=2 log=[{"term":2,"index":2}]', [("state-machine safety", "n1", -1)]),
     ],
-    ids=["taken", "installed", "restart", "stub", "uncommitted entry", "none", "too short"],
+    ids=[
+        "taken",
+        "installed",
+        "restart",
+        "stub",
+        "uncommitted entry",
+        "none",
+        "too short",
+        "nobody compacts",
+        "placeholder",
+        "interrupted",
+        "stub of another term",
+    ],
 )
 def test_snapshot_of_a_log_with_indexes_ends_at_the_commit_index(transcript, expected):
     assert Cluster().play(INDEXED + transcript).violations == expected
@@ -359,6 +382,18 @@ def test_doubtful_report_gets_a_note(transcript, note):
 
 def test_program_that_is_not_raft_has_no_gaps():
     assert Cluster().play("n0 size=1 suspects=[]").states.summarize() == ({}, {})
+
+
+@pytest.mark.parametrize(("cause", "expected"), [("", [("commit quorum", "n0", -2)]), ("timer", [])])
+def test_first_commit_is_judged_once_the_lines_prove_prompt(cause, expected):
+    cluster = Cluster().play(f"n1 commit=0 log=[] \n n2 commit=0 log=[] \n n0 commit=1 log=[1] \n n1 {cause} log=[1]")
+    assert cluster.violations == expected
+    assert ("commit quorum" in cluster.engine.count_traffic().state_checks) == bool(expected)
+
+
+def test_burst_that_spans_two_terms_causes_no_violation():
+    burst = 'n2 voted_for="n0" \n n2 term=2 \n n2 voted_for=null \n n2 voted_for="n1"'
+    assert Cluster(is_simulated=False).play(ELECTED + "n2 term=1").play(burst, gap_us=MS).violations == []
 
 
 def test_stale_follower_may_lose_an_entry_that_a_later_term_committed():
@@ -461,6 +496,13 @@ def test_invariant_fails_at_the_step_that_breaks_it(tmp_path, body, evidence):
     cluster = Cluster(invariants=load(tmp_path, source)).play("n0 y=1 \n n0 x=2 \n n1 x=2 \n n1 x=1")
     assert cluster.violations == [("invariant bounded", "n1", -2)]
     assert cluster.of_type(StateViolated)[0].evidence == evidence
+
+
+def test_invariant_without_states_names_the_malformed_line(tmp_path):
+    states = Cluster(invariants=load(tmp_path, "def rule(states): return True")).states
+    states.read_line("n0", "faultline-state {'x': 1}")
+    assert "no node reported any state; ignored a malformed" in states.describe_unusable_code()
+    assert states.summarize()[1]["invariant rule"] == "no node reported any state"
 
 
 def test_invariant_must_stay_violated_in_real_time(tmp_path):
