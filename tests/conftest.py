@@ -85,9 +85,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     selected: list[pytest.Item] = []
     deselected: list[pytest.Item] = []
     cases: Counter[str] = Counter()
+    default_ids = config.stash[tiers.DEFAULT_TEST_IDS] = set()
     for item in items:
         function = item.nodeid.partition("[")[0]
         (selected if selection.includes(item, cases[function]) else deselected).append(item)
+        if tiers.DEFAULT.includes(item, cases[function]):
+            default_ids.add(item.nodeid)
         cases[function] += 1
     if deselected:
         config.hook.pytest_deselected(items=deselected)

@@ -25,8 +25,9 @@ COSTS_PATH = Path(__file__).with_name("costs.csv")
 _SAMPLE_INTERVAL_S = 0.5
 _GROUPS_SHOWN = 10
 _SAVED_CPU_MIN_S = 10  # for deterministic groups, whose cost decides only their order
-# A file in the default run should take about one CPU second. The margin is for slower machines.
-_QUICK_FILE_CPU_MAX_S = 4
+# A file in the default run should take about one CPU second. The margin is for slower machines, and for the 4 s in
+# which a new checkout's first property test of text builds Hypothesis's Unicode tables.
+_QUICK_FILE_CPU_MAX_S = 7
 
 
 class Cost(NamedTuple):

@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from tests import tiers
+from tests import conftest, tiers
 from tests.marks import exhaustive_except
 from tests.thirds import assign_thirds
-from tests.tiers import END_TO_END, EXHAUSTIVE_FILES, EXHAUSTIVE_FUNCTIONS, ROOT, Selection
+from tests.tiers import DEFAULT, END_TO_END, EXHAUSTIVE_FILES, EXHAUSTIVE_FUNCTIONS, ROOT, Selection
 
 # These keep the default run at about three minutes on two cores. Measure it before raising one.
 END_TO_END_MAX = 35
-DEFAULT_TESTS_MAX = 11_000
+DEFAULT_TESTS_MAX = 10_500
 
 
 def make_item(name, *marks, **module):
@@ -78,15 +76,14 @@ def test_only_a_named_end_to_end_test_leaves_the_exhaustive_tier(monkeypatch, ma
     named, other = make_item("lab", *marks), make_item("lab_again", *marks)
     monkeypatch.setattr(tiers, "EXHAUSTIVE_FILES", files)
     monkeypatch.setattr(tiers, "END_TO_END", [named.nodeid])
-    default, exhaustive = Selection(False, False, {}, ()), Selection(True, False, {}, ())
-    assert list(filter(default.includes, [named, other])) == [named]
+    exhaustive = Selection(True, False, {}, ())
+    assert list(filter(DEFAULT.includes, [named, other])) == [named]
     assert list(filter(exhaustive.includes, [named, other])) == [named, other]
 
 
 def test_listed_function_is_exhaustive_with_all_its_cases(monkeypatch):
     monkeypatch.setattr(tiers, "EXHAUSTIVE_FUNCTIONS", ["tests/test_x.py::sweep"])
-    default = Selection(False, False, {}, ())
-    assert [name for name in ("sweep", "sweep[1]", "sweeper") if default.includes(make_item(name))] == ["sweeper"]
+    assert [name for name in ("sweep", "sweep[1]", "sweeper") if DEFAULT.includes(make_item(name))] == ["sweeper"]
 
 
 def test_listed_files_and_functions_exist():
@@ -97,12 +94,17 @@ def test_listed_files_and_functions_exist():
         assert exists, f"update {entry} in tests/tiers.toml"
 
 
-@pytest.mark.exhaustive
-def test_default_run_is_small_and_covers_every_package():
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "-p", "no:cacheprovider"]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout[-2_000:]
-    tests = {line for line in done.stdout.splitlines() if "::" in line}
+@pytest.mark.parametrize(("options", "ignored"), [({}, ["listed"]), ({"--exhaustive": True}, []), ({"-m": "x"}, [])])
+def test_only_the_default_run_leaves_listed_files_uncollected(monkeypatch, options, ignored):
+    monkeypatch.setattr(tiers, "UNCOLLECTED_PATHS", [ROOT / "listed"])
+    config = SimpleNamespace(getoption=options.get, args_source=pytest.Config.ArgsSource.TESTPATHS)
+    assert [name for name in ("listed", "new") if conftest.pytest_ignore_collect(ROOT / name, config)] == ignored
+
+
+def test_default_run_is_small_and_covers_every_package(pytestconfig):
+    if any(pytestconfig.getoption(name, None) for name in ("file_or_dir", "ignore", "ignore_glob", "lf")):
+        pytest.skip("needs a run that collects every folder")
+    tests = pytestconfig.stash[tiers.DEFAULT_TEST_IDS]
     assert sorted(END_TO_END - tests) == [], "update tests/tiers.toml"
     assert len(END_TO_END) <= END_TO_END_MAX
     assert len(tests) <= DEFAULT_TESTS_MAX, "move the most expensive files to tests/tiers.toml"

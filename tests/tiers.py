@@ -74,6 +74,10 @@ class Selection(NamedTuple):
         return not ("exhaustive" in marks or is_real_time(item) or _is_listed(item.nodeid))
 
 
+DEFAULT = Selection(exhaustive=False, slow=False, incidents={}, test_ids=())
+DEFAULT_TEST_IDS = pytest.StashKey[set[str]]()  # also known in a larger run, so that CI can check them
+
+
 def _is_listed(test_id: str) -> bool:
     return test_id.partition("::")[0] in EXHAUSTIVE_FILES or test_id.partition("[")[0] in EXHAUSTIVE_FUNCTIONS
 
