@@ -28,7 +28,8 @@ class Terminal:
         self._tmux = [require("tmux"), "-S", str(place / "tmux"), "-f", "/dev/null"]
         self._place = place
         # Run faultline from a shell, which can report its exit code and the terminal settings afterwards.
-        self._call("new-session", "-d", "-x", str(columns), "-y", str(rows), "sh")
+        # tmux would pass a one-word command to the login shell, which an account such as `nobody` lacks.
+        self._call("new-session", "-d", "-x", str(columns), "-y", str(rows), "sh", "-i")
         self._stty = place / "stty"
         self.type_line("stty -g > " + shlex.quote(str(self._stty)))
 
