@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any
+
+import msgspec
 
 from cluster.check.invariants.log_matching import LogMatching
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
@@ -15,7 +17,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.reported_state import SHOWN_ENTRY_CHARS_MAX
 
 
-class _Copy(NamedTuple):
+class _Copy(msgspec.Struct, frozen=True):
     """One node's copy of an entry."""
 
     node: NodeId
