@@ -152,9 +152,25 @@ def test_log_report_changes_the_log(report, first, terms, deleted):
     assert (after.first_index, after.terms, list(before.find_deleted(after))) == (first, terms, deleted)
 
 
+@pytest.mark.parametrize(
+    ("report", "deleted"),
+    [
+        ({"from": 2, "entries": [{"term": 1, "op": {"key": 2}}]}, [2]),
+        ({"from": 2, "entries": [{"term": 1, "op": ""}]}, [2]),
+        ({"first": 2, "entries": [{"term": 1, "op": ""}]}, []),
+        ([{"term": 1, "op": ""}, 1], [1, 2]),
+        ([1, 1], []),
+    ],
+    ids=["nested command", "blanked command", "stub of a snapshot", "no snapshot", "only terms"],
+)
+def test_entry_with_another_command_replaces_the_old_one(report, deleted):
+    before = update_log(None, [{"term": 1, "op": {"key": 1}}] * 2)
+    assert list(before.find_deleted(update_log(before, report))) == deleted
+
+
 def test_gap_in_a_log_is_rejected():
-    with pytest.raises(InvalidState, match='"from" is 7, but the log ends at 2'):
-        update_log(update_log(None, [1, 1]), {"from": 7, "entries": [1]})
+    with pytest.raises(InvalidState, match='"from" is 4, but the log ends at 2'):
+        update_log(update_log(None, [1, 1]), {"from": 4, "entries": [1]})
 
 
 def test_size_of_a_log_is_bounded():

@@ -207,6 +207,7 @@ def test_correct_behavior_is_no_violation(name, is_simulated):
     assert {problem.code for problem in cluster.problems} <= {"no request"}  # a transcript has no client requests
 
 
+LATE_CANDIDATE = 'n2 timer role="candidate" term=2 voted_for="n2" \n'
 OPS = 'n0 log=[1,1,{"term":1,"op":"a"}] \n n1 log=[1,1,{"term":1,"op":"a"}] \n'
 REWRITE = 'log={"from":3,"entries":[{"term":1,"op":"b"}]}'
 MORE_BUGS = {
@@ -396,6 +397,80 @@ def test_burst_that_spans_two_terms_causes_no_violation():
     assert Cluster(is_simulated=False).play(ELECTED + "n2 term=1").play(burst, gap_us=MS).violations == []
 
 
+@pytest.mark.parametrize(
+    "transcript",
+    [
+        LATE_CANDIDATE + 'n2 role="follower" \n n1 term=2 voted_for="n2"',
+        LATE_CANDIDATE + 'n1 term=2 voted_for="n2" log=[1,1,2]',
+        LATE_CANDIDATE + 'n1 restart \n n1 > n0 x \n n1 role="follower" term=2 voted_for="n2" commit=0 log=[1,1]',
+        LATE_CANDIDATE + 'n1 term=2 voted_for="n2" commit=2 log={"first":3}',
+        SECOND_TERM + "n0 commit=2",
+    ],
+    ids=["candidate gave up", "another node has won", "recovered vote", "unknown snapshot", "commit of a follower"],
+)
+def test_quorum_checks_skip_a_step_that_proves_nothing(transcript):
+    assert Cluster().play(ELECTED + transcript).violations == []
+
+
+@pytest.mark.parametrize(
+    ("transcript", "step"),
+    [
+        ('n1 term=2 \n n1 > c1 ok \n n1 voted_for="n2"', -1),
+        ('n1 term=2 stalled \n n1 > c1 ok \n n1 timer \n n1 voted_for="n2"', -1),
+        ('n0 role="follower" term=2 voted_for=null \n n1 term=2 \n n1 > n2 x \n n1 voted_for="n2"', -1),
+        ('n0 role="candidate" term=2 \n n0 voted_for="n2"', -1),
+        ("n1 restart \n n1 term=1 voted_for=null \n n1 > n0 x", -2),
+    ],
+    ids=["serves a client", "while stalled", "program clears votes", "campaigns again", "restarts"],
+)
+def test_vote_counts_once_the_node_acts_on_it(transcript, step):
+    assert [(check, at) for check, _, at in Cluster().play(ELECTED + transcript).violations] == [
+        ("one vote per term", step)
+    ]
+
+
+def test_periodic_report_may_replace_the_defaults_after_a_restart():
+    cluster = Cluster(is_simulated=False).play(ELECTED + "n0 restart \n n0 term=0 \n n0 > n1 x")
+    assert cluster.play("n0 term=1").violations == []
+    cluster.play("n0 restart \n n0 term=0 \n n0 > n1 x").play("n0 > n1 x", gap_us=500 * MS)
+    assert cluster.violations == [("monotonic term", "n0", -3)]
+
+
+def test_message_beside_a_line_does_not_confirm_a_role_in_real_time():
+    cluster = Cluster(is_simulated=False).play(ELECTED + 'n1 role="leader" term=2 voted_for="n1"')
+    assert cluster.play("n0 term=2 \n n0 > n2 x", gap_us=MS).play('n0 role="follower"').violations == []
+
+
+@pytest.mark.parametrize(
+    ("name", "evidence", "facts"),
+    [
+        (
+            "votes went elsewhere",
+            "n1 becomes leader of term 2 with at most 1 of 3 votes",
+            ["votes for n0 in term 1", "votes for n2 in term 2", "is leader in term 2"],
+        ),
+        (
+            "copy has another term",
+            "n1 commits entry 3 of term 2, which is on only 1 of 3 nodes",
+            ["commits entry 3 of term 2", "log ends at 2", "entry 3 is of term 1"],
+        ),
+        (
+            "half of the copies",
+            "n0 commits entry 2 of term 1, which is on only 1 of 2 nodes",
+            ["commits entry 2 of term 1", "reports the voters n0, n2", "log ends at 0"],
+        ),
+        (
+            "commands differ",
+            "entry 3 of term 1 differs between n0 and n2",
+            ['has entry 3: {"term":1,"op":"a"}', 'has entry 3: {"term":1,"op":"b"}'],
+        ),
+    ],
+)
+def test_witness_quotes_the_reported_state(name, evidence, facts):
+    (event,) = Cluster().play(ELECTED + MORE_BUGS[name][3]).of_type(StateViolated)
+    assert (event.evidence, [fact.text for fact in event.facts]) == (evidence, facts)
+
+
 def test_stale_follower_may_lose_an_entry_that_a_later_term_committed():
     """Figure 8 of the Raft paper, in which n1 has not heard of term 4 when the deposed n4 reaches it."""
     transcript = """
@@ -503,6 +578,17 @@ def test_invariant_without_states_names_the_malformed_line(tmp_path):
     states.read_line("n0", "faultline-state {'x': 1}")
     assert "no node reported any state; ignored a malformed" in states.describe_unusable_code()
     assert states.summarize()[1]["invariant rule"] == "no node reported any state"
+
+
+def test_key_of_a_log_entry_is_no_typo(tmp_path):
+    invariants = load(tmp_path, "def rule(states): return states['n0']['log'][-1]['op'] > 0")
+    cluster = Cluster(invariants=invariants).play('n0 log=[{"term":1}] \n n0 log=[{"term":1},{"term":1,"op":1}]')
+    assert cluster.states.describe_unusable_code() == ""
+
+
+def test_broken_invariant_is_one_early_warning_in_real_time(tmp_path):
+    cluster = Cluster(is_simulated=False, invariants=load(tmp_path, "def rule(states): return 1 / 0")).play("n0 x=1")
+    assert ["ZeroDivisionError" in problem.text for problem in cluster.problems] == [True]
 
 
 def test_invariant_must_stay_violated_in_real_time(tmp_path):
