@@ -310,7 +310,7 @@ class StateTracker:
         if process.settled != before:
             process.changed_us = at_us
             self._read_election(process, (process.before_new_term or before).fields)
-        if process.first_message_us is not None:
+        if process.first_message_us is not None and process.first_message_us <= at_us:
             process.is_recovering = False
         for message, sent_us in process.messages.items():
             # Lines and messages use two pipes, so a message proves a carried value only between two lines that have it.

@@ -5,8 +5,10 @@ from itertools import product
 import pytest
 
 from tests.cluster.check.states.traces import Style, generate, judge, load_raft
+from tui.cli.own.examples import EXAMPLES_DIR
 from tui.tools.bench.planted_bugs import PlantedBug, load_bugs
 
+CORRECT_PATH = EXAMPLES_DIR / "raft.py"
 PROGRAMS = {
     **{name: bug for name, bug in load_bugs().items() if bug.can_report_state},
     "correct": PlantedBug("", "", ()),
@@ -49,9 +51,10 @@ ALL_STYLES = tuple(
 
 @pytest.mark.parametrize("styles", [SOME_STYLES, pytest.param(ALL_STYLES, marks=pytest.mark.slow)], ids=["some", "all"])
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_every_style_gives_the_same_check_node_and_step(name, styles):
+def test_every_style_gives_the_same_check_node_and_step(name, styles, tmp_path):
     seed, check = FAILURES.get(name, (0, None))
-    turns = generate(load_raft(PROGRAMS[name].edits), PROGRAMS[name].nodes, seed)
+    bug = PROGRAMS[name]
+    turns = generate(load_raft(bug.write_program(tmp_path) if bug.edits else CORRECT_PATH), bug.nodes, seed)
     simulated = judge(turns, Style())
     assert (simulated and simulated[0]) == check
     in_real_time = judge(turns, Style("before sending")) if check in ONLY_IN_SIM else simulated
@@ -62,6 +65,6 @@ def test_every_style_gives_the_same_check_node_and_step(name, styles):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("node_count", [3, 4])
 def test_correct_raft_passes_in_every_style(node_count):
-    module = load_raft(())
+    module = load_raft(CORRECT_PATH)
     verdicts = {style: judge(generate(module, node_count, seed), style) for seed, style in enumerate(ALL_STYLES)}
     assert verdicts == dict.fromkeys(ALL_STYLES)

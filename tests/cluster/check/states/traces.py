@@ -1,10 +1,11 @@
 """Generates traces of the example Raft in this process, and reports them to `NodeStates` in different styles."""
 
+import importlib.util
 import io
 import json
 import random
 import sys
-from types import ModuleType, SimpleNamespace
+from types import SimpleNamespace
 from typing import NamedTuple
 from unittest.mock import patch
 
@@ -16,7 +17,6 @@ from cluster.external.maelstrom.node_states import NodeStates
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.reported_state import StateViolated
-from tui.cli.own.examples import EXAMPLES_DIR
 
 STEPS = 200
 STEP_US = 40 * MS  # longer than a burst
@@ -29,14 +29,11 @@ class Turn(NamedTuple):
     sent: list
 
 
-def load_raft(edits):
-    source = (EXAMPLES_DIR / "raft.py").read_text()
-    for old, new in edits:
-        assert source.count(old) == 1
-        source = source.replace(old, new)
-    module = ModuleType("raft")
+def load_raft(path):
+    spec = importlib.util.spec_from_file_location("raft", path)
+    module = importlib.util.module_from_spec(spec)
     with patch.dict(sys.modules, node=library):
-        exec(source, vars(module))  # noqa: S102 - our own example
+        spec.loader.exec_module(module)
     module.open = lambda *_: io.BytesIO()
     module.time = SimpleNamespace(monotonic=lambda: 0)  # the generator decides when a timer fires
     return module
