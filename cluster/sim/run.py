@@ -37,7 +37,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         violation: The first violation, detected at step `at_step`.
         unchecked_reason: The reason why part of the client history could not be checked, or "".
         gossip_cases: For each gossip and failure detector invariant, the number of times that it was checked.
-        raft_cases: The same for the Raft invariants and linearizability.
+        raft_cases: Whether each Raft invariant, and linearizability, had a case.
     """
 
     setup: Setup
@@ -58,7 +58,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     later_violation: Violation | None = None  # set only by `run_whole_script`, or with `Setup.keep_going`
     gossip_cases: dict[str, int] = {}
     skips: Skips = msgspec.field(default_factory=Skips)
-    raft_cases: dict[str, int] = {}
+    raft_cases: dict[str, bool] = {}
 
 
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
@@ -123,5 +123,5 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         gossip_cases=world.gossip_checker.exercised(),
         later_violation=next(later, None),
         skips=world.checker.skips,
-        raft_cases=world.checker.count_cases(),
+        raft_cases=world.checker.find_cases(),
     )

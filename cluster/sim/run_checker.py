@@ -292,9 +292,10 @@ class RunChecker:
         for violation in (*self._checker.finish(), *self._deferred.values()):
             raise ViolationFound(violation)
 
-    def count_cases(self) -> dict[str, int]:
-        """Return how many cases each Raft invariant and the linearizability check have judged."""
-        return {each.name: each.checked for each in self._monitors.monitors} | {"linearizable": self._checker.checked}
+    def find_cases(self) -> dict[str, bool]:
+        """Return whether each check has judged a case. A count would depend on the states that a listener samples."""
+        cases = {each.name: each.checked > 0 for each in self._monitors.monitors}
+        return cases | {"linearizable": self._checker.checked > 0}
 
     @property
     def unchecked_reason(self) -> str:
