@@ -31,7 +31,7 @@ from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui.sample_raft_gossip import ZERO, lab
 from tui.cli import run
-from tui.cli.incident.talk import rehearse_talk
+from tui.cli.incident.talk_rehearsal import rehearse_talk
 from tui.cli.own.examples import EXAMPLES_DIR
 from tui.cli.own.headless_report import format_own_report
 
@@ -327,7 +327,7 @@ def test_rehearsal_on_a_full_disk_keeps_the_previous_recording(runtime: Path) ->
         return open_performance(talk, record)
 
     with (
-        mock.patch("tui.cli.incident.talk.open_performance", open_on_full_disk),
+        mock.patch("tui.cli.incident.talk_rehearsal.open_performance", open_on_full_disk),
         pytest.raises(EnvironmentFailed, match=r"cannot save the rehearsal: .* No space left on device"),
     ):
         rehearse_talk(load_talk(str(talk)), runtime)

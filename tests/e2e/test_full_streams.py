@@ -67,6 +67,7 @@ CASES = {
     "screenshots": Case("--no-such", USAGE, has_output=False),
     "completion": Case("bash"),
     "demo": Case("--list"),
+    "talk": Case(""),
     "drill": Case("no-such", USAGE, has_output=False),
     "drills": Case(""),
     "config": Case(""),

@@ -11,7 +11,7 @@ import pytest
 
 from cluster.talks.loading import SHIPPED_TALKS, load_talk
 from tests.e2e.terminal import Terminal
-from tui.cli.incident.talk import rehearse_talk
+from tui.cli.incident.talk_rehearsal import rehearse_talk
 
 pytestmark = [pytest.mark.terminal, pytest.mark.exhaustive]
 

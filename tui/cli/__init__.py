@@ -18,6 +18,7 @@ import json
 import os
 import sys
 import warnings
+from itertools import takewhile
 from typing import ClassVar
 
 import click
@@ -37,7 +38,7 @@ EXAMPLES = """\b
 Examples:
   faultline live                     start five nodes and the dashboard
   faultline drill                    train on-call
-  faultline demo --talk raft         give a talk, or learn Raft
+  faultline talk raft                give a talk, or learn Raft
   faultline pair stale-lock-holder   compare an incident with its fix
   faultline debug 4 --calm           step through an election
   faultline sim ./node.py            test your own nodes
@@ -46,7 +47,7 @@ Examples:
   echo 'at 3 crash leader' | faultline live --headless --script -
 
 \b
-For a command's options, add --help, as in: faultline drill --help
+For a command's options: faultline drill --help, or faultline help drill
 To run the tests in a checkout: ./faultline test [--exhaustive] [ARGS]
 """
 
@@ -64,7 +65,8 @@ HELP_SECTIONS = {
         "show": "Describe an incident: report, settings, faults and lesson.",
         "run": "Run an incident on real processes and check the results.",
         "pair": "Run an incident without and with its fix, and compare.",
-        "demo": "Present incidents or a talk to an audience.",
+        "demo": "Present incidents to an audience.",
+        "talk": "Present a talk on Raft, gossip or failure detection.",
         "matrix": "Test an incident's mitigations one at a time.",
         "meta": "Run variations of an incident and check their verdicts.",
         "verify": "Verify a finished incident run against its records.",
@@ -100,7 +102,7 @@ HELP_SECTIONS = {
 _PACKAGES = {
     "lab": ("live", "attach", "recover", "replay", "export"),
     "own": ("own", "examples"),
-    "incident": ("incidents", "show", "run", "pair", "demo", "matrix", "meta", "verify", "new", "validate"),
+    "incident": ("incidents", "show", "run", "pair", "demo", "talk", "matrix", "meta", "verify", "new", "validate"),
     "drill": ("drill", "drills"),
     "debug": ("sim", "debug", "check"),
     "setup": ("doctor", "config", "completion", "compile", "bench", "screenshots"),
@@ -152,7 +154,11 @@ class LazyCommandGroup(click.Group):
         return super().resolve_command(ctx, args)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Default to the `live` command: `faultline -n 7` means `faultline live -n 7`."""
+        """Read `faultline help sim` as `faultline sim --help`, and `faultline -n 7` as `faultline live -n 7`."""
+        if args[:1] == ["help"]:
+            # The main help describes `help` and `test`. An option could take `--help` as its value.
+            names = takewhile(lambda word: word not in ("help", "test") and not word.startswith("-"), args[1:])
+            args = [*names, "--help"]
         if not args and ctx.resilient_parsing:
             return super().parse_args(ctx, args)  # the shell is completing the command name
         if not args or (args[0].startswith("-") and args[0] not in ("--help", "-h", "--version")):

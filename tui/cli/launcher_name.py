@@ -25,6 +25,7 @@ def with_launcher_name(text: str) -> str:
     from tui.cli import LazyCommandGroup
 
     name = shlex.quote(name)
+    commands = {*LazyCommandGroup.HELP, "help"}
     return _PROGRAM_NAME_IN_COMMAND.sub(
-        lambda found: name if (found[1] or "-")[0] == "-" or found[1] in LazyCommandGroup.HELP else found[0], text
+        lambda found: name if (found[1] or "-")[0] == "-" or found[1] in commands else found[0], text
     )

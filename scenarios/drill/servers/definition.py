@@ -118,9 +118,14 @@ def load_server_drill(
     return ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable)
 
 
+def normalize_system(source: str) -> str:
+    """Return a system's name as `SYSTEMS` spells it, such as `postgres` for `PostgreSQL`."""
+    return source.strip().lower().removesuffix(_SLUG_SUFFIX).replace("postgresql", "postgres")
+
+
 def _find_files(source: str) -> tuple[str, str]:
     """Return the paths of the server file and of the causes file. `source` may name either."""
-    name = source.strip().lower().removesuffix(_SLUG_SUFFIX).replace("postgresql", "postgres")
+    name = normalize_system(source)
     if name in SYSTEMS:
         source = str(Path(cluster.__file__).parent / "examples" / f"{name}{_SLUG_SUFFIX}.toml")
     if not source.endswith(".toml"):

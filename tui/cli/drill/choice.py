@@ -5,6 +5,7 @@ An explicit seed selects the same drill for every user, regardless of their prac
 
 from __future__ import annotations
 
+import os
 import time
 from typing import TYPE_CHECKING
 
@@ -58,6 +59,20 @@ def choose_incident(
     if seed is None:
         return spec_for_cause(spec, pick_cause(spec, effective_seed, history))
     return load_drill_spec(spec.slug, seed, cause)
+
+
+def is_server_system(slug: str) -> bool:
+    """Return whether SLUG names a shipped server drill. The user's incident of the same name takes precedence."""
+    from cluster.commands.normalization import match_name
+    from scenarios.catalog import builtin_summaries, scan_packs
+    from scenarios.drill.servers.definition import SYSTEMS, normalize_system
+    from scenarios.packs.discovery import SPEC_FILE
+
+    if normalize_system(slug) not in SYSTEMS or os.path.exists(os.path.join(slug, SPEC_FILE)):
+        return False
+    return not match_name(
+        slug, [row.slug for row in (*builtin_summaries(), *(pack.row for pack in scan_packs().entries))]
+    )
 
 
 def choose_server_drill(

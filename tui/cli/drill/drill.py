@@ -25,13 +25,13 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_scale
-from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill
+from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill, is_server_system
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
 from tui.cli.drill.text_mode import run_text_drill
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.incident.options import (
-    OPTIONAL_SLUG_ARGUMENT,
+    complete_incident,
     ensure_runs_dir,
     print_progress,
     print_result,
@@ -66,7 +66,7 @@ _SERVERS_HELP = (
     "beside it. The cause is random, or follows from --seed. In a script, `shell COMMAND` runs a command."
 )
 # The parameters that do not apply to a server drill. Its shell must stay out of reach of browsers.
-_NOT_WITH_SERVERS = ("slug", "any_incident", "family", "lab", "role", "rules", "share", "backends", "runs")
+_NOT_WITH_SERVERS = ("any_incident", "family", "lab", "role", "rules", "share", "backends", "runs")
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
@@ -112,8 +112,15 @@ lost, a damaged cluster or the cause still present), 2 usage error, 3 not scored
 """
 
 
+def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
+    from scenarios.catalog import resolve_incident
+
+    text = " ".join(words)
+    return text if not text or ctx.resilient_parsing or is_server_system(text) else resolve_incident(text)
+
+
 @click.command("drill", epilog=EPILOG)
-@OPTIONAL_SLUG_ARGUMENT
+@click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug, shell_complete=complete_incident)
 @click.option(
     "--random", "any_incident", is_flag=True, help="Choose any incident, even one that is not due for practice."
 )
@@ -181,7 +188,8 @@ def command(
 
     After you are paged, you investigate, mitigate and resolve the incident. Without SLUG, the drill uses an incident
     that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
-    incident's name or number, or the path of its directory.
+    incident's name or number, or the path of its directory. To repair real servers, give postgres, redis, etcd or
+    patroni instead.
     """
     from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
@@ -191,8 +199,7 @@ def command(
 
     if shell:
         return _open_shell(seed)
-    if servers is not None:
-        _reject_parameters("--servers", lambda parameter: parameter in _NOT_WITH_SERVERS)
+    slug, servers = _select_servers(slug, servers)
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
     _check_rules(rules, role)
     resumed = None
@@ -276,6 +283,16 @@ def command(
     return _run_solo_drill_and_report(
         options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
     )
+
+
+def _select_servers(slug: str, servers: str | None) -> tuple[str, str | None]:
+    """Read `drill redis` as `drill --servers redis`, and reject the options that do not apply to servers."""
+    if servers is not None:
+        _reject_parameters("--servers", lambda parameter: parameter in ("slug", *_NOT_WITH_SERVERS))
+    elif is_server_system(slug):
+        servers, slug = slug, ""
+        _reject_parameters(f"a drill on {servers}", lambda parameter: parameter in _NOT_WITH_SERVERS)
+    return slug, servers
 
 
 def _reject_parameters(option: str, conflicts: Callable[[str], bool]) -> None:

@@ -42,7 +42,7 @@ PLAYLIST = {
 }
 
 
-def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
+def _parse_incidents(ctx: click.Context, param: click.Parameter | None, text: str) -> tuple[str, ...]:
     """Parse `--only`, a list of incident names, numbers or paths, into slugs in the given order."""
     if ctx.resilient_parsing:
         return ()
@@ -54,7 +54,15 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
     return tuple(dict.fromkeys(map(resolve_incident, names)))
 
 
+def _is_talk(name: str) -> bool:
+    from cluster.talks.loading import SHIPPED_TALKS
+    from scenarios.packs.discovery import SPEC_FILE
+
+    return name.strip().lower() in SHIPPED_TALKS or (name.endswith(".toml") and Path(name).name != SPEC_FILE)
+
+
 @click.command("demo")
+@click.argument("name", metavar="[SLUG,… | TALK]", required=False, shell_complete=complete_incident)
 @click.option(
     "--talk",
     metavar="NAME|FILE",
@@ -110,6 +118,7 @@ def command(
     share: ShareSettings | None,
     talk: str | None = None,
     export: str | None = None,
+    name: str | None = None,
 ) -> int:
     """Present incidents, or a talk on Raft, gossip or failure detection.
 
@@ -120,17 +129,21 @@ def command(
     from tui.modes.demo.state import DemoState
     from tui.state import UiState
 
-    if list_only or rehearse:
-        reject_share(share, "--list or --rehearse")
-    if export is not None and (talk is None or list_only or start_at > 1 or share is not None):
-        raise UsageError(
-            "--export saves a whole talk: it needs --talk, and cannot be used with --list, --at or --share"
-        )
+    context = click.get_current_context()
+    if name is not None:
+        if only or talk is not None:
+            raise UsageError(f"{name[:40]!r} cannot be combined with --talk or --only; choose one of them")
+        talk, only = (name, ()) if _is_talk(name) else (None, _parse_incidents(context, None, name))
     if talk is not None:
+        from tui.cli.incident.talk import run_talk
+
         if only or minutes:
             raise UsageError("--only and --minutes choose incidents, and cannot be combined with --talk")
-        ui = UiState(screen="talk", ascii=ascii_only, has_lab=not recorded)
-        return _run_talk(talk, runs, start_at, ui, theme, share, export, list_only=list_only, rehearse=rehearse)
+        return run_talk(talk, list_only, start_at, rehearse, recorded, export, theme, ascii_only, runs, share)
+    if export is not None:
+        raise UsageError("--export saves a whole talk: it needs --talk")
+    if list_only or rehearse:
+        reject_share(share, "--list or --rehearse")
     slugs, incident_duration_s = build_playlist(only, minutes)
     if start_at > len(slugs):
         raise UsageError(f"--at {start_at} is out of range: the playlist ends at position {len(slugs)}")
@@ -158,39 +171,6 @@ def command(
             share,
         )
     )
-
-
-def _run_talk(
-    name: str,
-    runs: str,
-    part: int,
-    ui: UiState,
-    theme: str,
-    share: ShareSettings | None,
-    export: str | None,
-    *,
-    list_only: bool,
-    rehearse: bool,
-) -> int:
-    from cluster.talks.loading import load_talk
-    from cluster.talks.recorded import find_rehearsed_talk
-    from tui.cli.incident.talk import list_talk, present_talk, rehearse_talk
-
-    talk = load_talk(name)
-    if rehearse and (list_only or part > 1 or not ui.has_lab):
-        raise UsageError("--rehearse runs the whole talk, and cannot be combined with --list, --at or --recorded")
-    runs_dir = ensure_runs_dir(runs)
-    if not ui.has_lab or (export is not None and not rehearse):
-        talk = find_rehearsed_talk(talk, runs_dir) or talk
-    if part > len(talk.part_starts):
-        raise UsageError(f"--at {part} is out of range: the talk ends with part {len(talk.part_starts)}")
-    if export is not None:
-        from tui.cli.incident.talk_export import export_talk
-
-        return export_talk(talk, runs_dir, export, ui, theme, rehearse=rehearse)
-    if list_only or rehearse:
-        return list_talk(talk, runs_dir) if list_only else rehearse_talk(talk, runs_dir)
-    return asyncio.run(present_talk(talk, runs_dir, part - 1, ui, theme, share))
 
 
 def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:

@@ -60,10 +60,6 @@ SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incid
 SLUG_ARGUMENT = click.argument(
     "slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug, shell_complete=complete_incident
 )
-# The value is "" if the argument is omitted.
-OPTIONAL_SLUG_ARGUMENT = click.argument(
-    "slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug, shell_complete=complete_incident
-)
 JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 _RUNS_HELP = (
     "Directory for run records. When it exceeds 200 runs or 1 GiB, the oldest runs that are not in use are deleted."

@@ -1,35 +1,92 @@
-"""`faultline demo --talk`: list, rehearse or present a talk."""
+"""`faultline talk`: list, rehearse or present a talk."""
 
 from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+import click
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.idle import IdleSession
 from cluster.session.live import LiveSession
-from cluster.talks.live import LivePerformance, open_performance
-from cluster.talks.recorded import find_fallback, recording_path, save_rehearsal
-from cluster.talks.simulated import SimulatedPerformance
+from cluster.talks.live import open_performance
+from cluster.talks.loading import SHIPPED_TALKS, load_talk
+from cluster.talks.recorded import find_fallback, find_rehearsed_talk
 from cluster.talks.talk import Talk
-from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.view import EMPTY
-from cluster.text.escaping import quote_path
+from cluster.text.columns import align_columns
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
-from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION
+from tui.cli.exits import GOOD, INTERRUPTED
+from tui.cli.incident.options import RUNS_OPTION, ensure_runs_dir
+from tui.cli.incident.talk_rehearsal import rehearse_talk
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.share_options import mirror_modes
+from tui.cli.share_options import mirror_modes, reject_share, share_options
 from tui.state import UiState
 
 if TYPE_CHECKING:
     from tui.web.settings import ShareSettings
 
-RECORDINGS_KEPT = 30
+
+@click.command("talk")
+@click.argument("name", metavar="[NAME|FILE]", required=False)
+@click.option("--list", "list_only", is_flag=True, help="Print the talk's steps, and exit.")
+@click.option("--at", "part", type=click.IntRange(1), default=1, metavar="N", help="Start at the Nth part.")
+@click.option("--rehearse", is_flag=True, help="Run and record the talk without the UI, and report if it is ready.")
+@click.option("--recorded", is_flag=True, help="Replay the rehearsal instead of running a cluster.")
+@click.option("--export", metavar="FILE.html", help="Save the talk as a web page that needs no server.")
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+@RUNS_OPTION
+@share_options()
+def command(name: str | None, **options: Any) -> int:
+    """Present a talk on a live or simulated cluster. Without NAME or FILE, list the talks."""
+    if name is not None:
+        return run_talk(name, **options)
+    if options["part"] > 1 or any(value for key, value in options.items() if key not in ("part", "list_only")):
+        raise UsageError(f"no talk given; choose from {', '.join(SHIPPED_TALKS)}, or a file")
+    print("\n".join(align_columns([(name, load_talk(name).title) for name in SHIPPED_TALKS])))
+    print(with_launcher_name("\nTo present one: faultline talk raft"))
+    return GOOD
+
+
+def run_talk(
+    name: str,
+    list_only: bool,
+    part: int,
+    rehearse: bool,
+    recorded: bool,
+    export: str | None,
+    theme: str,
+    ascii_only: bool,
+    runs: str,
+    share: ShareSettings | None,
+) -> int:
+    """Do what the options of `talk` or `demo --talk` ask for, and return the exit code."""
+    if list_only or rehearse:
+        reject_share(share, "--list or --rehearse")
+    if export is not None and (list_only or part > 1 or share is not None):
+        raise UsageError("--export saves a whole talk, and cannot be used with --list, --at or --share")
+    talk = load_talk(name)
+    if rehearse and (list_only or part > 1 or recorded):
+        raise UsageError("--rehearse runs the whole talk, and cannot be combined with --list, --at or --recorded")
+    runs_dir = ensure_runs_dir(runs)
+    if recorded or (export is not None and not rehearse):
+        talk = find_rehearsed_talk(talk, runs_dir) or talk
+    if part > len(talk.part_starts):
+        raise UsageError(f"--at {part} is out of range: the talk ends with part {len(talk.part_starts)}")
+    ui = UiState(screen="talk", ascii=ascii_only, has_lab=not recorded)
+    if export is not None:
+        from tui.cli.incident.talk_export import export_talk
+
+        return export_talk(talk, runs_dir, export, ui, theme, rehearse=rehearse)
+    if list_only or rehearse:
+        return list_talk(talk, runs_dir) if list_only else rehearse_talk(talk, runs_dir)
+    return asyncio.run(present_talk(talk, runs_dir, part - 1, ui, theme, share))
 
 
 def list_talk(talk: Talk, runs_dir: Path) -> int:
@@ -43,56 +100,6 @@ def list_talk(talk: Talk, runs_dir: Path) -> int:
         actions = [*step.prepare, *step.do, *([f"until {step.until}"] if step.until else [])]
         print(mask_controls(f"{index + 1:>4}  {step.view:<9}  {'; '.join(actions)}".rstrip()))
     return GOOD
-
-
-def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
-    """Run every step and print its caption. Keep the recording as the talk's fallback if all of them succeed."""
-    checked = format_count(sum(len(step.expect) for step in talk.steps), "expectation")
-    summary = f"ready: {format_count(len(talk.steps), 'step')} ran and {checked} held"
-    if talk.simulated:
-        is_ready = asyncio.run(_run_steps(talk, SimulatedPerformance(talk)))
-        print(summary if is_ready else "NOT READY")
-        return GOOD if is_ready else VIOLATION
-    path = recording_path(talk, runs_dir)
-    path.parent.mkdir(mode=0o700, exist_ok=True)
-    attempt = path.with_suffix(".failed.flt")
-    attempt.unlink(missing_ok=True)
-    for old in sorted(path.parent.glob("*.flt"), key=lambda file: file.stat().st_mtime)[:-RECORDINGS_KEPT]:
-        if old != path:
-            old.unlink()
-    try:
-        is_ready = asyncio.run(_record_steps(talk, attempt))
-    except BaseException:
-        attempt.unlink(missing_ok=True)
-        raise
-    if not is_ready:
-        print(with_launcher_name(f"NOT READY. To examine the run: faultline replay {quote_path(str(attempt))}"))
-        return VIOLATION
-    save_rehearsal(talk, attempt, runs_dir)
-    print(f"{summary}; the recording is saved")
-    return GOOD
-
-
-async def _record_steps(talk: Talk, record: Path) -> bool:
-    """Return whether every step succeeded. Raise `EnvironmentFailed` if the recording is incomplete."""
-    async with open_performance(talk, str(record)) as performance:
-        is_ready = await _run_steps(talk, performance)
-    if failure := performance.view.write_failures.get(CommandOutcome.RECORDING_STOPPED):
-        raise EnvironmentFailed(f"cannot save the rehearsal: {failure.answer}")
-    if performance.connection_error or not performance.is_closed:
-        raise performance.describe_end()
-    return is_ready
-
-
-async def _run_steps(talk: Talk, performance: LivePerformance | SimulatedPerformance) -> bool:
-    for index in range(len(talk.steps)):
-        try:
-            scene = (await performance.perform(index))[-1]
-        except UsageError as error:
-            print(mask_controls(f"step {index + 1} failed: {error}"))
-            return False
-        print(mask_controls(f"step {index + 1}: {f'{scene.question} {scene.caption}'.strip()}"), flush=True)
-    return True
 
 
 async def present_talk(

@@ -14,7 +14,7 @@ from cluster.text.escaping import quote_path
 from cluster.text.output_files import require_writable, write_atomically
 from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, VIOLATION, print_error
-from tui.cli.incident.talk import rehearse_talk
+from tui.cli.incident.talk_rehearsal import rehearse_talk
 from tui.modes.talk.export import build_talk_page
 from tui.shell.theming import load_styles
 from tui.state import UiState

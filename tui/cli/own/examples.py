@@ -6,7 +6,10 @@ Invariant: no existing file is overwritten.
 from __future__ import annotations
 
 import os
+import re
 import shlex
+import shutil
+import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
@@ -18,7 +21,7 @@ from cluster.processes.rundir import absolute_path, require_utf8
 from cluster.text.columns import align_columns
 from cluster.text.output_files import write_new_file
 from cluster.text.plaintext import mask_controls
-from tui.cli.exits import GOOD
+from tui.cli.exits import GOOD, print_error
 from tui.cli.incident.options import JSON_OPTION, print_result
 
 EXAMPLES_DIR = Path(cluster.__file__).parent / "examples"
@@ -62,6 +65,35 @@ EXAMPLES = (
         for suffix, contents in ((".toml", "Servers"), (".causes.toml", "Causes and answers"))
     ),
 )
+SERVER_NAMES = tuple(Path(example.name).stem for example in EXAMPLES if example.options == "")
+# What the real programs print as their version. Redis has no program with the name of its server files.
+_SERVER_VERSION = re.compile(rb"etcd Version: |Consul v|Agent Protocol: |patroni \d|postgres \(PostgreSQL\)")
+_VERSION_TIMEOUT_S = 10  # Patroni takes a few seconds on a busy machine
+
+
+def find_shipped_server(word: str) -> str | None:
+    """Return the path of the shipped server file for `etcd` or `etcd.toml`, unless that is a user's file or program."""
+    name = word.lower().removesuffix(".toml").replace("postgresql", "postgres")
+    is_file = os.path.lexists(word) and not os.path.isdir(word)
+    if name not in SERVER_NAMES or is_file or (shutil.which(word) and not _is_real_server(word)):
+        return None
+    if word.lower().endswith(".toml"):
+        print_error(f"{word} is not in the current directory; using the shipped file", GOOD)
+    elif os.path.exists(f"{name}.toml"):
+        print_error(f"using the shipped file; for your own, run: faultline own ./{name}.toml", GOOD)
+    return str(EXAMPLES_DIR / f"{name}.toml")
+
+
+def _is_real_server(program: str) -> bool:
+    """Tell the real `etcd` on PATH from a user's node of that name, which exits at the end of its input."""
+    argument = "version" if program.lower() == "serf" else "--version"  # `serf --version` prints only a number
+    try:
+        result = subprocess.run(
+            [program, argument], input=b"", capture_output=True, timeout=_VERSION_TIMEOUT_S, check=False
+        )
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+    return bool(_SERVER_VERSION.search(result.stdout + result.stderr))
 
 
 @click.command("examples")
@@ -84,6 +116,7 @@ def command(directory: str | None, as_json: bool) -> int:
 def _print_list(as_json: bool) -> None:
     lines = align_columns([(example.name, example.description) for example in EXAMPLES])
     lines += ["", "To copy the examples and see how to run them: faultline examples DIR"]
+    lines.append("A server file also runs by its name: faultline own etcd")
     document = {"examples": [{"name": example.name, "description": example.description} for example in EXAMPLES]}
     print_result(document, lambda: "\n".join(lines), as_json=as_json)
 

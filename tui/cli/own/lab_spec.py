@@ -19,6 +19,7 @@ from cluster.server_file.loading import is_server_file
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
+from tui.cli.own.examples import find_shipped_server
 
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
 
@@ -43,6 +44,8 @@ def build_lab_spec(options: dict[str, Any]) -> LabSpec:
     from cluster.session.journal import check_recording_path
     from cluster.supervisor.profiles import check_spec
 
+    if len(options["program"]) == 1 and not options["binary"] and (path := find_shipped_server(*options["program"])):
+        options = options | {"program": (path,)}
     has_server_file = bool(options["program"]) and is_server_file(options["program"][0]) and not options["binary"]
     spec = _build_server_spec(options) if has_server_file else _build_message_node_spec(options)
     check_spec(spec)

@@ -20,6 +20,7 @@ from cluster.text.input_files import read_script
 from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.own import options as own_options
+from tui.cli.own.examples import SERVER_NAMES
 from tui.cli.own.lab_spec import build_lab_spec
 from tui.cli.own.sim_command import format_sim_command
 from tui.cli.share_options import reject_share, share_options
@@ -51,7 +52,7 @@ _IGNORED_FLAGS = {
     "--strict-host-key-checking": "all nodes run on this machine",
 }
 _IGNORED_OPTIONS = dict.fromkeys(("--username", "--password", "--ssh-private-key"), "all nodes run on this machine")
-EPILOG = """\b
+EPILOG = f"""\b
 Examples:
   faultline own ./echo.py -w echo -n 1
   faultline own go run . -n 3 -w broadcast -- --verbose
@@ -59,15 +60,15 @@ Examples:
   faultline own ./raft.py --headless --script faults.txt --json
   faultline own db=127.0.0.1:5432 --proxy-port 6432
   faultline own db=5432 cache=redis://localhost:6379/0
-  faultline own etcd.toml
-  faultline own redis.toml --headless --nemesis partition
+  faultline own etcd
+  faultline own ./servers.toml --headless --nemesis partition
 
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
 
-A FILE.toml describes real servers, which faultline starts behind its proxies (see docs/servers.md). [NAME=]ADDRESS
-puts a proxy in front of a server that is already running: give HOST:PORT, a URL or NAME=PORT. For example nodes and
-server files, run `faultline examples DIR`.
+A FILE.toml describes real servers, which faultline starts behind its proxies (see docs/servers.md). SERVER is a shipped
+file: {", ".join(SERVER_NAMES)}. [NAME=]ADDRESS puts a proxy in front of a server that is already running: give
+HOST:PORT, a URL or NAME=PORT. To copy the example nodes and server files, run `faultline examples DIR`.
 
 \b
 Exit codes:
@@ -100,7 +101,9 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
 
 
 @click.command("own", cls=_OwnCommand, epilog=EPILOG)
-@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | FILE.toml | ADDRESS...")
+@click.argument(
+    "program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | SERVER | FILE.toml | ADDRESS..."
+)
 @click.option(
     "--bin",
     "binary",

@@ -1,0 +1,70 @@
+"""Rehearses a talk: runs its steps without the UI, and saves the recording."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.talks.live import LivePerformance, open_performance
+from cluster.talks.recorded import recording_path, save_rehearsal
+from cluster.talks.simulated import SimulatedPerformance
+from cluster.talks.talk import Talk
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.text.escaping import quote_path
+from cluster.text.phrases import format_count
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, VIOLATION
+from tui.cli.launcher_name import with_launcher_name
+
+RECORDINGS_KEPT = 30
+
+
+def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
+    """Run every step and print its caption. Keep the recording as the talk's fallback if all of them succeed."""
+    checked = format_count(sum(len(step.expect) for step in talk.steps), "expectation")
+    summary = f"ready: {format_count(len(talk.steps), 'step')} ran and {checked} held"
+    if talk.simulated:
+        is_ready = asyncio.run(_run_steps(talk, SimulatedPerformance(talk)))
+        print(summary if is_ready else "NOT READY")
+        return GOOD if is_ready else VIOLATION
+    path = recording_path(talk, runs_dir)
+    path.parent.mkdir(mode=0o700, exist_ok=True)
+    attempt = path.with_suffix(".failed.flt")
+    attempt.unlink(missing_ok=True)
+    for old in sorted(path.parent.glob("*.flt"), key=lambda file: file.stat().st_mtime)[:-RECORDINGS_KEPT]:
+        if old != path:
+            old.unlink()
+    try:
+        is_ready = asyncio.run(_record_steps(talk, attempt))
+    except BaseException:
+        attempt.unlink(missing_ok=True)
+        raise
+    if not is_ready:
+        print(with_launcher_name(f"NOT READY. To examine the run: faultline replay {quote_path(str(attempt))}"))
+        return VIOLATION
+    save_rehearsal(talk, attempt, runs_dir)
+    print(f"{summary}; the recording is saved")
+    return GOOD
+
+
+async def _record_steps(talk: Talk, record: Path) -> bool:
+    """Return whether every step succeeded. Raise `EnvironmentFailed` if the recording is incomplete."""
+    async with open_performance(talk, str(record)) as performance:
+        is_ready = await _run_steps(talk, performance)
+    if failure := performance.view.write_failures.get(CommandOutcome.RECORDING_STOPPED):
+        raise EnvironmentFailed(f"cannot save the rehearsal: {failure.answer}")
+    if performance.connection_error or not performance.is_closed:
+        raise performance.describe_end()
+    return is_ready
+
+
+async def _run_steps(talk: Talk, performance: LivePerformance | SimulatedPerformance) -> bool:
+    for index in range(len(talk.steps)):
+        try:
+            scene = (await performance.perform(index))[-1]
+        except UsageError as error:
+            print(mask_controls(f"step {index + 1} failed: {error}"))
+            return False
+        print(mask_controls(f"step {index + 1}: {f'{scene.question} {scene.caption}'.strip()}"), flush=True)
+    return True
