@@ -22,6 +22,7 @@ from itertools import takewhile
 from typing import ClassVar
 
 import click
+from click.shell_completion import CompletionItem
 
 from cluster import __version__
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError, innermost_error
@@ -132,6 +133,11 @@ class LazyCommandGroup(click.Group):
         command.context_class = HelpContext
         return command
 
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete a command's name without importing every command."""
+        names = [CompletionItem(name, help=text) for name, text in self.HELP.items() if name.startswith(incomplete)]
+        return names + click.Command.shell_complete(self, ctx, incomplete)
+
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.epilog = with_launcher_name(self.epilog or "")
         super().format_epilog(ctx, formatter)
@@ -229,7 +235,8 @@ def _run_command(arguments: list[str]) -> int:
         _reject_typographic_dashes(arguments)
         result = _invoke(arguments)
     except click.ClickException as error:
-        return print_error(f"{error.format_message()} (try {_help_command(error)})", USAGE)
+        message = error.format_message().replace("\n\t", " ")  # click puts each choice on its own line
+        return print_error(f"{message} (try {_help_command(error)})", USAGE)
     except (click.Abort, KeyboardInterrupt):
         return INTERRUPTED
     except UsageError as error:

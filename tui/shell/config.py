@@ -82,12 +82,18 @@ def _spellings(name: str) -> list[str]:
     return [*(alias for alias, target in ALIASES.items() if target == name), name]
 
 
-def _parse_theme(text: str) -> str:
+def list_theme_names() -> set[str]:
     from textual.theme import BUILTIN_THEMES  # a slow import, which reading the other settings must not trigger
 
-    from tui.widgets.themes import THEMES, find_theme
+    from tui.widgets.themes import THEMES
 
-    return find_theme(text, {*BUILTIN_THEMES, *(theme.name for theme in THEMES), AUTO})
+    return {*BUILTIN_THEMES, *(theme.name for theme in THEMES), AUTO}
+
+
+def _parse_theme(text: str) -> str:
+    from tui.widgets.themes import find_theme
+
+    return find_theme(text, list_theme_names())
 
 
 class SettingValue(msgspec.Struct, frozen=True):

@@ -97,7 +97,7 @@ def load_server_drill(
     Raise `UsageError` for an invalid file or cause, and `EnvironmentFailed` if a program is missing, or if this
     machine cannot run the cause.
     """
-    server_path, causes_path = _find_files(source)
+    server_path, causes_path = find_files(source)
     file = read_causes_file(causes_path, seed)
     servers = load_server_file(server_path, WORKLOADS, file.param)
     _check_servers(servers, file, causes_path)
@@ -123,7 +123,7 @@ def normalize_system(source: str) -> str:
     return source.strip().lower().removesuffix(_SLUG_SUFFIX).replace("postgresql", "postgres")
 
 
-def _find_files(source: str) -> tuple[str, str]:
+def find_files(source: str) -> tuple[str, str]:
     """Return the paths of the server file and of the causes file. `source` may name either."""
     name = normalize_system(source)
     if name in SYSTEMS:

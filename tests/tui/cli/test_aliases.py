@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import importlib
 import json
+import re
 from typing import Any
 
+import click
 import pytest
 
 from cluster.sweep.options import parse_fault_kinds
@@ -66,3 +68,14 @@ def test_help_lists_each_command_under_its_heading(capsys: pytest.CaptureFixture
     listed = {heading: [row.split()[0] for row in rows] for heading, *rows in paragraphs}
     for heading, commands in HELP_SECTIONS.items():
         assert listed[f"{heading}:"] == list(commands)
+
+
+@pytest.mark.parametrize("name", ["own", "sim", "drill", "demo"])
+def test_help_lists_each_option_once_in_a_short_group(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run([name, "--help"]) == 0
+    paragraphs = capsys.readouterr().out.split("\n\n")
+    groups = [re.findall(r"^  (-[\w-]+)", text, re.MULTILINE) for text in paragraphs if not text.startswith(" ")]
+    params = importlib.import_module(COMMAND_MODULES[name]).command.params
+    flags = [param.opts[0] for param in params if isinstance(param, click.Option) and not param.hidden]
+    assert sorted(flag for group in groups for flag in group if flag not in ("-h", "--help")) == sorted(flags)
+    assert max(map(len, groups)) <= 10

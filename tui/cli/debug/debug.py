@@ -27,6 +27,7 @@ from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input, read_script, starts_with
 from tui.cli.bug_list import list_bugs_if_requested
+from tui.cli.completers import complete, list_bugs, list_faults
 from tui.cli.debug.live import run_live_commands
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
 from tui.cli.debug.text import add_drawn_formats, run_and_report
@@ -128,6 +129,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 @click.option(
     "--faults",
     metavar="LIST",
+    shell_complete=complete(list_faults, is_list=True),
     help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(_FAULT_NAMES)}.  "
     "[default: all; with --calm or --script, none]",
 )
@@ -138,6 +140,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     multiple=True,
     metavar="BUG",
     callback=list_bugs_if_requested,
+    shell_complete=complete(list_bugs),
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
 @set_option

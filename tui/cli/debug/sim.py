@@ -38,6 +38,7 @@ from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import sweep
 from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
+from tui.cli.completers import complete, list_bugs, list_faults
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.debug.sim_repro import replay_repro
 from tui.cli.debug.sweep_progress import Progress, derive_exit_status, interrupt_on_termination
@@ -77,6 +78,15 @@ _PROGRAM_OPTIONS = {
     **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "ordered", "strict"), ""),
 }
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
+_OPTION_GROUPS = {
+    "Common options": "--nodes --seeds --faults --script --calm --jobs --json",
+    "Failures": "--repro --out --stop --effort --pdb",
+    "Built-in cluster": "--break --steps --gossip --set --keep-going",
+    "Workload of a PROGRAM": "--workload --for --rate --clients --topology --key-count --max-txn-length "
+    "--max-writes-per-key",
+    "Checks of a PROGRAM": "--watch --invariant --consistency --availability --leader --strict",
+    "Network of a PROGRAM": "--latency --latency-dist --ordered --node-count",
+}
 _SEEDS_MAX = 100_000_000
 
 
@@ -88,7 +98,7 @@ class _SimCommand(ProgramCommand):
         for option in own.command.params:
             if isinstance(option, click.Option) and option.name in _PROGRAM_OPTIONS:
                 self.params.append(shared := copy(option))
-                shared.help = f"With PROGRAM: {_PROGRAM_OPTIONS[option.name] or option.help}"
+                shared.help = _PROGRAM_OPTIONS[option.name] or option.help
                 shared.show_default = option.show_default and not _PROGRAM_OPTIONS[option.name]
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -103,8 +113,10 @@ class _SimCommand(ProgramCommand):
             raise UsageError(f"{error.format_message()} {advice}") from error
 
 
-@click.command("sim", cls=_SimCommand, epilog=EPILOG)
-@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="[PROGRAM... [-- ARGS]]")
+@click.command("sim", cls=_SimCommand, groups=_OPTION_GROUPS, epilog=EPILOG)
+@click.argument(
+    "program", nargs=-1, type=click.UNPROCESSED, metavar="[PROGRAM... [-- ARGS]]", shell_complete=complete(files=True)
+)
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
 @click.option(
     "--seeds",
@@ -123,6 +135,7 @@ class _SimCommand(ProgramCommand):
 @click.option(
     "--faults",
     metavar="LIST",
+    shell_complete=complete(list_faults, is_list=True),
     help="Random faults to inject: all, none, or a comma-separated list of "
     f"{', '.join(map(display_fault_kind, FAULTS))}. "
     "A PROGRAM gets partition, latency, loss and pause by default, and also accepts dup, reorder, crash "
@@ -148,6 +161,7 @@ class _SimCommand(ProgramCommand):
     multiple=True,
     metavar="BUG",
     callback=list_bugs_if_requested,
+    shell_complete=complete(list_bugs),
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
 @click.option(

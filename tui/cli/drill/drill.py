@@ -25,13 +25,13 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_scale
+from tui.cli.completers import THEME_OPTION, complete, list_causes, list_incidents, list_systems
 from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill, is_server_system
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
 from tui.cli.drill.text_mode import run_text_drill
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.incident.options import (
-    complete_incident,
     ensure_runs_dir,
     print_progress,
     print_result,
@@ -40,6 +40,7 @@ from tui.cli.incident.options import (
 )
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
+from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
 
@@ -85,6 +86,13 @@ _RESPONDERS_HELP = (
     "Comma-separated names of up to eight responders for --share. The first is the incident commander.  [default: "
     "Commander,Responder]"
 )
+_OPTION_GROUPS = {
+    "Choosing a drill": "--level --servers --lab --family --random --cause --seed",
+    "Responding": "--lines --shell --script",
+    "Results": "--name --out --json --rules --runs",
+    "Teams": f"--join {SHARE_FLAGS} --responders",
+    "Service": "--batches --scale --backend --metrics",
+}
 
 EPILOG = """\
 A service processes a batch of requests every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy
@@ -119,15 +127,21 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     return text if not text or ctx.resilient_parsing or is_server_system(text) else resolve_incident(text)
 
 
-@click.command("drill", epilog=EPILOG)
-@click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug, shell_complete=complete_incident)
+@click.command("drill", cls=GroupedCommand, groups=_OPTION_GROUPS, epilog=EPILOG)
+@click.argument(
+    "slug",
+    nargs=-1,
+    metavar="[SLUG]",
+    callback=_resolve_slug,
+    shell_complete=complete(list_systems, list_incidents, files=True),
+)
 @click.option(
     "--random", "any_incident", is_flag=True, help="Choose any incident, even one that is not due for practice."
 )
 @click.option(
     "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
 )
-@click.option("--cause", default="", metavar="NAME|random", help=_CAUSE_HELP)
+@click.option("--cause", default="", metavar="NAME|random", shell_complete=complete(list_causes), help=_CAUSE_HELP)
 @click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVEL_HELP)
 @click.option(
     "--batches",
@@ -136,7 +150,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     "twice that with --servers]",
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
-@click.option("--servers", metavar="SYSTEM|FILE", help=_SERVERS_HELP)
+@click.option("--servers", metavar="SYSTEM|FILE", shell_complete=complete(list_systems, files=True), help=_SERVERS_HELP)
 @click.option("--shell", is_flag=True, help="Open a shell in the --servers drill that runs in another terminal.")
 @click.option(
     "--join",
@@ -148,12 +162,18 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     help=_JOIN_HELP,
 )
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
-@click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
+@click.option(
+    "--script",
+    default="",
+    metavar="FILE",
+    shell_complete=complete(files=True),
+    help="Run timed actions from FILE (- for standard input).",
+)
 @click.option("--rules", type=int, metavar="VERSION", help=_RULES_HELP)
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
 @METRICS_OPTION
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @click.option("--responders", multiple=True, metavar="NAMES", help=_RESPONDERS_HELP)
 @share_options(_SHARE_HELP)

@@ -15,9 +15,11 @@ import click
 
 from cluster.core.errors import UsageError
 from cluster.text.durations import format_minutes
+from tui.cli.completers import THEME_OPTION, complete, list_incidents, list_talks
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
 from tui.cli.incident.options import RUNS_OPTION, complete_incident, ensure_runs_dir, print_progress
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import mirror_modes, reject_share, share_options
 
 if TYPE_CHECKING:
@@ -40,6 +42,11 @@ PLAYLIST = {
     "ot-divergence": True,
     "gossip-storm": True,
 }
+_OPTION_GROUPS = {
+    "Content": "--talk --only --minutes --at --list",
+    "Preparation": "--rehearse --recorded --export --runs",
+    "Sharing": SHARE_FLAGS,
+}
 
 
 def _parse_incidents(ctx: click.Context, param: click.Parameter | None, text: str) -> tuple[str, ...]:
@@ -61,11 +68,14 @@ def _is_talk(name: str) -> bool:
     return name.strip().lower() in SHIPPED_TALKS or (name.endswith(".toml") and Path(name).name != SPEC_FILE)
 
 
-@click.command("demo")
-@click.argument("name", metavar="[SLUG,… | TALK]", required=False, shell_complete=complete_incident)
+@click.command("demo", cls=GroupedCommand, groups=_OPTION_GROUPS)
+@click.argument(
+    "name", metavar="[SLUG,… | TALK]", required=False, shell_complete=complete(list_talks, list_incidents, files=True)
+)
 @click.option(
     "--talk",
     metavar="NAME|FILE",
+    shell_complete=complete(list_talks, files=True),
     help="Present a talk on a live or simulated cluster: raft, raft-safety, gossip, phi, or a TOML file.",
 )
 @click.option("--list", "list_only", is_flag=True, help="Print the playlist or the talk's steps, and exit.")
@@ -101,7 +111,7 @@ def _is_talk(name: str) -> bool:
     metavar="FILE.html",
     help="Save the talk as a web page that needs no server. A live talk is rehearsed first if it has no recording.",
 )
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
 @RUNS_OPTION
 @share_options()

@@ -17,17 +17,17 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 import msgspec
+from click.shell_completion import CompletionItem
 
 from cluster.core.errors import UsageError
 from scenarios.run.time_scale import measure_scale, scale_notice
+from tui.cli.completers import complete, list_incidents
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import runs_home
 from tui.option_types import DecimalNumber
 
 if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
-
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.expectations import PairResult
@@ -47,13 +47,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 
 def complete_incident(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Complete the slug of a built-in or configured incident, or else a directory."""
-    from click.shell_completion import CompletionItem
-
-    from scenarios.catalog import builtin_summaries, load_pack_specs
-
-    slugs = [*(row.slug for row in builtin_summaries()), *(spec.slug for spec in load_pack_specs())]
-    matches = [CompletionItem(slug) for slug in slugs if slug.startswith(incomplete)]
-    return matches or [CompletionItem(incomplete, type="dir")]
+    return complete(list_incidents)(ctx, param, incomplete) or [CompletionItem(incomplete, type="dir")]
 
 
 SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`, or the path of its directory."

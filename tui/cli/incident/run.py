@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from tui.cli.completers import complete, list_themes
 from tui.cli.incident.options import (
     SLUG_ARGUMENT,
     SLUG_HELP,
@@ -30,7 +31,10 @@ from tui.cli.wrapping import wrap_report
 @click.option("--watch", is_flag=True, help="Show the run in the interactive dashboard.")
 @click.option("--lines", is_flag=True, help="Print events as plain text, for screen readers and braille displays.")
 @click.option(
-    "--theme", default="", help="Color theme for --watch: paper, deuteranopia, tritanopia or any Textual theme."
+    "--theme",
+    default="",
+    shell_complete=complete(list_themes),
+    help="Color theme for --watch: paper, deuteranopia, tritanopia or any Textual theme.",
 )
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols with --watch.")
 @click.option(

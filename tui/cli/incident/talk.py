@@ -21,6 +21,7 @@ from cluster.telemetry.view import EMPTY
 from cluster.text.columns import align_columns
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from tui.cli.completers import THEME_OPTION, complete, list_talks
 from tui.cli.exits import GOOD, INTERRUPTED
 from tui.cli.incident.options import RUNS_OPTION, ensure_runs_dir
 from tui.cli.incident.talk_rehearsal import rehearse_talk
@@ -33,13 +34,13 @@ if TYPE_CHECKING:
 
 
 @click.command("talk")
-@click.argument("name", metavar="[NAME|FILE]", required=False)
+@click.argument("name", metavar="[NAME|FILE]", required=False, shell_complete=complete(list_talks, files=True))
 @click.option("--list", "list_only", is_flag=True, help="Print the talk's steps, and exit.")
 @click.option("--at", "part", type=click.IntRange(1), default=1, metavar="N", help="Start at the Nth part.")
 @click.option("--rehearse", is_flag=True, help="Run and record the talk without the UI, and report if it is ready.")
 @click.option("--recorded", is_flag=True, help="Replay the rehearsal instead of running a cluster.")
 @click.option("--export", metavar="FILE.html", help="Save the talk as a web page that needs no server.")
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @RUNS_OPTION
 @share_options()

@@ -10,6 +10,7 @@ import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.columns import align_columns
+from tui.cli.completers import THEME_OPTION
 from tui.cli.exits import GOOD
 
 
@@ -32,7 +33,7 @@ from tui.cli.exits import GOOD
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the results of --do as JSON.")
 @click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 def command(
     run: str,

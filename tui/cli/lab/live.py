@@ -21,6 +21,7 @@ from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
 from cluster.text.wrapping import wrap_words
 from tui.cli.bug_list import list_bugs_if_requested
+from tui.cli.completers import THEME_OPTION, complete, list_bugs
 from tui.cli.exits import GOOD, print_error
 from tui.cli.lab.damaged_log import describe_log_damage
 from tui.cli.metrics_option import METRICS_OPTION
@@ -102,12 +103,6 @@ Exit codes:
 """
 
 
-def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from cluster.commands.settings import bug_settings
-
-    return [name for name in sorted(bug_settings()) if name.startswith(incomplete)]
-
-
 @click.command("live", epilog=EPILOG)
 @click.option(
     "-n",
@@ -137,7 +132,7 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
     "bugs",
     multiple=True,
     metavar="BUG",
-    shell_complete=_complete_bug_names,
+    shell_complete=complete(list_bugs),
     callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
@@ -179,7 +174,7 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
 @METRICS_OPTION
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @share_options()
 def command(

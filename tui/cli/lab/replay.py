@@ -17,6 +17,7 @@ from cluster.core.types import SECOND
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.plaintext import TextDecodeError, decode_text
+from tui.cli.completers import THEME_OPTION
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import reject_share, share_options
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 
 @click.command("replay")
 @click.argument("file", type=click.Path())
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @click.option("--chapters", is_flag=True, help="List the chapters (faults and other key events) and exit.")
 @click.option(

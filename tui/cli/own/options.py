@@ -21,7 +21,9 @@ from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.external.lab.options import PYTHON_NAME, parse_nodes
 from cluster.external.maelstrom.nemesis import NEMESIS_KINDS
 from cluster.text.input_files import read_text
+from tui.cli.completers import complete
 from tui.cli.exits import GOOD, print_error
+from tui.cli.option_groups import GroupedCommand
 from tui.cli.user_paths import state_home
 
 LOG_DIRS_KEPT = 50  # each run has its own log directory, and only this many of the newest are kept
@@ -44,11 +46,12 @@ invariant_option = click.option(
     "invariants",
     multiple=True,
     metavar="FILE",
+    shell_complete=complete(files=True),
     help="With PROGRAM: Check each function of this Python file against the states of all nodes. Repeatable.",
 )
 
 
-class ProgramCommand(click.Command):
+class ProgramCommand(GroupedCommand):
     """A command whose `program` argument may have options right after Python's name, as in `python3 -m node`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:

@@ -13,12 +13,15 @@ from msgspec.structs import replace
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
+from cluster.external.maelstrom.nemesis import NEMESIS_KINDS
 from cluster.external.maelstrom.topology import TOPOLOGIES
 from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
+from tui.cli.completers import THEME_OPTION, complete
 from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.metrics_option import METRICS_OPTION
+from tui.cli.option_groups import SHARE_FLAGS
 from tui.cli.own import options as own_options
 from tui.cli.own.examples import SERVER_NAMES
 from tui.cli.own.lab_spec import build_lab_spec
@@ -52,6 +55,16 @@ _IGNORED_FLAGS = {
     "--strict-host-key-checking": "all nodes run on this machine",
 }
 _IGNORED_OPTIONS = dict.fromkeys(("--username", "--password", "--ssh-private-key"), "all nodes run on this machine")
+_OPTION_GROUPS = {
+    "Common options": "--workload --node --nemesis --script --for --seed --headless",
+    "Real servers": "--param --proxy-port --allow-other-users --allow-external",
+    "Nodes": "--bin --node-count --nodes --nodes-file --init-timeout --leader",
+    "Workload": "--rate --clients --topology --key-count --max-txn-length --max-writes-per-key",
+    "Network and faults": "--latency --latency-dist --ordered --nemesis-interval",
+    "Checks": "--consistency --availability --invariant --strict --test-count",
+    "Output": "--json --record --metrics --log-stderr --log-net-send --log-net-recv",
+    "Sharing": SHARE_FLAGS,
+}
 EPILOG = f"""\b
 Examples:
   faultline own ./echo.py -w echo -n 1
@@ -100,15 +113,20 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     return function
 
 
-@click.command("own", cls=_OwnCommand, epilog=EPILOG)
+@click.command("own", cls=_OwnCommand, groups=_OPTION_GROUPS, epilog=EPILOG)
 @click.argument(
-    "program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS] | SERVER | FILE.toml | ADDRESS..."
+    "program",
+    nargs=-1,
+    type=click.UNPROCESSED,
+    metavar="PROGRAM... [-- ARGS] | SERVER | FILE.toml | ADDRESS...",
+    shell_complete=complete(lambda _: SERVER_NAMES, files=True),
 )
 @click.option(
     "--bin",
     "binary",
     default="",
     metavar="FILE",
+    shell_complete=complete(files=True),
     help="The node program to run. The remaining arguments are passed to it.",
 )
 @click.option(
@@ -176,7 +194,13 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     metavar="TYPE[.FIELD]",
     help="Message type that only a leader sends, and the field that holds its term.  [default: append_entries.term]",
 )
-@click.option("--nemesis", default="", metavar="partition,pause,kill", help="Inject faults until a check fails.")
+@click.option(
+    "--nemesis",
+    default="",
+    metavar="partition,pause,kill",
+    shell_complete=complete(lambda _: NEMESIS_KINDS, is_list=True),
+    help="Inject faults until a check fails.",
+)
 @click.option(
     "--nemesis-interval",
     type=Duration(),
@@ -226,7 +250,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
 @click.option("--log-net-send", is_flag=True, help="Print each message when it is sent (headless).")
 @click.option("--log-net-recv", is_flag=True, help="Print each message when it is delivered (headless).")
 @METRICS_OPTION
-@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @share_options()
 @_add_ignored_options

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 from click.shell_completion import ShellComplete
 
@@ -25,6 +27,19 @@ def _offers(*words: str, begun: str = "") -> list[str]:
         (("export", "--to"), "", ["jsonl", "history", "stdin"]),
         (("run", "--variant"), "", ["broken", "fixed"]),
         (("completion",), "z", ["zsh"]),
+        (("help",), "si", ["sim"]),
+        (("talk",), "raf", ["raft", "raft-safety"]),
+        (("demo", "--talk"), "ph", ["phi"]),
+        (("own",), "red", ["redis", "redis-cluster"]),
+        (("own", "--nemesis"), "pause,p", ["pause,partition"]),
+        (("drill",), "pos", ["postgres"]),
+        (("drill", "--servers"), "et", ["etcd"]),
+        (("drill", "etcd", "--cause"), "slow", ["slow_disk"]),
+        (("drill", "--servers", "etcd", "--cause"), "slow", ["slow_disk"]),
+        (("drill", "no-such", "--cause"), "", []),
+        (("sim", "--faults"), "p", ["partition", "pause"]),
+        (("sim", "node.py", "--faults"), "p", ["partition", "pause", "power"]),
+        (("replay", "--theme"), "deut", ["deuteranopia"]),
         (("nonsense",), "--v", ["--version"]),
     ],
 )
@@ -52,3 +67,25 @@ def test_completion_request_exits_with_zero(monkeypatch: pytest.MonkeyPatch, cap
 def test_each_shell_has_a_script(shell: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["completion", shell]) == 0
     assert "_FAULTLINE_COMPLETE" in capsys.readouterr().out
+
+
+def test_server_name_does_not_hide_a_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("echo.py").touch()
+    assert _offers("own", begun="e") == ["etcd", "echo.py"]
+
+
+def test_missing_shell_is_reported_in_one_line(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["completion"]) == 2
+    assert "Choose from: bash, zsh, fish" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("shell", ["zsh", "fish"])
+def test_script_runs_a_launcher_that_is_not_on_path(
+    shell: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("FAULTLINE_STARTED_AS", "/my lab/faultline")
+    assert run(["completion", shell]) == 0
+    script = capsys.readouterr().out
+    assert " '/my lab/faultline')" in script
+    assert "$+commands" not in script
