@@ -1,4 +1,4 @@
-"""Exported pages, in headless Chromium without a network. The talk is the stored rehearsal with other captions."""
+"""Exported pages, in headless Chromium without a network. Most use the stored rehearsal with other captions."""
 
 from __future__ import annotations
 
@@ -83,6 +83,64 @@ async def test_link_and_keys_work_in_a_frame_with_reduced_motion(url, browser):
     assert await frame.text_content("#caption") == ""
     await page.keyboard.press("p")
     await wait_for(frame, "#link", "Step 1 of 3")
+
+
+@pytest.fixture(scope="module")
+def safety_url(tmp_path_factory):
+    """The shipped talk with the longest captions. Fewer frames make the export quick; the first and last remain."""
+    file = tmp_path_factory.mktemp("export") / "talk.html"
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("tui.modes.picture.export.FRAMES_PER_S", 0.25)
+        assert run(["demo", "--talk", "raft-safety", "--runs", str(file.parent), "--export", str(file)]) == 0
+    return file.as_uri()
+
+
+MEASURE_STEPS = """() => [...steps.options].map((option) => {
+    const measure = (selector) => document.querySelector(selector).getBoundingClientRect().toJSON();
+    option.selected = true;
+    steps.dispatchEvent(new Event("change"));
+    const opened = measure("#viewport");
+    seek.value = seek.max;
+    seek.dispatchEvent(new Event("input"));
+    return { opened, picture: measure("#viewport"), caption: measure("#caption"), controls: measure("nav") };
+})"""
+
+
+@pytest.mark.exhaustive
+async def test_picture_caption_and_controls_fit_a_phone_in_every_step(safety_url, browser):
+    page = await browser.open(safety_url, width=390, height=664, pixel_ratio=3, is_mobile=True, offline=True)
+    steps = await page.evaluate(MEASURE_STEPS)
+    assert len(steps) == 34
+    assert [n for n, step in enumerate(steps, 1) if step["caption"]["bottom"] > step["controls"]["top"]] == []
+    for step in steps:
+        assert step["picture"]["bottom"] <= step["caption"]["top"] < step["caption"]["bottom"]
+        assert step["controls"]["bottom"] <= 664
+        assert step["picture"]["height"] >= 26 * 12  # its rows stay legible
+        assert step["picture"] == step["opened"]  # the answer does not move it
+
+
+@pytest.mark.exhaustive
+async def test_link_shows_the_picture_that_its_caption_describes(safety_url, browser):
+    page = await browser.open(f"{safety_url}#step-14", width=390, height=664, offline=True)
+    await wait_for_text(page, "★n5")
+    assert "x=2 was committed and applied, and now it is on no disk" in await page.text_content("#caption")
+    picture = await page.text_content("#rows")
+    assert (picture.count("2:x=2"), picture.count("3:x=3")) == (0, 5)
+
+
+@pytest.mark.exhaustive
+async def test_menu_has_distinct_names_and_each_press_of_next_shows(safety_url, browser):
+    page = await browser.open(safety_url, offline=True)
+    names = [text.partition(". ")[2] for text in await page.locator("#steps option").all_text_contents()]
+    press_next = """(times) => Array.from({ length: times }, () => {
+        next.click();
+        return [steps.selectedIndex + 1, next.textContent];
+    })"""
+    presses = await page.evaluate(press_next, 8)
+    assert presses[:3] == [[2, "Find out"], [2, "Answer"], [2, "Next"]]
+    assert presses[6:] == [[4, "Next"], [5, "Find out"]]  # step 4 has no question, and is still playing
+    assert len(set(names)) == 34
+    assert names[1].startswith("n1 crashes, and n2 and n4 time out")  # the question, not its answer
 
 
 @pytest.fixture

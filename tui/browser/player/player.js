@@ -1,11 +1,13 @@
 // Plays the slides of an exported page (see tui/browser/slides.py), which it reads from the transcript.
 //
-// A question is shown with the slide's first frame, and its caption only with the last. Nothing moves until the reader
-// asks for it, and a reader who prefers reduced motion gets an animation only from the Play button.
+// A question is shown with the slide's first frame, and its caption only with the last. Any other step opens at its last
+// frame, which its caption describes. Nothing moves until the reader asks for it, and a reader who prefers reduced
+// motion gets an animation only from the Play button.
 
 import { Screen } from "../static/screen.js";
 
 const FRAMES_PER_SEEK = 4;
+const MENU_WORDS_MAX = 10; // enough to tell steps apart, in two lines of a phone's menu
 const FRAME_GAP_MAX_MS = 250; // after a stall or in a hidden tab, a slide continues where it was
 
 const element = (id) => document.getElementById(id);
@@ -24,6 +26,9 @@ let animation = null;
 const textOf = (slide, name) => slide.querySelector(`.${name}`)?.textContent ?? "";
 const lastFrame = () => Number(slides[index].dataset.last);
 const isAtEnd = () => position >= lastFrame();
+const hasQuestion = () => textOf(slides[index], "question") !== "";
+const isAsking = () => hasQuestion() && !isAtEnd();
+const openingFrame = () => (hasQuestion() || slides.length === 1 ? 0 : lastFrame()); // a single slide is a clip
 
 /** Return each frame of a slide as a message that has all of its rows. */
 async function decodeFrames(base64) {
@@ -55,18 +60,16 @@ function show() {
     screen.update({ ...frame, changed: frame.changed.filter((row, y) => row !== displayed?.changed[y]) });
     displayed = frame;
   }
-  const question = textOf(slides[index], "question");
-  const isAsking = question !== "" && !isAtEnd();
-  setText("question", question);
-  setText("caption", isAsking ? "" : textOf(slides[index], "caption"));
+  setText("question", textOf(slides[index], "question"));
+  setText("caption", isAsking() ? "" : textOf(slides[index], "caption"));
   setText("footnote", isAtEnd() ? textOf(slides[index], "footnote") : "");
   setText("play", animation !== null ? "Pause" : isAtEnd() ? "Replay" : "Play");
-  setText("next", isAsking ? "Find out" : "Next");
+  setText("next", !isAsking() ? "Next" : animation === null ? "Find out" : "Answer");
   element("seek").max = lastFrame();
   element("seek").value = Math.floor(position);
   element("seek").setAttribute("aria-valuetext", `${(position / framesPerS).toFixed(1)} seconds`);
   element("play").setAttribute("aria-disabled", lastFrame() === 0);
-  element("back").setAttribute("aria-disabled", index === 0 && position === 0);
+  element("back").setAttribute("aria-disabled", index === 0 && position === openingFrame());
   element("next").setAttribute("aria-disabled", index === slides.length - 1 && isAtEnd());
 }
 
@@ -98,9 +101,11 @@ function togglePlay() {
   else seek(position);
 }
 
-function openSlide(number, frame = 0) {
+function openSlide(number, frame) {
   index = number;
   element("steps").selectedIndex = index;
+  setText("part", element("steps").options[index].parentElement.label ?? "");
+  for (const paragraph of element("text").children) paragraph.dataset.text = textOf(slides[index], paragraph.id);
   element("link").textContent = `Step ${index + 1} of ${slides.length}`;
   if (hasAddress) {
     element("link").href = `#step-${index + 1}`;
@@ -108,7 +113,7 @@ function openSlide(number, frame = 0) {
     if (index > 0 || location.hash) history.replaceState(null, "", element("link").href);
   }
   loadFrames();
-  seek(frame);
+  seek(frame ?? openingFrame());
 }
 
 function openLinkedSlide() {
@@ -116,20 +121,20 @@ function openLinkedSlide() {
   openSlide(Math.max(1, Math.min(number, slides.length)) - 1);
 }
 
-/** Start the animation, finish it, or go to the next slide, so that no answer is skipped. */
+/** Go to the next slide. An open question is played or answered first, so that no answer is skipped. */
 function next() {
-  if (isAtEnd()) {
-    if (index === slides.length - 1) return;
-    openSlide(index + 1);
-    if (textOf(slides[index], "question")) return;
+  if (!isAsking() && index < slides.length - 1) {
+    openSlide(index + 1, 0);
+    if (hasQuestion()) return;
   }
+  if (isAtEnd()) return;
   if (animation !== null || reducedMotion.matches) seek(Infinity);
   else play();
 }
 
 function back() {
   if (index > 0) openSlide(index - 1, Infinity);
-  else seek(0);
+  else seek(openingFrame());
 }
 
 const KEYS = {
@@ -147,6 +152,12 @@ function onKeyDown(event) {
   KEYS[event.key]();
 }
 
+/** Return the first words of a slide, which never give away an answer. */
+function nameSlide(slide) {
+  const words = (textOf(slide, "question") || textOf(slide, "caption")).split(" ");
+  return words.slice(0, MENU_WORDS_MAX).join(" ") + (words.length > MENU_WORDS_MAX ? " …" : "");
+}
+
 function listSlides() {
   let group = element("steps");
   slides.forEach((slide, number) => {
@@ -154,7 +165,7 @@ function listSlides() {
       group = element("steps").appendChild(document.createElement("optgroup"));
       group.label = slide.previousElementSibling.textContent;
     }
-    group.append(new Option(`${number + 1}. ${group.label ?? ""}`));
+    group.append(new Option(`${number + 1}. ${nameSlide(slide)}`));
     slide.querySelector("a")?.addEventListener("click", (event) => {
       event.preventDefault();
       openSlide(number);
@@ -165,6 +176,7 @@ function listSlides() {
 }
 
 listSlides();
+document.querySelector("main").classList.add("scripted");
 for (const id of ["player", "help"]) element(id).hidden = false;
 for (const id of ["steps", "link", "back", "next"]) element(id).hidden = slides.length === 1;
 element("transcript").open = slides.length === 1; // it gives away the answers
