@@ -24,7 +24,7 @@ from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
 CLIENT: Final = "client"  # stands for all clients
-NO_OP: Final = "-"
+JOINT: Final = "joint"
 _WORD_CHARS_MAX: Final = 6
 
 
@@ -85,6 +85,7 @@ class Quorum(NamedTuple):
     last_index: int
     last_term: int
     holders: frozenset[NodeId]
+    membership_index: int
 
 
 def read_quorum(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> Quorum | None:
@@ -99,7 +100,7 @@ def read_quorum(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> Quorum |
         message = turn.input.message if isinstance(turn.input, FromPeer) else None
         if isinstance(message, AppendEntriesResponse) and message.accepted and message.match_index >= index:
             holders.add(turn.sender)
-    return Quorum(known.membership, index, trace.int_value(leader, "last_term", step), frozenset(holders))
+    return Quorum(known.membership, index, trace.int_value(leader, "last_term", step), frozenset(holders), known.index)
 
 
 def list_exchanges(trace: RunTrace, until_step: int) -> list[Exchange]:
@@ -122,12 +123,12 @@ def summarize_entries(trace: RunTrace) -> dict[tuple[int, int], str]:
             continue
         index, term = (trace.int_value(turn.node, field, turn.step) for field in ("last_index", "term"))
         if turn.change("role"):
-            contents[index, term] = NO_OP
+            contents[index, term] = "no-op"
         for request in client_requests(turn):
             contents[index, term] = _summarize(request)
         for report in reports_of(turn, MembershipChanged):
             if report.index == index:
-                contents[index, term] = "joint" if report.membership.is_joint else "cfg"
+                contents[index, term] = JOINT if report.membership.is_joint else "cfg"
     return contents
 
 

@@ -67,6 +67,7 @@ _REJECTIONS: Final = {
     VoteRule.RESTART_LEASE: _STICKY,
     VoteRule.OWN_LEASE: _STICKY,
 }
+REJECTION_LABELS: Final = tuple(dict.fromkeys(_REJECTIONS.values()))
 _REJECTED_APPEND: Final = Label("nack", "wrong term or log", Weight.DATA, is_rejection=True)
 _RUMOUR: Final = Label("rumor", "gossip that delivers the rumor", Weight.DATA)
 _PEER_HEARTBEAT: Final = Label("hb", "gossip with the peer's new heartbeat", Weight.HEARTBEAT)

@@ -16,11 +16,16 @@ from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.ready import RoleChanged, SnapshotInstalled, SnapshotTaken, VoteDecided
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
-from cluster.telemetry.input_kinds import GOSSIP, PRE_VOTE, START, TRACE_STARTED
-from cluster.telemetry.turns import ExternalEvent, Turn
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.input_kinds import GOSSIP, PRE_VOTE, PRE_VOTE_RESPONSE, START, TRACE_STARTED, VOTE_RESPONSE
+from cluster.telemetry.supervisor_events import ENDED_WITH_LAB
+from cluster.telemetry.turns import Turn
 
 _COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
+# A node can stay down or paused after one of these faults ends, so the note comes from its process's change of state.
+_PROCESS_FAULTS: Final = ("crash", "pause")
+_RECOVERIES: Final = {"down": "restarts", "paused": "resumes"}
+_RESPONSE_NAMES: Final = {PRE_VOTE_RESPONSE: "pre-vote reply", VOTE_RESPONSE: "vote reply"}
 
 
 class Note(NamedTuple):
@@ -37,9 +42,7 @@ def list_notes(clip: Clip, after_step: int) -> list[Note]:
     footage = clip.footage._replace(first_step=after_step)
     turns = [turn for turn in footage.list_turns() if turn.input_kind not in (START, TRACE_STARTED)]
     notes = [note for turn in turns for note in _describe_turn(footage.trace, turn, clip.focus)]
-    for event in footage.trace.events:
-        if footage.first_step < event.step <= footage.last_step:
-            notes += _describe_event(footage.trace, event)
+    notes += [note for note in _describe_events(footage.trace) if after_step < note.step <= footage.last_step]
     if clip.focus.protocol in (RAFT, MESSAGES) and clip.is_slow_motion:
         commits = [
             Note(turn.step, turn.at_us, f"{turn.node} commits entry {change.after}")
@@ -114,15 +117,22 @@ def _describe_details(clip: Clip, turns: Sequence[Turn]) -> Iterator[Note]:
             yield Note(turn.step, turn.at_us, f"{turn.node} replies {label.text}", label.is_rejection)
 
 
-def _describe_event(trace: RunTrace, record: ExternalEvent) -> Iterator[Note]:
-    event = record.event
-    if isinstance(event, FaultBegan):
-        yield Note(record.step, event.at_us, display_command(event.text), is_trouble=True)
-    elif isinstance(event, CheckStatusChanged):
-        yield Note(record.step, event.at_us, f"{display_check(event.check_name)} violated", is_trouble=True)
-    elif isinstance(event, FaultEnded):
-        faults = {each.event.id: each.event.text for each in trace.events if isinstance(each.event, FaultBegan)}
-        yield Note(record.step, event.at_us, f"end of {display_command(faults.get(event.id, 'a fault'))}")
+def _describe_events(trace: RunTrace) -> Iterator[Note]:
+    faults: dict[int, FaultBegan] = {}
+    for record in trace.events:
+        event = record.event
+        if isinstance(event, FaultBegan):
+            faults[event.id] = event
+            if not (event.changed_us and event.kind in _PROCESS_FAULTS):
+                yield Note(record.step, event.at_us, display_command(event.text), is_trouble=True)
+        elif isinstance(event, CheckStatusChanged):
+            yield Note(record.step, event.at_us, f"{display_check(event.check_name)} violated", is_trouble=True)
+        elif isinstance(event, FaultEnded) and event.reason != ENDED_WITH_LAB:
+            fault = faults.get(event.id)
+            if fault is None or fault.kind not in _PROCESS_FAULTS:
+                yield Note(record.step, event.at_us, f"end of {display_command(fault.text) if fault else 'a fault'}")
+        elif isinstance(event, ProcessChanged) and event.state == "up" and record.previous_state in _RECOVERIES:
+            yield Note(record.step, event.at_us, f"{event.node} {_RECOVERIES[record.previous_state]}")
 
 
 def _describe_lost_votes(clip: Clip) -> Iterator[Note]:
@@ -131,9 +141,9 @@ def _describe_lost_votes(clip: Clip) -> Iterator[Note]:
     last_losses = {}
     for flight in (*clip.flights, *clip.omitted):
         if flight.lost is not None and flight.label.weight is Weight.VOTE:
-            key = (flight.sent.step, flight.sent.sender, flight.label.text)
+            key = (flight.sent.step, flight.sent.sender, _RESPONSE_NAMES.get(flight.sent.kind, flight.label.meaning))
             receivers.setdefault(key, []).append(flight.sent.receiver)
             last_losses[key] = flight.lost
     for key, lost in last_losses.items():
-        _, sender, label = key
-        yield Note(lost.step, lost.at_us, f"lost {label} {sender}>{','.join(receivers[key])}", is_trouble=True)
+        _, sender, name = key
+        yield Note(lost.step, lost.at_us, f"{sender}'s {name} to {','.join(receivers[key])} is lost", is_trouble=True)

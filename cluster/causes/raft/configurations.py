@@ -19,6 +19,7 @@ from cluster.telemetry.turns import Turn
 class LeaderConfiguration(msgspec.Struct, frozen=True):
     leader: NodeId
     membership: Membership
+    index: int  # of its log entry
 
 
 def _configuration_reports(turn: Turn) -> list[MembershipChanged]:
@@ -30,14 +31,13 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
     role = turn.change("role")
     # A node that became leader in this turn used the first configuration that it reported in the turn.
     if role is not None and role.after == "leader":
-        return next(
-            (LeaderConfiguration(turn.node, report.membership) for report in _configuration_reports(turn)), None
-        )
+        reports = _configuration_reports(turn)
+        return LeaderConfiguration(turn.node, reports[0].membership, reports[0].index) if reports else None
     # Use the configuration from before the turn: the commit itself can start the next phase of a membership change.
     for earlier in trace.turns_before(turn):
         if reports := _configuration_reports(earlier):
             known = trace.find_gap(turn.node, earlier.step, turn.step) is None
-            return LeaderConfiguration(turn.node, reports[-1].membership) if known else None
+            return LeaderConfiguration(turn.node, reports[-1].membership, reports[-1].index) if known else None
     return None
 
 
@@ -61,7 +61,7 @@ def current_configuration(trace: RunTrace, node: NodeId, until_step: int) -> Lea
     suspects = (turn.node,) if report.term == term else trace.nodes
     if any(trace.find_gap(suspect, turn.step, until_step) is not None for suspect in suspects):
         return None
-    return LeaderConfiguration(turn.node, report.membership)
+    return LeaderConfiguration(turn.node, report.membership, report.index)
 
 
 def last_configuration_report(trace: RunTrace, node: NodeId, step: int) -> MembershipChanged | None:

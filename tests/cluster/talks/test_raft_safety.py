@@ -130,21 +130,50 @@ def test_every_process_draws_the_same_frames():
     ("part", "number", "during", "at_end"),
     [
         ("A split vote", 1, ["no:voted", "n3 rejects n4 (voted)"], ["n5 rejects n2 (voted)"]),
-        ("The election restriction", 0, ["put x=1", "done"], ["n1 1:- 1:x=1┃", "client put x=1 to n1: done"]),
+        ("The election restriction", 0, ["put x=1", "done"], ["n1 1:no-op 1:x=1┃", "client put x=1 to n1: done"]),
         ("The election restriction", 1, ["no:log candidate's log is behind"], ["no:log", "n2 rejects n5 (log)"]),
         ("A stale read", 1, ["get x to n1: no reply", "x=1 result of the read"], ["client get x to n1: x=1"]),
         ("ReadIndex", 1, ["✗hb"], ["client get x to n1: no reply"]),
         ("A membership change", 3, ["✗ack"], ["old n1 n2 n3       #5 2/3 acks", "new n1 n2 n3 n4 n5 #5 2/5 acks"]),
         ("A membership change", 4, ["yes"], ["old n1 n2 n3       n3 1/3 votes", "new n1 n2 n3 n4 n5 n3 3/5 votes"]),
+        (CORRECT, 0, ["n1 restarts", "n5's vote request to n1 is"], ["no:log candidate's log is behind"]),
         (BROKEN, 3, ["put x=4"], ["client put x=4 to n1: no reply"]),
         (BROKEN, 5, ["no:voted"], ["client    "]),  # n1 has crashed, and will never reply
-        ("Catching up from a snapshot", 1, ["n5 1:-", "snap snapshot"], ["n5 [      snapshot     ] 1:y=1┃"]),
+        (
+            "Catching up from a snapshot",
+            1,
+            ["n5 restarts", "n5 ends at #1", "snap snapshot"],
+            ["n5 [    snapshot   ] 1:y=1┃"],
+        ),
     ],
 )
 def test_smallest_picture_shows_what_the_step_is_about(part, number, during, at_end):
     *earlier, last = draw_all(parts()[part][number])
     assert [text for text in during if not any(text in frame for frame in earlier)] == []
     assert [text for text in at_end if text not in last] == []
+
+
+def test_node_is_labeled_by_the_configuration_in_its_own_log():
+    removed, sent, stored = (draw_all(scene)[-1] for scene in parts()["A membership change"][:3])
+    assert removed.count("voted n1") == 2  # not the observers
+    for picture, expected in ((sent, (1, 0)), (stored, (3, 2))):
+        cards, _, legend = picture.rpartition("\n")
+        assert (cards.count("old+new"), cards.count("new voter")) == expected
+        assert "old+new in both sets" in legend
+
+
+@pytest.mark.parametrize(
+    ("commands", "expected"),
+    [
+        (("crash n4,n5", "to 1ms", "restart n5"), ["crash n4,n5", "n5 restarts"]),
+        (("pause n5 for 1s", "to 1ms", "resume n5"), ["pause n5 for 1s", "n5 resumes"]),
+        (("pause n5 for 1s", "to 1ms", "crash n5"), ["pause n5 for 1s", "crash n5"]),
+    ],
+)
+def test_notes_name_only_the_node_that_runs_again(commands, expected):
+    step = replace(TALK.steps[0], do=commands, until="1ms", expect=())
+    ((scene,),) = rehearse(replace(TALK, steps=(step,))).values()
+    assert [note.text for note in Film(Clip(scene.footage, scene.focus)).notes] == expected
 
 
 def test_every_vote_message_is_in_the_picture_and_a_rejection_has_its_reason():

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.picture.focus import LABELS
+from cluster.causes.picture.focus import LABELS, REJECTION_LABELS
 from tui.modes.picture.panes.network import label_style
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
@@ -21,9 +21,11 @@ LEGEND: Legend = {
         Symbol("◉ ○", "good", "has the rumor, does not have it"),
     ],
     "Simulated talks": [
-        Symbol("2:x=1 2:-", "term.2", "an entry of term 2: a write, a new leader's no-op"),
+        Symbol("2:x=1", "term.2", "an entry of term 2 that writes x=1"),
+        Symbol("2:no-op", "term.2", "the empty entry with which the leader of term 2 began"),
         Symbol("cfg joint", "term.2", "an entry that lists the voters, or the old and the new voters"),
-        Symbol("no:log", "bad", "why a vote was rejected: log, voted, late, term or sticky"),
+        Symbol("old+new", "accent", "the node is one of the old voters, and of the new ones"),
+        *(Symbol(label.text, "bad", f"vote rejected: {label.meaning}") for label in REJECTION_LABELS),
     ],
     "Playback": [Symbol("▶ ‖", "text", "playing, paused", "> ="), Symbol("━", "accent", "shown so far")],
 }

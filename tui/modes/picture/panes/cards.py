@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cluster.causes.detector.state import is_suspected, silence_limit_us
 from cluster.causes.participants import is_node
+from cluster.causes.picture.contents import JOINT
 from cluster.causes.picture.focus import RAFT, RUMOUR
 from cluster.causes.picture.frames import Frame
 from cluster.causes.picture.node_states import PicturedNode
@@ -12,9 +13,11 @@ from cluster.core.detect.events import SubjectSnapshot
 from tui.state import Row, Span
 from tui.widgets.drawing.node_glyphs import STATE_NAMES, node_glyph
 from tui.widgets.drawing.spans import count, draw_bar
+from tui.widgets.legend import Symbol
 
 CARD_WIDTH = 9
 CARD_HEIGHT = 3
+_IN_BOTH_SETS = Symbol("old+new", "accent", "in both sets")
 _RESPONSES_NAMED_MAX = 2
 _STATE_BY_PROCESS = {"down": "dead", "paused": "paused", "starting": "starting", "unknown": "starting"}
 
@@ -47,7 +50,8 @@ def render_card(frame: Frame, node: PicturedNode, *, ascii: bool) -> list[Row]:
         return [heading, ((role, state),), _render_suspects(node) or _render_vote(node)]
     if frame.focus.protocol == RAFT:
         state = _display_state(frame, node)
-        status = _render_details(frame, node) or _render_votes(node)
+        badge = find_badge(frame, node)
+        status = ((badge.glyph, badge.style),) if badge else _render_votes(node)
         if node.timer_us is None:
             return [heading, (("stale" if state == "stale" else STATE_NAMES[state], state),), status]
         return [heading, render_gauge(node.timer_us / frame.timer_max_us, state, ascii=ascii), status]
@@ -55,9 +59,8 @@ def render_card(frame: Frame, node: PicturedNode, *, ascii: bool) -> list[Row]:
         style = "bad" if is_suspected(node.detector) else "warn"
         gauge = render_gauge(node.detector.silence_us / silence_limit_us(node.detector), style, ascii=ascii)
         return [heading, gauge, (("suspects", "bad") if style == "bad" else (format_phi(node.detector), "text"),)]
-    return (
-        [heading, (("peer", "dim"),)] if frame.focus.protocol != RUMOUR and node.node == frame.focus.peer else [heading]
-    )
+    is_monitored = frame.focus.protocol != RUMOUR and node.node == frame.focus.peer
+    return [heading, (("monitored", "dim"),)] if is_monitored else [heading]
 
 
 def render_gauge(share: float, style: str, width: int = CARD_WIDTH, *, ascii: bool) -> Row:
@@ -81,16 +84,20 @@ def _display_state(frame: Frame, node: PicturedNode) -> str:
     return node.role if node.role in ("leader", "learner", "observer") else "follower"
 
 
-def _render_details(frame: Frame, node: PicturedNode) -> Row:
+def find_badge(frame: Frame, node: PicturedNode) -> Symbol | None:
     """Return why the node rejected a vote, unless its own vote shows that, or its sets of voters in joint consensus."""
-    if node.role.endswith("candidate"):
-        return ()
+    if node.process != "up" or node.role.endswith("candidate"):
+        return None
     if node.rejection is not None and not node.vote:
-        return ((node.rejection.text, "bad"),)
-    if frame.quorum is None or not (membership := frame.quorum.membership).is_joint:
-        return ()
-    sets = {"old": membership.outgoing, "new": membership.voters}
-    return (("+".join(name for name, voters in sets.items() if node.node in voters), "accent"),)
+        return Symbol(node.rejection.text, "bad", node.rejection.meaning)
+    if frame.quorum is None or node.log is None or not (membership := frame.quorum.membership).is_joint:
+        return None
+    index = frame.quorum.membership_index
+    if frame.contents.get((index, node.log.term_at(index) or 0)) != JOINT:
+        return None  # a node uses a configuration only once the entry is in its own log
+    if node.node in membership.outgoing:
+        return _IN_BOTH_SETS if node.node in membership.voters else Symbol("old voter", "accent", "")
+    return Symbol("new voter", "accent", "") if node.node in membership.voters else None
 
 
 def _render_suspects(node: PicturedNode) -> Row:
@@ -107,7 +114,7 @@ def _render_votes(node: PicturedNode) -> Row:
         return tuple((f"+{voter} ", "good") if granted else (f"-{voter} ", "bad") for voter, granted in responses)
     if node.role in ("precandidate", "candidate"):
         return (("pre-vote" if node.role == "precandidate" else "candidate", "candidate"),)
-    return _render_vote(node)
+    return () if node.role in ("learner", "observer") else _render_vote(node)  # an earlier vote would suggest a voter
 
 
 def _render_vote(node: PicturedNode) -> Row:

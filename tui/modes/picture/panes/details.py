@@ -61,7 +61,7 @@ def render_voters(frame: Frame) -> list[Row]:
     """Return a row for each set of voters, with its votes in an election, or else its acks of the leader's entry."""
     if frame.quorum is None:
         return []
-    membership, index, term, supporters = frame.quorum
+    membership, index, term, supporters, _ = frame.quorum
     subject, noun = f"#{index}", "acks"
     newest = max(frame.nodes, key=lambda node: (node.term or 0, node.role == "leader", node.role == "candidate"))
     # A candidate with another log may have other voters.

@@ -7,11 +7,11 @@ from itertools import zip_longest
 
 from rich.cells import cell_len
 
-from cluster.causes.picture.contents import NO_OP
 from cluster.causes.picture.focus import LABELS, RAFT, RUMOUR, SUSPICION, Label
 from cluster.causes.picture.frames import Frame
 from cluster.causes.picture.observed import MESSAGES
 from cluster.core.types import NodeId
+from tui.modes.picture.panes.cards import find_badge
 from tui.modes.picture.panes.network import NetworkDrawing, label_style
 from tui.modes.picture.panes.sidebar import render_sidebar
 from tui.modes.picture.view import PictureView
@@ -29,7 +29,7 @@ _SYMBOLS = {
     MESSAGES: (),
 }
 _DETAILED_SYMBOLS = (
-    ("term:content", "text", f"log entry ({NO_OP} is a no-op)"),
+    ("term:content", "text", "log entry"),
     ("┃", "commit", "committed"),
     *_SYMBOLS[RAFT][:2],
 )
@@ -97,6 +97,11 @@ def _render_legend(frame: Frame, network: NetworkDrawing, width: int) -> Line:
     if frame.focus.shows_details:
         labels.sort(key=lambda label: not label.is_rejection)  # their reasons need the room most
     entries += [(label.text, label_style(label), label.meaning) for label in labels]
+    badges = dict.fromkeys(filter(None, (find_badge(frame, node) for node in frame.nodes)))
+    explained = {label.text for label in labels}
+    entries += [
+        (each.glyph, each.style, each.meaning) for each in badges if each.meaning and each.glyph not in explained
+    ]
     line: Line = [(" ", "")]
     noun = frame.focus.rumour_noun
     symbols = _DETAILED_SYMBOLS if frame.focus.shows_details else _SYMBOLS[frame.focus.protocol]

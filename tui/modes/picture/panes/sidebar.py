@@ -14,9 +14,10 @@ from cluster.core.types import MS, SECOND, Micros
 from tui.modes.picture.panes import details
 from tui.modes.picture.panes.cards import format_phi, render_gauge
 from tui.state import Line, Row
-from tui.widgets.drawing.spans import merge_spans
+from tui.widgets.drawing.spans import merge_spans, wrap_to_rows
 
 _NOTES_MIN = 3
+_NOTE_LINES_MAX = 2
 _NAME_WIDTH = 4
 _LOG_COLUMN = 12
 
@@ -45,9 +46,19 @@ def render_sidebar(frame: Frame, width: int, height: int, *, ascii: bool) -> lis
         *details.render_voters(frame),
         (("─" * (width - len(lost)), "line"), (lost, "bad")),
     ]
-    for note in frame.notes[-max(1, height - len(rows)) :]:
-        when = _format_time(frame, note.at_us)
-        rows.append(((f"{when:>5} ", "dim"), (note.text, "bad" if note.is_trouble else "text")))
+    return rows + _render_notes(frame, width, max(1, height - len(rows)))
+
+
+def _render_notes(frame: Frame, width: int, height: int) -> list[Row]:
+    """Return the latest notes that fit, oldest first."""
+    rows: list[Row] = []
+    for note in reversed(frame.notes):
+        when = f"{_format_time(frame, note.at_us):>5} "
+        style = "bad" if note.is_trouble else "text"
+        lines = wrap_to_rows(note.text, width, style, when, lines_max=min(height, _NOTE_LINES_MAX))
+        if len(lines) + len(rows) > height:
+            break
+        rows = lines + rows
     return rows
 
 
