@@ -56,6 +56,7 @@ def simulate(
     ordered: bool = False,
     watch: Mapping[str, str] | None = None,
     invariants: StrPath | Sequence[StrPath] | None = None,
+    runtime: str | None = None,
 ) -> SimulationReport:
     """Simulate one run per seed, and check its invariants. Raise `UsageError` for an invalid option.
 
@@ -81,6 +82,7 @@ def simulate(
         ordered: Whether each link delivers its messages in order, as for `--ordered`.
         watch: The Python expression that reads each field of a node's state, as for `--watch`.
         invariants: Python files whose functions check the nodes' states, as for `--invariant`.
+        runtime: "auto", "native" or "shim", as for `--runtime`.
     """
     options = {name: value for name, value in locals().items() if name != "seeds"}  # the other arguments
     options |= {"calm": bool(calm), "gossip": bool(gossip), "ordered": bool(ordered), "bugs": bugs or ()}

@@ -58,6 +58,7 @@ class _Options:
     ordered: bool
     watch: Mapping[str, str] | None
     invariants: str | Sequence[str] | None
+    runtime: str | None = None
 
     @property
     def fault_list(self) -> str | None:
@@ -74,7 +75,7 @@ def simulate(first: int, last: int, options: Mapping[str, object]) -> Simulation
 
 
 def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationReport:
-    program_options = ("workload", "consistency", "rate", "duration", "ordered", "watch", "invariants")
+    program_options = ("workload", "consistency", "rate", "duration", "ordered", "watch", "invariants", "runtime")
     reject_options(options, "the built-in cluster", *program_options)
     template = build_template(
         nodes=options.nodes,
@@ -127,7 +128,8 @@ def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> S
     )
     out = None if options.repro_dir is None else Path(options.repro_dir)
     watches = [f"{name}={expression}" for name, expression in (options.watch or {}).items()]
-    with open_program(argv, parse_state_options(watches, as_names(options.invariants or ()))) as program:
+    state_options = parse_state_options(watches, as_names(options.invariants or ()))
+    with open_program(argv, state_options, options.runtime or "auto") as program:
         totals = sweep_program(program, plan, seeds, stop_after=options.stop_after, out=out, script=lines)
     _require_complete(totals.interrupted, totals.error_message)
     details = build_program_report(program.identity, plan, totals)

@@ -413,6 +413,9 @@ class _Run:
         for feature in turn.unsimulated:
             text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
+        for call in turn.missing_calls:
+            text = f"{node} tried the system call {call}, which is not simulated; it failed as on an older kernel"
+            self._notes.setdefault(call, text)
         if turn.skipped_breakpoint:
             text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
             self._notes.setdefault(BREAKPOINT_NOTE, text)

@@ -246,7 +246,8 @@ class SimulatedNodes:
         if "power" not in verbs:
             return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
         paths = sorted({path for each in self.machines.values() if each.disk for path in each.disk.pinned_paths})
-        reason = f"written by native code, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
+        unseen = "changed indirectly" if self._launcher.runtime.name == "native" else "written by native code"
+        reason = f"{unseen}, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
         return {"pinned": f"power loss left these files intact ({reason}): {list_first(paths)}"} if paths else {}
 
     def _report_state(self, node: NodeId, state: str, reason: str) -> None:

@@ -16,11 +16,13 @@ Invariants:
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import os
 import re
 import select
 import signal
+import termios
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -38,22 +40,41 @@ from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
 from cluster.external.sim.disk import FileOperation, OutsideFile
 from cluster.external.sim.file_times import stamp, stamp_changes
 from cluster.external.sim.machine import Machine
-from cluster.external.sim.runtimes import SHIMS_DIR, USE_OWN, Runtime, build_environment, describe_unsupported
+from cluster.external.sim.native.build import find_build
+from cluster.external.sim.native.hangs import HANG_MARK, describe_stack
+from cluster.external.sim.native.settings import build_launch, is_program_code
+from cluster.external.sim.runtimes import (
+    SHIMS_DIR,
+    USE_OWN,
+    Runtime,
+    advise_on_refusal,
+    build_environment,
+    describe_unsupported,
+)
 from cluster.external.sim.setup import Stall
 from cluster.processes.exits import describe_exit, signal_name
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
+from cluster.runtime.platform.system import IS_LINUX
 
 BUSY_LIMIT_S: Final = 5.0
 _TURN_BYTES_MAX: Final = 64 * 1024 * 1024
 _READ_BYTES: Final = 64 * 1024
 _POLL_MS: Final = 250
+# A program that has read its input, and then sleeps for this many polls, is waiting for a message.
+_QUIET_POLLS: Final = 2
 _STACK_TIMEOUT_S: Final = 10.0
 _STACK_BYTES_MAX: Final = 1024 * 1024
 _STACK_QUIET_MS: Final = 1_000
+# Runtime -> the signal that requests a stack, and a part of the response
+_STACK_REQUESTS: Final = {
+    "python": (signal.SIGUSR1, b"(most recent call first)"),
+    "native": (signal.SIGUSR1, HANG_MARK),
+}
 _EPOCH_S: Final = 1_700_000_000
 _EPOCH_STEP_NS: Final = 1_001  # so that both the microseconds and the nanoseconds differ
 # The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
 _REPORT_START: Final = b'{"dest":"clock",'
+_MISSING_CALL_ERROR: Final = re.compile(rb"[Ff]unction not implemented|ENOSYS")
 
 
 class Watched(NamedTuple):
@@ -80,6 +101,7 @@ class Turn(NamedTuple):
     watched: Watched | None = None
     is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
+    missing_calls: tuple[str, ...] = ()  # optional system calls that the native runtime does not have
 
 
 class NodeError(FaultlineError):
@@ -114,13 +136,27 @@ class Report(msgspec.Struct):
     """The body of a node's message to the simulator."""
 
     type: Literal[
-        "idle", "refused", "unsimulated", "stall", "file", "done", "outside", "import", "watch", "breakpoint", "debug"
+        "idle",
+        "refused",
+        "unsimulated",
+        "stall",
+        "file",
+        "done",
+        "outside",
+        "import",
+        "watch",
+        "breakpoint",
+        "debug",
+        "exit",
+        "fault",
+        "missing",
     ]
     wake: int = -1
     feature: str = ""
     number: int = 0
     location: str = ""
     call: str = ""
+    thread: bytes = b""
     text: str = ""
     paths: tuple[bytes, ...] = ()
     file: OutsideFile | None = None
@@ -190,6 +226,7 @@ class NodeProcess:
         self._input = bytearray()
         self._lines: list[bytes] = []
         self._unsimulated: tuple[str, ...] = ()
+        self._missing_calls: dict[str, None] = {}
         self._operations: list[FileOperation] = []
         self._stalls: list[Stall] = []
         self._imports: list[str] = []
@@ -252,6 +289,26 @@ class NodeProcess:
         self._has_started = True
         return turn
 
+    def ignores_protocol(self) -> bool:
+        """Return whether the program waits for messages without reporting that it is idle. This replaces `start`."""
+        self._input += b" "  # not a whole line, so the program does not act on it
+        self._write_input()
+        busy = _BusyTime(self.pid)
+        quiet_polls = 0
+        while quiet_polls < _QUIET_POLLS and busy.measure_s() <= self._busy_limit_s:
+            if self._transfer(_POLL_MS):
+                if b'"clock"' in self._output[self._stdout]:
+                    return False
+                for buffer in self._output.values():
+                    del buffer[:-_READ_BYTES]
+            elif not self._open_outputs:  # the first run will report the exit
+                return False
+            elif IS_LINUX:  # elsewhere, a pipe's write end does not show the unread bytes
+                has_read = not any(fcntl.ioctl(self._stdin, termios.FIONREAD, bytes(4)))
+                is_waiting = has_read and not measure_activity(_list_tree(self.pid)).is_running
+                quiet_polls = quiet_polls + 1 if is_waiting else 0
+        return True
+
     def tick(self, now_us: Micros, lines: Sequence[bytes]) -> Turn:
         """Advance the node's clock, deliver `lines` (without line ends), and wait until the node is idle."""
         assert self._status is None, f"{self._node} is closed"
@@ -284,6 +341,8 @@ class NodeProcess:
                 if report.type == "debug" and self._debugger is not None:
                     self._input += self._debugger.respond(self._node, self._now_us, report).encode(errors="replace")
                     busy = _BusyTime(self.pid)
+                elif report.type in ("exit", "fault"):
+                    raise self._describe_native_exit(report)
                 elif report.type == "refused" or self._follow_step(report):
                     return self._end_turn(report)
                 self._input += b"\n"
@@ -294,7 +353,7 @@ class NodeProcess:
                 continue
             if busy.measure_s(was_held=report is not None) > self._busy_limit_s:
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
-        raise self._describe_exit()
+        raise self._describe_native_exit(None) if self._runtime.name == "native" else self._describe_exit()
 
     def _follow_step(self, report: Report) -> bool:
         """Pass a report after which the node waits to the machine. Return whether the turn is over."""
@@ -357,11 +416,15 @@ class NodeProcess:
             if report.type == "unsimulated":
                 self._unsimulated += (report.feature,)
             elif report.type == "stall":
-                self._stalls.append(Stall(self._node, self._now_us, report.number, report.location))
+                location = report.location or f"{report.call}() in thread {report.thread.decode(errors='replace')!r}"
+                self._stalls.append(Stall(self._node, self._now_us, report.number, location))
+            elif report.type == "missing":
+                self._missing_calls[report.call or f"number {report.number}"] = None
             elif report.type == "breakpoint":
                 self._skipped_breakpoint = report.location
             elif report.type == "import":
-                self._imports += map(os.fsdecode, report.paths)
+                paths = map(os.fsdecode, report.paths)
+                self._imports += filter(is_program_code, paths) if self._runtime.name == "native" else paths
             elif report.type == "watch":
                 self._watched = Watched(report.values, report.errors)
             elif report.type == "outside" and self._machine is not None:
@@ -386,12 +449,14 @@ class NodeProcess:
 
     def _end_turn(self, report: Report) -> Turn:
         if report.type == "refused":
-            advice = f"; {USE_OWN}"
+            advice = f"; {USE_OWN if self._runtime.name == 'native' else advise_on_refusal(report.feature)}"
             if not self._has_started and any(os.path.basename(word) == "tsx" for word in self._runtime.command):
                 advice = advise_on_typescript(self._runtime.command) or advice  # tsx itself needs a subprocess
             raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated{advice}")
         stamp_changes(self._data_dir, self._operations, self._wall_clock_ns)
         self._transfer(0)  # stderr was written before the report, and one read empties a pipe
+        if self._missing_calls and _MISSING_CALL_ERROR.search(self._output[self._stderr]):  # one thread may have died
+            raise self._refuse_missing_calls(f"{self._node} reported an error")
         wake = None if report.wake < 0 else max(report.wake, self._now_us + 1)
         is_struck = self._machine is not None and self._machine.is_struck
         return self._take_turn(wake, is_settled=not report.interrupted and not is_struck)
@@ -408,6 +473,7 @@ class NodeProcess:
         imports, self._imports = self._imports, []
         watched, self._watched = self._watched, None
         skipped, self._skipped_breakpoint = self._skipped_breakpoint, ""
+        missing_calls, self._missing_calls = self._missing_calls, {}
         return Turn(
             lines,
             stderr,
@@ -419,11 +485,29 @@ class NodeProcess:
             watched,
             is_settled,
             skipped,
+            tuple(missing_calls),
         )
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()
         return NodeRefused(message, self._node, self._take_turn())
+
+    def _refuse_missing_calls(self, failure: str, turn: Turn | None = None) -> NodeRefused:
+        calls = ", ".join(self._missing_calls if turn is None else turn.missing_calls)
+        return self._refuse(f"{failure}, after the system call {calls}, which cannot be simulated; {USE_OWN}")
+
+    def _describe_native_exit(self, report: Report | None) -> NodeError:
+        """Blame the program only for an exit that the runtime reported, and did not cause."""
+        self._transfer(0)
+        self.close()
+        if report is None:
+            return self._refuse(f"the native runtime failed: {self._describe_exit()}; {USE_OWN}")
+        if report.type == "fault":
+            cause = f"{self._node} passed an invalid pointer to {report.call or 'the kernel'}"
+            return self._refuse(f"either {cause}, or the native runtime has a bug; {USE_OWN}")
+        self._status = os.waitstatus_to_exitcode(report.number)
+        exited = self._describe_exit()
+        return self._refuse_missing_calls(str(exited), exited.turn) if exited.turn.missing_calls else exited
 
     def _describe_exit(self) -> NodeExited:
         self.close()
@@ -444,6 +528,8 @@ class NodeProcess:
         message = f"{self._node} {problem}: it loops without waiting, or blocks in a call that is not simulated"
         error = NodeHung(message, self._node, turn)
         error.stack = self._request_stack()
+        if self._runtime.name == "native":  # it holds back stderr until a turn ends, or the stack is requested
+            turn.stderr.extend(line for line in self._take_turn().stderr if HANG_MARK.decode() not in line)
         if watch := re.search(r'File "<watch (.+?)>"', "".join(error.stack)):
             return self._refuse(f"--watch {watch[1]} did not return within {self._busy_limit_s:g} s on {self._node}")
         self.close()
@@ -453,10 +539,9 @@ class NodeProcess:
         """Signal the runtime to print its stack, and return the frames of the user's code."""
         if self._runtime.name == "protocol":
             return ()
-        is_python = self._runtime.name == "python"
+        request, start = _STACK_REQUESTS.get(self._runtime.name, (signal.SIGINT, b"KEYBOARD_INTERRUPT"))
         with suppress(ProcessLookupError):
-            os.kill(self.pid, signal.SIGUSR1 if is_python else signal.SIGINT)
-        start = b"(most recent call first)" if is_python else b"KEYBOARD_INTERRUPT"
+            os.kill(self.pid, request)
         stderr = self._output[self._stderr]
         with suppress(KeyError):  # a node that floods stdout now blocks on it
             self._poll.unregister(self._stdout)
@@ -466,6 +551,8 @@ class NodeProcess:
         while time.monotonic() < deadline_s and len(stderr) < bytes_max:
             if not self._transfer(_STACK_QUIET_MS) and start in stderr:
                 break
+        if self._runtime.name == "native":
+            return describe_stack(bytes(stderr), [process.pid for process in _list_tree(self.pid)])
         text = stderr.decode(errors="replace")
         # Python lists every thread. All but the hung one are parked by the shim.
         threads = [
@@ -523,13 +610,16 @@ def _list_tree(pid: int) -> list[psutil.Process]:
 def _launch(
     runtime: Runtime, node: str, settings: dict[str, str], streams: tuple[int, int, int], fresh: bool
 ) -> GuardedProcess | ForkedProcess:
-    environment = build_environment(runtime, node)
-    if runtime.name == "python" and not fresh:
-        return ForkedProcess(find_fork_server(runtime.command, runtime.cwd, environment), settings, streams)
+    command: Sequence[str] = runtime.command
+    if runtime.name == "native":
+        command, environment = build_launch(find_build(), command, node, settings)
+    elif runtime.name == "python" and not fresh:
+        server = find_fork_server(runtime.command, runtime.cwd, build_environment(runtime, node))
+        return ForkedProcess(server, settings, streams)
+    else:
+        environment = build_environment(runtime, node) | settings
     stdin, stdout, stderr = streams
-    return GuardedProcess(
-        runtime.command, cwd=runtime.cwd, env=environment | settings, stdin=stdin, stdout=stdout, stderr=stderr
-    )
+    return GuardedProcess(command, cwd=runtime.cwd, env=environment, stdin=stdin, stdout=stdout, stderr=stderr)
 
 
 def _trim_to_error(stderr: list[str]) -> tuple[str, ...]:

@@ -56,6 +56,11 @@ class ProgramIdentity(msgspec.Struct, frozen=True):
     shim_version: int
     options: tuple[str, ...] = ()
 
+    @property
+    def runtime_choice(self) -> str:
+        """The value of `--runtime` for a replay."""
+        return "native" if self.runtime == "native" else "auto"
+
 
 class Program(NamedTuple):
     launcher: Launcher
@@ -153,7 +158,9 @@ def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOu
     changes = []
     if change := find_program_change(repro, program, outcome):
         changes.append(change)
-    if (current.runtime, current.runtime_version) != (stored.runtime, stored.runtime_version):
+    if current.runtime != stored.runtime:
+        changes.append(f"the runtime has changed from {stored.runtime} to {current.runtime}")
+    elif current.runtime_version != stored.runtime_version:
         changes.append(
             f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {current.runtime_version}"
         )

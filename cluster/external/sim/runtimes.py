@@ -1,4 +1,4 @@
-"""Recognizes the language of the user's program, and decides how to launch it under that language's shim."""
+"""Recognizes the language of the user's program, and decides how to launch it in virtual time."""
 
 from __future__ import annotations
 
@@ -6,32 +6,29 @@ import hashlib
 import os
 import re
 import shutil
-import subprocess
 import tempfile
 import zlib
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
-import platformdirs
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.lab.options import PYTHON_NAME, add_interpreter, resolve_command, user_python_path
-from cluster.external.sim.children import GuardedProcess
+from cluster.external.sim.native.build import explain_unavailable
+from cluster.external.sim.native.settings import RUNTIME_VERSION
+from cluster.external.sim.toolchain import capture_output, create_build_cache
 from cluster.processes.cleaner import remove_on_exit
-from cluster.processes.rundir import base_dir
-from cluster.processes.state_dir import user_dir
 
 SHIMS_DIR: Final = Path(__file__).with_name("shims")
 SHIM_VERSION: Final = 3  # increase it when a change to a shim can change a trace
 USE_OWN: Final = "run it in real time with faultline own"
+USE_NATIVE: Final = f"try --runtime native on x86-64 Linux, or {USE_OWN}"
 
 _PYTHON_PROBE: Final = "import sys; print('%d.%d.%d %s' % (sys.version_info[:3] + (sys.executable,)))"
 _NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
-# Interpreter -> language. A program in one of these must speak tick/idle itself.
-_OTHER_LANGUAGES: Final = {"ruby": "Ruby", "java": "Java", "bb": "Babashka", "deno": "Deno", "bun": "Bun"}
+_WASI: Final = {"GOOS": "wasip1", "GOARCH": "wasm"}
 # Under WASI, these Go packages compile but do not work.
 _REFUSED_GO_IMPORTS: Final = {"net": "sockets", "net/http": "sockets", "net/rpc": "sockets", "os/exec": "subprocesses"}
 # A template for `go list`: the imports and the source files of the user's own packages, one per line
@@ -42,13 +39,14 @@ _GO_LISTING: Final = (
 )
 _LOGRUS_LISTING: Final = '{{if eq .Name "logrus"}}{{.GoFiles}}{{end}}'
 _CACHED_BUILDS_MAX: Final = 32
+_BUILD_TOOLS: Final = ("cargo", "mvn", "mvnw", "gradle", "gradlew", "lein")  # their locks and caches are shared
 
 
 class Runtime(msgspec.Struct, frozen=True):
     """How to launch a program in virtual time.
 
     Attributes:
-        name: "python", "node" or "go", or "protocol" for any other program. Such a program must either speak tick/idle
+        name: "python", "node", "go", "native" or "protocol". A program of the last kind must either speak tick/idle,
             or be a wrapper that starts Python or Node.js.
         program: The path of the main script or the executable, or "" if there is none, as with `python -m`.
     """
@@ -69,10 +67,8 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
     words = list(argv)
     if not words or not words[0]:
         raise UsageError("no program given; for example: faultline sim ./node.py -w echo")
-    if words[:2] == ["go", "run"] and len(words) > 2:
-        return _resolve_go(words[2:])
-    if os.path.exists(words[0]) and (words[0].endswith(".go") or any(Path(words[0]).glob("*.go"))):
-        return _resolve_go(words)
+    if go_words := _find_go_words(words):
+        return _resolve_go(go_words)
     interpreter, *arguments = add_interpreter(words)
     name = os.path.basename(interpreter)
     if PYTHON_NAME.fullmatch(name):
@@ -83,6 +79,29 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
     command = tuple(map(os.fsdecode, resolve_command(words)))
     program = _find_script(command) or shutil.which(command[0]) or ""
     return Runtime("protocol", "", 0, command, program, os.getcwd())
+
+
+def resolve_native(argv: Sequence[str]) -> Runtime:
+    """Return the native runtime for a command line. Raise `UsageError` if it cannot work here."""
+    words = list(argv)
+    if reason := explain_unavailable():
+        alternative = "pass its source directory, or " if _is_go_binary(words[0]) else ""
+        raise UsageError(f"{os.path.basename(words[0])} cannot be simulated here: {reason}; {alternative}{USE_OWN}")
+    if os.path.basename(words[0]) in _BUILD_TOOLS:
+        raise UsageError(f"every node would run {words[0]}; build the program first, and pass its executable or JAR")
+    if go_words := _find_go_words(words):
+        directory, sources, arguments = _split_go_words(go_words)
+        words = [_build_go([_require_tool("go", "Go nodes", "Go"), "build"], directory, sources, "elf"), *arguments]
+    elif not os.access(words[0], os.X_OK):
+        words = add_interpreter(words)
+    command = tuple(map(os.fsdecode, resolve_command(words)))
+    executable = os.path.abspath(shutil.which(command[0]) or command[0])
+    program = _find_script(command) or executable
+    return Runtime("native", "", RUNTIME_VERSION, (executable, *command[1:]), program, os.getcwd())
+
+
+def _is_go_binary(path: str) -> bool:
+    return os.path.isfile(path) and os.access(path, os.R_OK) and b"\xff Go buildinf:" in Path(path).read_bytes()
 
 
 def has_shim(argv: Sequence[str]) -> bool:
@@ -102,7 +121,7 @@ def list_arguments(argv: Sequence[str], runtime: Runtime) -> list[str]:
     for index, word in enumerate(words):
         if word == os.path.basename(runtime.program) or word.endswith((".py", ".js", ".cjs", ".mjs", ".ts")):
             return words[index + 1 :]
-        if word in ("-m", "-c", "-e") and runtime.name != "protocol":
+        if word in ("-m", "-c", "-e") and runtime.name not in ("protocol", "native"):
             return words[index:]
     has_interpreter = words and (PYTHON_NAME.fullmatch(words[0]) or _NODE_NAME.fullmatch(words[0]))
     return words[2 if has_interpreter else 1 :]
@@ -131,12 +150,20 @@ def build_environment(runtime: Runtime, node: str) -> dict[str, str]:
 def describe_unsupported(runtime: Runtime) -> str:
     """Explain why a program without a shim did not report that it was idle."""
     name = os.path.basename(runtime.program or runtime.command[0])
-    content = Path(runtime.program).read_bytes() if os.access(runtime.program, os.R_OK) else b""
-    if b"\xff Go buildinf:" in content:
-        return f"{name} is a compiled Go program; pass its source directory instead, or {USE_OWN}"
-    language = _OTHER_LANGUAGES.get(os.path.basename(add_interpreter(list(runtime.command))[0]))
-    subject = f"{name} ({language})" if language else name
-    return f"{subject} does not speak tick/idle, and only Python, Node.js and Go are simulated without it; {USE_OWN}"
+    return f"{name} does not speak tick/idle, and only Python, Node.js and Go source code have a shim; {USE_NATIVE}"
+
+
+def advise_on_refusal(feature: str) -> str:
+    """Return what to do about a feature that a shim cannot simulate."""
+    return USE_OWN if "socket" in feature else USE_NATIVE
+
+
+def _find_go_words(words: list[str]) -> list[str]:
+    """Return the sources and the arguments of a Go program, or nothing if this is another command."""
+    if words[:2] == ["go", "run"]:
+        return words[2:]
+    is_source = os.path.exists(words[0]) and (words[0].endswith(".go") or any(Path(words[0]).glob("*.go")))
+    return words if is_source else []
 
 
 def _find_script(words: Sequence[str]) -> str:
@@ -148,7 +175,7 @@ def _resolve_python(interpreter: str, arguments: list[str]) -> Runtime:
         if not argument.startswith("-") or argument in ("-m", "-c"):
             break
         if re.fullmatch(r"-[a-zA-Z]*[IES][a-zA-Z]*", argument) and argument[1] not in "WX":
-            raise UsageError(f"python {argument} would not load the simulator's shim; remove the option, or {USE_OWN}")
+            raise UsageError(f"python {argument} would not load the simulator's shim; remove the option, {USE_NATIVE}")
     # The probe also bypasses launchers such as pyenv's, which take longer than the interpreter itself.
     path = _require_tool(interpreter, "Python nodes", "Python 3.9 or later")
     version, _, executable = _run_tool([path, "-c", _PYTHON_PROBE]).splitlines()[-1].partition(" ")
@@ -164,71 +191,71 @@ def _find_node(interpreter: str, subject: str) -> tuple[str, str]:
     return executable, version
 
 
+def _split_go_words(words: list[str]) -> tuple[str, list[str], list[str]]:
+    """Return the directory in which to build, the sources, and the program's arguments."""
+    source_count = next((index for index, word in enumerate(words) if not word.endswith(".go")), len(words)) or 1
+    sources, arguments = words[:source_count], words[source_count:]
+    if os.path.isdir(sources[0]):
+        return sources[0], ["."], arguments
+    if os.path.isfile(sources[0]):
+        return os.path.dirname(os.path.abspath(sources[0])), list(map(os.path.abspath, sources)), arguments
+    return os.getcwd(), sources, arguments
+
+
 def _resolve_go(words: list[str]) -> Runtime:
     go = _require_tool("go", "Go nodes", "Go 1.21 or later")
     node, _ = _find_node("node", "Go nodes, which run as WebAssembly")
-    source_count = next((index for index, word in enumerate(words) if not word.endswith(".go")), len(words)) or 1
-    sources, arguments = words[:source_count], words[source_count:]
-    directory = os.getcwd()
-    if os.path.isdir(sources[0]):
-        directory, sources = sources[0], ["."]
-    elif os.path.isfile(sources[0]):
-        directory, sources = os.path.dirname(os.path.abspath(sources[0])), list(map(os.path.abspath, sources))
+    directory, sources, arguments = _split_go_words(words)
     version = _run_tool([go, "env", "GOVERSION"], directory).removeprefix("go")
     _require_version("go", version, (1, 21))
-    module = _build_go(go, directory, sources)
+    module = _build_for_wasi(go, directory, sources)
     command = (node, str(SHIMS_DIR / "wasi.cjs"), module, *arguments)
     return Runtime("go", version, SHIM_VERSION, command, module, os.getcwd())
 
 
-def _build_go(go: str, directory: str, sources: list[str]) -> str:
-    """Build a program for WASI, and return the path of the module in the cache."""
-    wasi = {"GOOS": "wasip1", "GOARCH": "wasm"}
+def _build_for_wasi(go: str, directory: str, sources: list[str]) -> str:
     list_packages = [go, "list", "-e", "-deps", "-f"]
-    _check_go_sources(_run_tool([*list_packages, _GO_LISTING, *sources], directory, wasi))
-    options = ["-trimpath", "-buildvcs=false"]
+    _check_go_sources(_run_tool([*list_packages, _GO_LISTING, *sources], directory, _WASI))
+    options = ["-trimpath"]
     # Many nodes log with a version of logrus whose terminal check has only its common half for WASI.
-    if _run_tool([*list_packages, _LOGRUS_LISTING, *sources], directory, wasi).count("terminal_check_") == 1:
+    if _run_tool([*list_packages, _LOGRUS_LISTING, *sources], directory, _WASI).count("terminal_check_") == 1:
         options.append("-tags=nacl")  # selects the check for platforms without terminals
-    cache = _create_build_cache()
+    try:
+        return _build_go([go, "build", *options], directory, sources, "wasm")
+    except EnvironmentFailed as error:
+        raise UsageError(f"{error}; the program must build with GOOS=wasip1, or else {USE_NATIVE}") from None
+
+
+def _build_go(command: list[str], directory: str, sources: list[str], kind: Literal["wasm", "elf"]) -> str:
+    """Build a program, and return its path in the cache."""
+    cache = create_build_cache(kind)
     build_dir = tempfile.mkdtemp(dir=cache)
     with remove_on_exit(Path(build_dir)):
-        built = Path(build_dir, "node.wasm")
-        try:
-            _run_tool([go, "build", *options, "-o", str(built), *sources], directory, wasi | {"GOTMPDIR": build_dir})
-        except EnvironmentFailed as error:
-            raise UsageError(f"{error}; the program must build with GOOS=wasip1, or else {USE_OWN}") from None
+        built = Path(build_dir, f"node.{kind}")
+        variables = (_WASI if kind == "wasm" else {}) | {"GOTMPDIR": build_dir}
+        _run_tool([*command, "-buildvcs=false", "-o", str(built), *sources], directory, variables)
         content = built.read_bytes()
-        if not content.startswith(b"\0asm"):
+        if not content.startswith((b"\0asm", b"\x7fELF")):
             raise UsageError(f"{directory} is not a Go program; pass the directory of its main package")
         name = Path(directory, sources[0]).resolve().stem[:40]  # reports and repro files show it
-        module = built.replace(cache / f"{name}-{hashlib.sha256(content).hexdigest()[:10]}.wasm")
-    for old in sorted(cache.glob("*.wasm"), key=os.path.getmtime)[:-_CACHED_BUILDS_MAX]:
+        program = built.replace(cache / f"{name}-{hashlib.sha256(content).hexdigest()[:10]}.{kind}")
+    for old in sorted(cache.glob(f"*.{kind}"), key=os.path.getmtime)[:-_CACHED_BUILDS_MAX]:
         old.unlink(missing_ok=True)
-    return str(module)
+    return str(program)
 
 
 def _check_go_sources(listing: str) -> None:
     """Raise `UsageError` if the program uses a feature that builds for WASI, but does not work there."""
     for line in listing.splitlines():
-        if line in _REFUSED_GO_IMPORTS:
+        if feature := _REFUSED_GO_IMPORTS.get(line):
             raise UsageError(
-                f"the program imports {line}, but {_REFUSED_GO_IMPORTS[line]} cannot be simulated; {USE_OWN}"
+                f"the program imports {line}, but {feature} cannot be simulated; {advise_on_refusal(feature)}"
             )
         if os.path.isabs(line) and b"os.Getpid()" in Path(line).read_bytes():
             raise UsageError(
                 f"{os.path.basename(line)} calls os.Getpid, which would return the same number in every simulated "
-                f"node; use the node's ID instead, or {USE_OWN}"
+                f"node; use the node's ID instead, {USE_NATIVE}"
             )
-
-
-def _create_build_cache() -> Path:
-    if (home := user_dir(platformdirs.user_cache_path)) is not None:
-        with suppress(OSError):
-            (home / "wasm").mkdir(mode=0o700, parents=True, exist_ok=True)
-        if os.access(home / "wasm", os.W_OK):
-            return home / "wasm"
-    return base_dir(purpose="wasm")
 
 
 def _require_tool(name: str, subject: str, requirement: str) -> str:
@@ -246,18 +273,7 @@ def _require_version(name: str, version: str, oldest: tuple[int, ...]) -> None:
 
 def _run_tool(command: list[str], cwd: str | None = None, variables: dict[str, str] | None = None) -> str:
     """Return a command's output. Raise `EnvironmentFailed` with its first error message if it fails."""
-    tool = GuardedProcess(
-        command,
-        cwd=cwd,
-        env={**os.environ, **(variables or {})},
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-    )
-    try:
-        output, errors = map(os.fsdecode, tool.popen.communicate())
-    finally:
-        status = tool.kill()
+    status, output, errors = capture_output(command, cwd, variables)
     if status != 0:
         messages = (line.strip() for line in errors.splitlines() if not line.startswith(("#", "go: downloading")))
         name = f"{os.path.basename(command[0])} {command[1]}"

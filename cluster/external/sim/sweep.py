@@ -38,7 +38,7 @@ from cluster.external.sim.repro import (
     Program,
     identify_program,
 )
-from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.runtime_choice import choose_runtime
 from cluster.external.sim.state_options import StateOptions
 from cluster.external.sim.sweep_repros import SweepRepros
 from cluster.external.sim.totals import VACUOUS_KINDS, FailureGroup, ProgramTotals, was_stopped
@@ -53,14 +53,17 @@ _SURGE_MESSAGES_PER_NODE_S = 500
 
 
 @contextmanager
-def open_program(argv: Sequence[str], state_options: StateOptions = _NO_STATE_OPTIONS) -> Iterator[Program]:
+def open_program(
+    argv: Sequence[str], state_options: StateOptions = _NO_STATE_OPTIONS, runtime_choice: str = "auto"
+) -> Iterator[Program]:
     """Find the runtime of a command line. The nodes' data is removed afterwards, even if this process is killed."""
-    runtime = resolve_runtime(argv)
-    if state_options.watches and runtime.name in ("node", "go"):
-        raise UsageError("--watch needs a Python program; other programs write faultline-state lines to stderr")
-    identity = replace(identify_program(argv, runtime), options=state_options.list_arguments())
     work_dir = mkdtemp(prefix="faultline-sim-")
     with remove_on_exit(Path(work_dir)):
+        runtime = choose_runtime(argv, runtime_choice, work_dir)
+        if state_options.watches and runtime.name in ("node", "go", "native"):
+            needed = "the Python shim" if runtime_choice == "native" else "a Python program"
+            raise UsageError(f"--watch needs {needed}; other programs write faultline-state lines to stderr")
+        identity = replace(identify_program(argv, runtime), options=state_options.list_arguments())
         try:
             yield Program(Launcher(runtime, work_dir=work_dir, state_options=state_options), identity)
         finally:

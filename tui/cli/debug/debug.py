@@ -422,7 +422,7 @@ def _open_program_repro(
     warning = ""
     if argv:
         state_options = parse_state_options(ctx.params["watches"], ctx.params["invariants"])
-        program = ctx.with_resource(open_program(argv, state_options))
+        program = ctx.with_resource(open_program(argv, state_options, repro.program.runtime_choice))
         debugger = ProgramDebugger(program, repro, _write_output_file)
         check_replay(repro, program, debugger.run.outcome)
         if difference := explain_difference(repro, program, debugger.run.outcome):

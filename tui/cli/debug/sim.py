@@ -79,7 +79,7 @@ _PROGRAM_OPTIONS = {
 }
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _OPTION_GROUPS = {
-    "Common options": "--nodes --seeds --faults --script --calm --jobs --json",
+    "Common options": "--nodes --seeds --faults --script --calm --jobs --runtime --json",
     "Failures": "--repro --out --stop --effort --pdb",
     "Built-in cluster": "--break --steps --gossip --set --keep-going",
     "Workload of a PROGRAM": "--workload --for --rate --clients --topology --key-count --max-txn-length "
@@ -207,6 +207,13 @@ class _SimCommand(ProgramCommand):
     default="",
     help="Replay a saved failure. If it no longer reproduces, search the --seeds range for the same violation.",
 )
+@click.option(
+    "--runtime",
+    type=click.Choice(("auto", "native", "shim"), case_sensitive=False),
+    default="auto",
+    help="With PROGRAM: How to simulate it. By default, Python, Node.js and Go source code use a shim, and other "
+    "programs the native runtime, which needs x86-64 Linux.",
+)
 @click.option("--pdb", is_flag=True, help="With PROGRAM: Stop at breakpoint(), in the first seed that reaches one.")
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 @click.pass_context
@@ -247,7 +254,7 @@ def command(
         return simulate_program(ctx, _create_engine(engine, jobs))
     _reject_options(
         ctx,
-        (*_PROGRAM_OPTIONS, "effort", "pdb", "watches", "invariants"),
+        (*_PROGRAM_OPTIONS, "effort", "pdb", "runtime", "watches", "invariants"),
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:

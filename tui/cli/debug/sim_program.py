@@ -67,11 +67,12 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
         return _debug_breakpoints(ctx)
     if options["repro"]:
         repro = _load_repro(ctx)
-        with open_program(options["program"], state_options) as program:
+        runtime = options["runtime"] if _is_given(ctx, "runtime") else repro.program.runtime_choice
+        with open_program(options["program"], state_options, runtime) as program:
             report = _replay(ctx, program, repro, engine)
     else:
         plan, script = _build_plan(ctx)
-        with open_program(options["program"], state_options) as program:
+        with open_program(options["program"], state_options, options["runtime"]) as program:
             report = _sweep(ctx, program, plan, options["seeds"], engine, script)
     add_experiment_commands(report, options["program"])
     if report["exit_code"] != GOOD:
@@ -92,7 +93,7 @@ def _debug_breakpoints(ctx: click.Context) -> int:
     if options["watches"] or options["invariants"]:
         print_error("--watch and --invariant: ignored, because --pdb gives no verdict", GOOD)
     first, last = options["seeds"]
-    with open_program(options["program"]) as program:
+    with open_program(options["program"], runtime_choice=options["runtime"]) as program:
         if options["repro"]:
             return stop_at_breakpoints(program.launcher, [_load_repro(ctx).setup])
         plan, _ = _build_plan(ctx)
@@ -186,7 +187,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
     repro = decode_program_repro(read_input(path, REPRO_BYTES_MAX), path)
     if repro is None:
         raise UsageError(f"{path} is a repro of the built-in cluster; replay it without a program")
-    if ignored := list_given_options(ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS)):
+    if ignored := list_given_options(ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS, "runtime")):
         print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
     return repro
 

@@ -1,0 +1,129 @@
+"""The native runtime's policy: its timing, the host that a program sees, and the program's environment.
+
+Increase `RUNTIME_VERSION` when a change here or in the C code can change a trace.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, NamedTuple
+
+RUNTIME_VERSION: Final = 1
+RUNTIME_FILE: Final = "faultline-runtime"
+RANDOM_DEVICE_FILE: Final = "random_device.so"
+
+# Thread pools follow the CPU count. With one or two, a correct program that blocks a few workers would deadlock.
+_CPU_COUNT: Final = 4
+_MEMORY_BYTES: Final = 8 << 30
+# Above the kernel's largest PID, so that a simulated ID never names a real process
+_IDS: Final = range(5_000_000, 100_000_000)
+_STALL_PERCENT: Final = 5  # like the other stall and sync values, the same as in the Python shim
+_US: Final = 1_000  # the runtime counts nanoseconds
+_MS: Final = 1_000_000
+_TIMING: Final = {
+    "uptime": 86_400_000 * _MS,  # programs subtract durations from the monotonic clock
+    "clock_read": 1 * _US,  # a frozen clock would produce false duplicate IDs
+    "stall_max": 5 * _MS,
+    "stalls_max": 2,  # between two waits of a thread, so that a long computation does not look like a pause
+    "sync_max": 2 * _MS,
+    # A thread that reads the clock this often without waiting is in a busy loop, and sleeps for a growing time.
+    "busy_polls": 1_000,
+    "empty_poll_weight": 10,  # a yield or a poll that finds nothing is a surer sign
+    "busy_sleep_min": 100 * _US,
+    "busy_sleep_max": 25 * _MS,
+    # After this many shorter waits in a row, each lasts `short_wait`. The loop would exceed a run's limit on turns.
+    "short_waits_max": 100,
+    "short_wait": 1 * _MS,
+}
+
+# All that a program finds in /proc and /sys, apart from `_OWN_PROC_FILES`
+HOST_FILES: Final = {
+    "proc/cpuinfo": "".join(f"processor\t: {cpu}\nmodel name\t: faultline\n\n" for cpu in range(_CPU_COUNT)),
+    "proc/loadavg": "0.00 0.00 0.00 1/1 1\n",
+    "proc/meminfo": "".join(
+        f"{name}: {_MEMORY_BYTES // divisor >> 10} kB\n"
+        for name, divisor in (("MemTotal", 1), ("MemFree", 2), ("MemAvailable", 2))
+    ),
+    "proc/self/cgroup": "",
+    "sys/devices/system/cpu/online": f"0-{_CPU_COUNT - 1}\n",
+    "sys/devices/system/cpu/possible": f"0-{_CPU_COUNT - 1}\n",
+}
+_OWN_PROC_FILES: Final = ("maps", "fd", "cwd", "cmdline", "environ")
+_RANDOM_DEVICE_PATH: Final = f"/faultline-{RANDOM_DEVICE_FILE}"  # LD_PRELOAD cannot hold a path with a space
+# Even an unused variable can move a program's objects, and so change a run. These differ between two terminals.
+_SESSION_VARIABLE: Final = re.compile(
+    r"_|OLDPWD|SHLVL|COLUMNS|LINES|COLORTERM|LS_COLORS|DISPLAY|WINDOWID|STY|GPG_TTY"
+    r"|(TERM|TMUX|SSH_|DBUS_|XDG_SESSION|GNOME_|KONSOLE_|KITTY_|VSCODE_|WT_|PYTEST_|DASK_|FAULTLINE_).*"
+)
+_CODE_SUFFIXES: Final = (".rb", ".jar", ".class", ".java", ".clj", ".so", ".dll", ".py", ".js", ".sh", ".pl", ".lua")
+_SYSTEM_DIRECTORIES: Final = ("/usr/lib", "/usr/bin/", "/usr/share/", "/lib", "/bin/", "/etc/")
+
+
+class Build(NamedTuple):
+    """A compiled runtime. `traps_cpuid` is whether this CPU lets it hide instructions such as RDRAND."""
+
+    directory: Path
+    traps_cpuid: bool
+
+
+def build_launch(
+    build: Build, argv: Sequence[str], node: str, variables: Mapping[str, str]
+) -> tuple[list[str], dict[str, str]]:
+    """Return the command line and the environment of a node. `variables` are those that would configure a shim."""
+    seed = int(variables.get("FAULTLINE_SEED", 0))
+    data_dir = variables.get("FAULTLINE_DATA") and os.path.realpath(variables["FAULTLINE_DATA"])
+    simulated_data_dir = f"/faultline-{node}" if data_dir else ""
+    values = {
+        **_TIMING,
+        "seed": seed,
+        "first_id": _IDS[seed % len(_IDS)],
+        "simulator_pid": os.getpid(),
+        "cpu_count": _CPU_COUNT,
+        "memory_bytes": _MEMORY_BYTES,
+        "traps_cpuid": int(build.traps_cpuid),
+        "disk_mode": ("", "report", "wait").index(variables.get("FAULTLINE_DISK", "")),
+        "stall_percent": _STALL_PERCENT * int(variables.get("FAULTLINE_STALL_THREADS", 0)),
+        "start": int(variables.get("FAULTLINE_NOW", 0)) * _US,
+        "epoch": variables.get("FAULTLINE_EPOCH_NS", 0),
+        "hostname": node,
+        **({"data_dir": data_dir, simulated_data_dir: data_dir} if data_dir else {}),
+        **_list_mounts(build.directory),
+    }
+    skipped = [("skipped_stall", stall) for stall in variables.get("FAULTLINE_SKIPPED_STALLS", "").split()]
+    words = [str(word) for pair in (*values.items(), *skipped) for word in pair]
+    environment = _build_environment(build) | {"FAULTLINE_NODE": node, "FAULTLINE_DATA": simulated_data_dir}
+    return [str(build.directory / RUNTIME_FILE), *words, "--", *argv], environment
+
+
+def _list_mounts(directory: Path) -> dict[str, object]:
+    """Return the real path for each simulated one (see runtime/paths.c)."""
+    absent = directory / "absent" / "file"  # its parent is missing too, so the program cannot create it
+    mounts: dict[str, object] = {f"/proc/self/{name}": f"/proc/self/{name}" for name in _OWN_PROC_FILES}
+    mounts |= {"/proc": directory / "proc", "/sys": directory / "sys", "/dev/tty": absent}
+    mounts[_RANDOM_DEVICE_PATH] = directory / RANDOM_DEVICE_FILE
+    with suppress(KeyError):  # an account without a name
+        # A JVM would read the other JVMs' files here, and leave its own behind.
+        mounts[f"/tmp/hsperfdata_{pwd.getpwuid(os.geteuid()).pw_name}"] = absent
+    return mounts
+
+
+def _build_environment(build: Build) -> dict[str, str]:
+    environment = {name: value for name, value in sorted(os.environ.items()) if not _SESSION_VARIABLE.fullmatch(name)}
+    environment["GOMAXPROCS"] = "1"  # with more, Go's garbage collector can spin without a system call
+    environment["PYTHONDONTWRITEBYTECODE"] = "1"  # a later run would find the cache, and so differ
+    if not build.traps_cpuid:
+        environment["LD_PRELOAD"] = f"{_RANDOM_DEVICE_PATH} {environment.get('LD_PRELOAD', '')}".strip()
+        environment["OPENSSL_ia32cap"] = "~0x4000000000000000:~0x40000"  # without RDRAND and RDSEED
+    return environment
+
+
+def is_program_code(path: str) -> bool:
+    """Return whether a file that a node has read belongs to the user's program, rather than to its data or the host."""
+    if path.startswith(_SYSTEM_DIRECTORIES) or path.endswith(RANDOM_DEVICE_FILE):
+        return False
+    return path.endswith(_CODE_SUFFIXES) or (os.path.isfile(path) and os.access(path, os.X_OK))
