@@ -73,6 +73,12 @@ def _find_python_header(name: str) -> str | None:
     return str(path) if path.is_file() else None
 
 
+def _find_native_runtime(_name: str) -> str | None:
+    from cluster.external.sim.native.build import explain_unavailable, find_build
+
+    return None if explain_unavailable() else str(find_build().directory)
+
+
 class Program(NamedTuple):
     """How to install a program on each system, and how to find its path from its name."""
 
@@ -85,14 +91,20 @@ _INSTALL_PATRONI = "pipx install 'patroni[etcd3,psycopg3]'"
 _INSTALL_OXLINT = f"npm install --global oxlint@{_OXLINT_VERSION}"
 PROGRAMS = {
     "Python.h": Program("apt-get install python3-dev", "brew install python", _find_python_header),
+    "c++": Program("apt-get install g++", "xcode-select --install"),
     "cc": Program("apt-get install gcc libc6-dev", "xcode-select --install"),
     "chromium": Program("apt-get install chromium", "brew install --cask chromium", _find_chromium),
+    "clang-format-14": Program("apt-get install clang-format-14", "brew install llvm@14"),
     "consul": Program("micromamba install -c conda-forge consul", "brew install hashicorp/tap/consul"),
+    "cppcheck": Program("apt-get install cppcheck", "brew install cppcheck"),
     "etcd": Program("apt-get install etcd-server", "brew install etcd"),
     "etcdctl": Program("apt-get install etcd-client", "brew install etcd"),
+    "gdb": Program("apt-get install gdb", "not needed"),
     "git": Program("apt-get install git", "xcode-select --install"),
     "go": Program(f"install Go 1.{_GO_MINOR_MIN} or later from go.dev", "brew install go", _find_go),
+    "javac": Program("apt-get install default-jdk-headless", "brew install openjdk"),
     "mosquitto": Program("apt-get install mosquitto", "brew install mosquitto", _find_server),
+    "native": Program("see 'native sim' in faultline doctor", "not available", _find_native_runtime),
     "nginx": Program("apt-get install nginx-light", "brew install nginx", _find_server),
     "node": Program("apt-get install nodejs", "brew install node"),
     "node20": Program("nvm install 20", "brew install node@20", _find_node_release),
@@ -106,6 +118,8 @@ PROGRAMS = {
     "python3.14": Program("uv python install 3.14", "brew install python@3.14"),
     "redis-cli": Program("apt-get install redis-tools", "brew install redis"),
     "redis-server": Program("apt-get install redis-server", "brew install redis"),
+    "ruby": Program("apt-get install ruby", "brew install ruby"),
+    "rustc": Program("apt-get install rustc", "brew install rust"),
     "serf": Program("apt-get install serf", "go install github.com/hashicorp/serf/cmd/serf@latest"),
     "setpriv": Program("apt-get install util-linux", "not available"),
     "shellcheck": Program("apt-get install shellcheck", "brew install shellcheck"),

@@ -34,6 +34,7 @@ ALIASES: Final = {
     "diff": "compare",
     "search": "find",
     "inspect": "pdb",
+    "gdb": "pdb",
 }
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 

@@ -46,6 +46,7 @@ ALLOWED = {
         "cluster/external/maelstrom/stderr_errors.py",
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/redis_client.py",
+        "cluster/external/sim/native/hangs.py",
         "cluster/external/sim/process.py",
         "cluster/external/sim/runtimes.py: go: downloading",
         "cluster/external/sim/shims/faultline_shim/watches.py",

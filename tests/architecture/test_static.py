@@ -1,4 +1,4 @@
-"""The checkout passes ruff, strict mypy, oxlint and ShellCheck."""
+"""The checkout passes ruff, strict mypy, oxlint, ShellCheck and the C linters."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from cluster.external.sim.native.build import SOURCE_DIR, compile_runtime
 from tests.architecture.source import CHECKOUT, paths
-from tests.programs import require
+from tests.programs import needs, require
 
 
 def run(*command: str | Path) -> subprocess.CompletedProcess[str]:
@@ -43,6 +44,28 @@ def test_shellcheck_finds_nothing() -> None:
     assert "faultline" in scripts
     done = run(require("shellcheck"), "--norc", "--severity", "info", "--format", "gcc", *scripts)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_c_is_formatted() -> None:
+    files = [path for path in paths() if path.endswith((".c", ".cpp", ".h"))]
+    style = SOURCE_DIR / "runtime/.clang-format"
+    done = run(require("clang-format-14"), f"--style=file:{style}", "--dry-run", "--Werror", *files)
+    assert files
+    assert done.returncode == 0, done.stderr
+
+
+def test_cppcheck_finds_nothing() -> None:
+    files = [path for path in paths() if path.endswith((".c", ".cpp"))]
+    checks = ("--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1")
+    done = run(require("cppcheck"), *checks, "--quiet", "--platform=unix64", "-D_GNU_SOURCE", *files)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@needs("native")
+def test_native_runtime_compiles_without_warnings(tmp_path: Path) -> None:
+    # A handler must declare the arguments before the ones that it uses.
+    compile_runtime(tmp_path, "-Werror", "-Wall", "-Wextra", "-Wshadow", "-Wno-unused-parameter")
+    assert (tmp_path / "faultline-runtime").is_file()
 
 
 def mypy(*args: str | Path) -> subprocess.CompletedProcess[str]:

@@ -25,6 +25,7 @@ from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from cluster.external.sim.changes import RunChanges
 from cluster.external.sim.driver import Output, run_program
+from cluster.external.sim.native_debugger import NativeDebugger
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.repro import Program, ProgramRepro, encode_program_repro, encode_recording, hash_imports
 from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
@@ -179,7 +180,8 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
 
     def _open_pdb(self, _request: debug_commands.OpenPdb) -> CommandResult:
         assert self.console is not None, "the UI layer has set it"
-        debugger = SourceDebugger(self.find_stop(), self.console, partial(find_stop_at, self.run))
+        debugger_type = NativeDebugger if self._launcher.runtime.name == "native" else SourceDebugger
+        debugger = debugger_type(self.find_stop(), self.console, partial(find_stop_at, self.run))
         ending = debugger.run(self._launcher, self.run.outcome.setup, self.run.outputs)
         return self._build_result(f"back at step {self.step}: {ending}")
 

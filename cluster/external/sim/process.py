@@ -16,13 +16,11 @@ Invariants:
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import os
 import re
 import select
 import signal
-import termios
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -34,6 +32,7 @@ import psutil
 from cluster.core.errors import UNDECODABLE, FaultlineError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.external.lab.options import advise_on_typescript
+from cluster.external.router.pipes import count_unread_bytes
 from cluster.external.router.process_groups import measure_activity, measure_usage
 from cluster.external.sim.children import ForkedProcess, GuardedProcess, find_fork_server
 from cluster.external.sim.children import stop_fork_servers as stop_fork_servers
@@ -54,7 +53,7 @@ from cluster.external.sim.runtimes import (
 from cluster.external.sim.setup import Stall
 from cluster.processes.exits import describe_exit, signal_name
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
-from cluster.runtime.platform.system import IS_LINUX
+from cluster.runtime.platform.system import is_x86_64_linux
 
 BUSY_LIMIT_S: Final = 5.0
 _TURN_BYTES_MAX: Final = 64 * 1024 * 1024
@@ -175,6 +174,15 @@ class NodeDebugger(Protocol):
 
     def respond(self, node: str, now_us: Micros, report: Report) -> str:
         """Return the line for which a node waits after a "debug" report."""
+
+    def begin_turn(self, node: str, now_us: Micros, pid: int, lines: Sequence[bytes]) -> None:
+        """Prepare for the turn in which an idle node receives `lines`."""
+
+    def attend(self) -> None:
+        """Talk to the user, if the inspected node has stopped."""
+
+    def release(self, pid: int) -> None:
+        """Detach from a process that is about to be killed."""
 
 
 class _Envelope(msgspec.Struct):
@@ -303,9 +311,9 @@ class NodeProcess:
                     del buffer[:-_READ_BYTES]
             elif not self._open_outputs:  # the first run will report the exit
                 return False
-            elif IS_LINUX:  # elsewhere, a pipe's write end does not show the unread bytes
-                has_read = not any(fcntl.ioctl(self._stdin, termios.FIONREAD, bytes(4)))
-                is_waiting = has_read and not measure_activity(_list_tree(self.pid)).is_running
+            elif is_x86_64_linux():  # the guess is useless elsewhere, and macOS shows no count at a pipe's write end
+                has_read = count_unread_bytes(self._stdin) == 0
+                is_waiting = has_read and not measure_activity(list_tree(self.pid)).is_running
                 quiet_polls = quiet_polls + 1 if is_waiting else 0
         return True
 
@@ -313,6 +321,8 @@ class NodeProcess:
         """Advance the node's clock, deliver `lines` (without line ends), and wait until the node is idle."""
         assert self._status is None, f"{self._node} is closed"
         self._now_us = now_us
+        if self._debugger is not None:
+            self._debugger.begin_turn(self._node, now_us, self.pid, lines)
         tick = b'{"src":"clock","body":{"type":"tick","now":%d,"lines":%d}}' % (now_us, len(lines))
         self._input += b"\n".join((tick, *lines, b""))
         self._write_input()
@@ -323,6 +333,8 @@ class NodeProcess:
         if self._status is None:
             self._status = -signal.SIGKILL
             try:
+                if self._debugger is not None:
+                    self._debugger.release(self.pid)
                 self._status = self._child.kill()
                 stamp(self._data_dir, self._wall_clock_ns)
             finally:
@@ -350,6 +362,7 @@ class NodeProcess:
             if received_bytes > _TURN_BYTES_MAX:
                 raise self._describe_hang(f"wrote more than {_TURN_BYTES_MAX >> 20} MiB without becoming idle")
             if self._debugger is not None and self._debugger.is_inspected:
+                self._debugger.attend()
                 continue
             if busy.measure_s(was_held=report is not None) > self._busy_limit_s:
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
@@ -552,7 +565,7 @@ class NodeProcess:
             if not self._transfer(_STACK_QUIET_MS) and start in stderr:
                 break
         if self._runtime.name == "native":
-            return describe_stack(bytes(stderr), [process.pid for process in _list_tree(self.pid)])
+            return describe_stack(bytes(stderr), [process.pid for process in list_tree(self.pid)])
         text = stderr.decode(errors="replace")
         # Python lists every thread. All but the hung one are parked by the shim.
         threads = [
@@ -575,7 +588,7 @@ class _BusyTime:
         """Return the total. A process that `was_held` has waited for the simulator, which does not count."""
         now_s = time.monotonic()
         if now_s - self._measured_s >= _POLL_MS / 1e3:
-            processes = _list_tree(self._pid)
+            processes = list_tree(self._pid)
             cpu_us = measure_usage(processes).cpu_us
             if self._cpu_us is not None:
                 is_running = was_held or measure_activity(processes).is_running
@@ -599,7 +612,7 @@ def _choose_epoch_ns(seed: int, node: str) -> int:
     return (_EPOCH_S + seed % 1_000_000) * 10**9 + number * _EPOCH_STEP_NS
 
 
-def _list_tree(pid: int) -> list[psutil.Process]:
+def list_tree(pid: int) -> list[psutil.Process]:
     try:
         process = psutil.Process(pid)
         return [process, *process.children(recursive=True)]

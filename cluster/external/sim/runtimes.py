@@ -73,7 +73,7 @@ def resolve_runtime(argv: Sequence[str]) -> Runtime:
     name = os.path.basename(interpreter)
     if PYTHON_NAME.fullmatch(name):
         return _resolve_python(interpreter, arguments)
-    if _NODE_NAME.fullmatch(name):
+    if _is_node_js(interpreter, arguments):
         path, version = _find_node(interpreter, "JavaScript nodes")
         return Runtime("node", version, SHIM_VERSION, (path, *arguments), _find_script(arguments), os.getcwd())
     command = tuple(map(os.fsdecode, resolve_command(words)))
@@ -106,8 +106,9 @@ def _is_go_binary(path: str) -> bool:
 
 def has_shim(argv: Sequence[str]) -> bool:
     """Return whether a command line runs Python, Node.js or Go source code. This starts no process."""
-    name = os.path.basename(add_interpreter(list(argv))[0])
-    return bool(PYTHON_NAME.fullmatch(name) or _NODE_NAME.fullmatch(name)) or list(argv[:2]) == ["go", "run"]
+    interpreter, *arguments = add_interpreter(list(argv))
+    is_python = PYTHON_NAME.fullmatch(os.path.basename(interpreter)) is not None
+    return is_python or _is_node_js(interpreter, arguments) or list(argv[:2]) == ["go", "run"]
 
 
 def list_arguments(argv: Sequence[str], runtime: Runtime) -> list[str]:
@@ -156,6 +157,18 @@ def describe_unsupported(runtime: Runtime) -> str:
 def advise_on_refusal(feature: str) -> str:
     """Return what to do about a feature that a shim cannot simulate."""
     return USE_OWN if "socket" in feature else USE_NATIVE
+
+
+def _is_node_js(interpreter: str, arguments: Sequence[str]) -> bool:
+    """Distinguish Node.js from a user's executable that is also called `node`."""
+    name = os.path.basename(interpreter)
+    if not _NODE_NAME.fullmatch(name):
+        return False
+    is_file = os.path.isfile(interpreter) and os.access(interpreter, os.R_OK)
+    if not is_file or interpreter == shutil.which(name) or (interpreter == name and arguments):
+        return True
+    content = Path(interpreter).read_bytes()
+    return content.startswith(b"#!") or b"libnode" in content or b"NODE_OPTIONS" in content
 
 
 def _find_go_words(words: list[str]) -> list[str]:

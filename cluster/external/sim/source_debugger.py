@@ -22,14 +22,14 @@ from cluster.causes.descriptions import format_seconds
 from cluster.causes.own.diagnosis import HANG
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.external.sim.driver import Output, run_program
+from cluster.external.sim.driver import Output, ProgramOutcome, run_program
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.process import Report, Turn
 from cluster.external.sim.setup import ProgramSetup
 from cluster.external.sim.stops import Stop
 from cluster.text.plaintext import mask_controls
 
-UNAVAILABLE: Final = "pdb is not available for this program: only Python and Node.js nodes can be stopped"
+UNAVAILABLE: Final = "pdb is not available for this program: only Python, Node.js and native nodes can be stopped"
 _PDB_HELP: Final = "Use next, step, break, p or where. continue runs to a breakpoint; quit returns."
 _FIELDS_MAX: Final = 16
 _FIELD_CHARS_MAX: Final = 60  # the request must fit into the environment
@@ -56,7 +56,7 @@ class SoughtMessage(msgspec.Struct):
     fields: dict[str, object] = {}
 
 
-class _Ended(Exception):
+class RerunEnded(Exception):
     """Abandons a rerun."""
 
 
@@ -90,32 +90,40 @@ class SourceDebugger:
         if launcher.runtime.name == "node" and not self._stop.node:
             raise UsageError("the inspector opens in one node: go to a step at which that node receives a message")
         launcher = launcher._replace(debugger=self)
-        with suppress(_Ended, KeyboardInterrupt, EOFError), self._console.open():
-            if self._stop.node:
-                self._search(launcher, setup, expected)
-            outcome = run_program(launcher, setup)
-            if outcome.undecided is not None and outcome.undecided.code == HANG:
-                return f"the rerun ended {outcome.undecided.evidence}"
-            return f"the rerun ended without reaching {'another' if self.has_stopped else 'a'} breakpoint"
+        with suppress(RerunEnded, KeyboardInterrupt, EOFError), self._console.open():
+            return self._debug(launcher, setup, expected)
         return "the rerun was stopped"
+
+    def _debug(self, launcher: Launcher, setup: ProgramSetup, expected: Sequence[Output]) -> str:
+        if self._stop.node:
+            self._search(launcher, setup, expected)
+        return self._describe_ending(run_program(launcher, setup))
+
+    def _describe_ending(self, outcome: ProgramOutcome) -> str:
+        if outcome.undecided is not None and outcome.undecided.code == HANG:
+            return f"the rerun ended {outcome.undecided.evidence}"
+        return f"the rerun ended without reaching {'another' if self.has_stopped else 'a'} breakpoint"
 
     def _search(self, launcher: Launcher, setup: ProgramSetup, expected: Sequence[Output]) -> None:
         def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
             if now_us > self._search_until_us:
-                raise _Ended
+                raise RerunEnded
 
         outputs: list[Output] = []
         self._is_searching = True
-        with suppress(_Ended):
+        with suppress(RerunEnded):
             run_program(launcher, setup, outputs=outputs, watch=watch)
         self._is_searching = False
-        actual, original = ([line for line in each if line.at_us < self._stop.at_us] for each in (outputs, expected))
-        if actual != original:
-            raise UsageError("the rerun differs before this step: the program was edited, or is not deterministic")
+        self._check_rerun(outputs, expected)
         if not self._place and launcher.runtime.name == "protocol":
             raise UsageError(UNAVAILABLE)
         if not self._place:
             raise UsageError(f"{self._stop.node} runs none of your code from this step on: go to an earlier step")
+
+    def _check_rerun(self, outputs: Sequence[Output], expected: Sequence[Output]) -> None:
+        actual, original = ([line for line in each if line.at_us < self._stop.at_us] for each in (outputs, expected))
+        if actual != original:
+            raise UsageError("the rerun differs before this step: the program was edited, or is not deterministic")
 
     def build_request(self, node: NodeId, started_us: Micros) -> str:
         stop = self._stop
@@ -134,19 +142,28 @@ class SourceDebugger:
             self._place = report.number
             self._search_until_us = report.wake
             return ""
-        self._show_heading(node, now_us, report)
+        self._show_heading(node, now_us, has_prompt=report.call != "inspector")
         *lines, last_line = (mask_controls(line.expandtabs()) for line in report.text.split("\n"))
         for line in lines:
             self._console.show(line)
         if report.call == "quit":
-            raise _Ended
+            raise RerunEnded
         if report.call == "inspector":
             self.is_inspected = True
             self._console.show(f"Attach with 'node inspect {urlsplit(last_line).netloc}', or to {last_line}")
             self._console.show("Waiting until the debugger detaches or the run ends. Ctrl+C stops the rerun.")
         return self._console.read(last_line) if report.call == "prompt" else ""
 
-    def _show_heading(self, node: NodeId, now_us: Micros, report: Report) -> None:
+    def begin_turn(self, node: NodeId, now_us: Micros, pid: int, lines: Sequence[bytes]) -> None:
+        pass  # like the next two, it is needed only by a debugger outside the node
+
+    def attend(self) -> None:
+        pass
+
+    def release(self, pid: int) -> None:
+        pass
+
+    def _show_heading(self, node: NodeId, now_us: Micros, *, has_prompt: bool = True) -> None:
         if self._shown == (node, now_us):
             return
         # The handler can run a little after the delivery.
@@ -154,7 +171,7 @@ class SourceDebugger:
         self._is_step_shown |= is_requested
         stop = self._stop if is_requested else self._locate(node, now_us)
         self._console.show(mask_controls(_describe(stop, now_us)))
-        if not self.has_stopped and report.call != "inspector":
+        if not self.has_stopped and has_prompt:
             self._console.show(_PDB_HELP)
         self._shown = (node, now_us)
 

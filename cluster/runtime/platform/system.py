@@ -19,6 +19,10 @@ def describe_system() -> str:
     return f"{system.sysname} {system.release} {system.machine}"
 
 
+def is_x86_64_linux() -> bool:
+    return IS_LINUX and os.uname().machine == "x86_64"
+
+
 def usable_core_count() -> int:
     """Return the number of cores that this process may run on. macOS has no CPU affinity, so there all count."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

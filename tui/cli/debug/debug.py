@@ -71,7 +71,7 @@ COMMANDS_HELP = """\
   compare [a]            Compare this branch with another
   blame                  Find where an injected bug caused the violation
   experiment 1           Undo a cause of your program's failure, in a branch
-  pdb                    Stop in your Python or Node.js code at this step
+  pdb, gdb               Stop in your own code at this step
   save FILE              Save this branch for sim --repro
   export FORMAT FILE     Export as shiviz, chrome, mermaid or svg, or as html:
                          a page that replays the events around this step

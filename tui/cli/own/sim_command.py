@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 
+from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli.launcher_name import with_launcher_name
 
@@ -17,7 +18,7 @@ def format_sim_command(spec: LabSpec) -> str:
     from cluster.external.sim.runtimes import has_shim
 
     argv = [os.fsdecode(word) for word in own.command]
-    if not has_shim(argv):
+    if not has_shim(argv) and not is_x86_64_linux():
         return ""
     first_option = next((index for index, word in enumerate(argv) if word.startswith("-")), len(argv))
     words = [*argv[:first_option], "-w", own.workload, "-n", str(spec.nodes), *_list_options(own)]

@@ -266,6 +266,14 @@ def _check_disk_faults() -> Finding:
     return Finding("disk faults", "ok", "the disks of servers can be slow, hang or fail")
 
 
+def _check_native_runtime() -> Finding:
+    from cluster.external.sim.native.build import explain_unavailable
+
+    if reason := explain_unavailable():
+        return Finding("native sim", "note", reason, "run Rust, C, C++, Java and Ruby nodes with faultline own")
+    return Finding("native sim", "ok", "Rust, C, C++, Java and Ruby nodes can be simulated")
+
+
 def _check_server_drills() -> Finding:
     from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
 
@@ -319,6 +327,7 @@ CHECKS: tuple[Callable[[], Finding], ...] = (
     _check_etcd,
     _check_namespaces,
     _check_disk_faults,
+    _check_native_runtime,
     _check_server_drills,
     _check_tmux,
 )

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-import platform
 import shutil
-import sys
 import tempfile
 from contextlib import suppress
 from functools import cache
@@ -16,10 +14,11 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.external.sim.native.settings import HOST_FILES, RANDOM_DEVICE_FILE, RUNTIME_FILE, Build, build_launch
 from cluster.external.sim.toolchain import capture_output, create_build_cache
 from cluster.processes.cleaner import remove_on_exit
+from cluster.runtime.platform.system import describe_system, is_x86_64_linux
 
 SOURCE_DIR: Final = Path(__file__).parent
 # Distributions turn on protections that need a C library, or its thread-local storage.
-C_FLAGS: Final = (
+_C_FLAGS: Final = (
     "-std=gnu11",
     "-O1",
     "-D_GNU_SOURCE",
@@ -37,11 +36,10 @@ _PROBE: Final = ("/bin/sh", "-c", "(echo $$)")  # loads a program, forks and wai
 @cache
 def find_build() -> Build:
     """Return a working runtime. Raise `EnvironmentFailed` with the reason if there can be none."""
-    if (sys.platform, platform.machine()) != ("linux", "x86_64"):
-        system = "macOS" if sys.platform == "darwin" else f"{platform.machine()} {platform.system()}"
-        raise EnvironmentFailed(f"the native runtime needs x86-64 Linux, not {system}")
+    if not is_x86_64_linux():
+        raise EnvironmentFailed(f"the native runtime needs x86-64 Linux, not {describe_system()}")
     sources = b"".join(path.read_bytes() for path in sorted(SOURCE_DIR.rglob("*.[ch]")))
-    digest = hashlib.sha256(sources + repr((C_FLAGS, _LINK_FLAGS, HOST_FILES)).encode()).hexdigest()
+    digest = hashlib.sha256(sources + repr((_C_FLAGS, _LINK_FLAGS, HOST_FILES)).encode()).hexdigest()
     directory = create_build_cache("runtime") / digest[:16]
     if not (directory / RUNTIME_FILE).exists():
         _install(directory)
@@ -59,28 +57,30 @@ def explain_unavailable() -> str:
     return ""
 
 
-def compile_runtime(directory: Path, compiler: str, *flags: str) -> None:
-    # One translation unit compiles several times faster, because the headers are read once.
-    unit = [word for path in sorted(SOURCE_DIR.glob("runtime/*.c")) for word in ("-include", str(path))]
-    for arguments in (
-        [*_LINK_FLAGS, *unit, "-x", "c", "/dev/null", "-o", RUNTIME_FILE],
-        ["-fPIC", "-shared", str(SOURCE_DIR / "random_device.c"), "-o", RANDOM_DEVICE_FILE],
-    ):
-        command = [compiler, *C_FLAGS, *flags, *arguments]
-        status, _, errors = capture_output(command, str(directory), {"TMPDIR": str(directory), "LC_ALL": "C"})
-        if status != 0:
-            lines = errors.splitlines() or [f"exit code {status}"]
-            reason = next((line for line in lines if "error" in line), lines[-1]).removeprefix(f"{SOURCE_DIR}/")
-            raise EnvironmentFailed(f"{compiler} cannot compile the native runtime: {reason}")
-
-
-def _install(directory: Path) -> None:
+def run_compiler(directory: Path, arguments: list[str]) -> None:
     compiler = next(filter(shutil.which, ("cc", "gcc", "clang")), None)
     if compiler is None:
         raise EnvironmentFailed("the native runtime needs a C compiler, such as gcc")
+    variables = {"TMPDIR": str(directory), "LC_ALL": "C"}
+    status, _, errors = capture_output([compiler, *arguments], str(directory), variables)
+    if status != 0:
+        lines = errors.splitlines() or [f"exit code {status}"]
+        reason = next((line for line in lines if "error" in line), lines[-1]).removeprefix(f"{SOURCE_DIR}/")
+        raise EnvironmentFailed(f"the C compiler failed: {reason}")
+
+
+def compile_runtime(directory: Path, *extra_flags: str) -> None:
+    flags = [*_C_FLAGS, *extra_flags]
+    # One translation unit compiles several times faster, because the headers are read once.
+    unit = [word for path in sorted(SOURCE_DIR.glob("runtime/*.c")) for word in ("-include", str(path))]
+    run_compiler(directory, [*flags, *_LINK_FLAGS, *unit, "-x", "c", "/dev/null", "-o", RUNTIME_FILE])
+    run_compiler(directory, [*flags, "-fPIC", "-shared", str(SOURCE_DIR / "random_device.c"), "-o", RANDOM_DEVICE_FILE])
+
+
+def _install(directory: Path) -> None:
     scratch = Path(tempfile.mkdtemp(dir=directory.parent))
     with remove_on_exit(scratch):
-        compile_runtime(scratch, compiler)
+        compile_runtime(scratch)
         for name, text in HOST_FILES.items():
             (scratch / name).parent.mkdir(parents=True, exist_ok=True)
             (scratch / name).write_text(text, encoding="utf-8")

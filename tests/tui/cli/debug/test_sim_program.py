@@ -16,6 +16,7 @@ import psutil
 import pytest
 
 from cluster.external.sim import driver, experiments, loops, process, shrink
+from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tests.cluster.external.sim import planted_node
 from tests.cluster.external.sim.programs import PYTHON
@@ -399,4 +400,5 @@ def test_own_suggests_simulating_with_the_same_checks():
     assert format_sim_command(LabSpec(nodes=2, user_nodes=options)).endswith(
         "faultline sim python3 txn.py -w txn-rw-register -n 2 --consistency read-committed -- --fast"
     )
-    assert not format_sim_command(LabSpec(user_nodes=UserNodeOptions(command=(b"ruby", b"txn.rb"))))
+    ruby = LabSpec(user_nodes=UserNodeOptions(command=(b"ruby", b"txn.rb")))
+    assert bool(format_sim_command(ruby)) == is_x86_64_linux()

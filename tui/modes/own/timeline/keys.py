@@ -82,7 +82,7 @@ _OPEN_PDB = Action(
     key_label="D",
     group="debugger",
     label="pdb",
-    description="Rerun the program, and stop in its code at the selected step, in pdb or Node.js's inspector. "
+    description="Rerun the program, and stop in its code at the selected step, in pdb, gdb or Node.js's inspector. "
     "Needs faultline debug REPRO PROGRAM.",
     keywords="source debugger, breakpoint",
 )

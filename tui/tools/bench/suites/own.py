@@ -17,6 +17,7 @@ import shutil
 import sys
 import time
 from pathlib import Path
+from tempfile import mkdtemp
 from typing import Any, Literal
 
 import click
@@ -25,8 +26,10 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.sim.driver import run_program
+from cluster.external.sim.native.build import explain_unavailable, run_compiler
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.sweep import open_program
+from cluster.processes.cleaner import remove_on_exit
 from cluster.runtime.platform import namespaces, sync_calls
 from cluster.session.live import LiveSession
 from cluster.telemetry.fold import fold_all
@@ -40,6 +43,7 @@ from tui.tools.bench.report import Progress, Report, Target, table
 
 _NODE = Path(__file__).parents[1] / "own_node.py"
 _BROADCAST_NODE = Path(__file__).parents[4] / "cluster" / "examples" / "gossip.py"
+_NATIVE_NODE = _NODE.with_name("native_node.c")
 _SEEDS_MIN = 4
 _CLIENT_RATE = 200.0  # requests per second
 _RUN_MIN_US: Micros = 2 * SECOND  # the router reports its counters twice per second
@@ -120,24 +124,45 @@ def measure(report_progress: Progress, for_us: Micros) -> Report:
 
 
 def measure_simulation(report_progress: Progress, for_us: Micros) -> Report:
-    """Simulate seeds of the example broadcast node for `for_us`. CPU time includes the nodes and their startup."""
+    """Simulate seeds of a Python and a native broadcast node, each for `for_us`."""
     report_progress("simulation")
+    seeds, speed = _simulate([sys.executable, str(_BROADCAST_NODE)], for_us)
+    document = {"simulation": {"seeds": seeds, "simulated_s_per_cpu_s": round(speed, 3)}}
+    rows = [("Python", f"{seeds:,}", f"{speed:.1f}")]
+    targets = [Target("simulated seconds per CPU second", 20, speed, "", at_least=True)]
+    if not (obstacle := explain_unavailable()):
+        report_progress("native simulation")
+        seeds, native_speed = _simulate_native_node(for_us)
+        document["native_simulation"] = {"seeds": seeds, "simulated_s_per_cpu_s": round(native_speed, 3)}
+        rows.append(("C, threaded", f"{seeds:,}", f"{native_speed:.1f} ({native_speed / speed:.1f}× Python)"))
+        targets.append(Target("simulated seconds per CPU second, native", 30, native_speed, "", at_least=True))
+    lines = table(("Simulation, 5 nodes, 10 operations/s", "Seeds", "Simulated s per CPU second"), rows)
+    skipped = [f"No native node: {obstacle}"] if obstacle else []
+    return Report(document, (*lines, *skipped, ""), tuple(targets))
+
+
+def _simulate_native_node(for_us: Micros) -> tuple[int, float]:
+    folder = Path(mkdtemp(prefix="faultline-bench-"))
+    with remove_on_exit(folder):
+        run_compiler(folder, ["-O2", "-pthread", str(_NATIVE_NODE), "-o", "node"])
+        return _simulate([str(folder / "node")], for_us)
+
+
+def _simulate(argv: list[str], for_us: Micros) -> tuple[int, float]:
+    """Return the number of seeds, and the simulated seconds per CPU second of the simulator and the nodes."""
     nodes = tuple(f"n{number}" for number in range(5))
     plan = build_plan(UserNodeOptions(command=(), workload="broadcast"), nodes, len(nodes), rate=10)
     began_cpu_s = sum(os.times()[:4])
     deadline_s = time.monotonic() + for_us / SECOND
     simulated_us: list[Micros] = []
     # The nodes' CPU time is counted only once they are reaped, at the end of this block.
-    with open_program([sys.executable, str(_BROADCAST_NODE)]) as program:
+    with open_program(argv) as program:
         while len(simulated_us) < _SEEDS_MIN or time.monotonic() < deadline_s:
-            simulated_us.append(run_program(program.launcher, choose_setup(plan, len(simulated_us))).virtual_us)
-    speed = sum(simulated_us) / SECOND / (sum(os.times()[:4]) - began_cpu_s)
-    rows = [("Seeds", f"{len(simulated_us):,}"), ("Simulated seconds per CPU second", f"{speed:.1f}")]
-    return Report(
-        {"simulation": {"seeds": len(simulated_us), "simulated_s_per_cpu_s": round(speed, 3)}},
-        (*table(("Simulation, 5 Python nodes, 10 operations/s", "Value"), rows), ""),
-        (Target("simulated seconds per CPU second", 20, speed, "", at_least=True),),
-    )
+            outcome = run_program(program.launcher, choose_setup(plan, len(simulated_us)))
+            if outcome.findings:  # a node that has crashed would look fast
+                raise EnvironmentFailed(f"the benchmark's node failed: {outcome.findings[0].evidence}")
+            simulated_us.append(outcome.virtual_us)
+    return len(simulated_us), sum(simulated_us) / SECOND / (sum(os.times()[:4]) - began_cpu_s)
 
 
 def measure_client_proxy(report_progress: Progress, for_us: Micros) -> Report:
