@@ -35,11 +35,13 @@ from requirements.installers import (
     command_succeeds,
     diagnose,
     find_installers,
+    follow_pip,
     installer_environ,
     last_line,
     log_status,
+    show_progress,
 )
-from requirements.locked import CHECKOUT, BootstrapError, group_requirements
+from requirements.locked import CHECKOUT, BootstrapError, count_requirements, group_requirements
 
 EXIT_ENVIRONMENT = 4
 EXIT_INTERRUPTED = 130
@@ -223,19 +225,23 @@ class InstallAttempt:
         self.log.flush()
         began = self.log.tell()
         # The installer inherits the lock, so the lock stays held even if this process is killed.
-        done = subprocess.run(
+        with subprocess.Popen(
             command,
             stdin=subprocess.DEVNULL,
-            stdout=self.log,
+            stdout=subprocess.PIPE,
             stderr=self.log,
             cwd=CHECKOUT,
             env=self.installer.environ,
             pass_fds=[self.lock],
-            check=False,
-        )
+        ) as process:
+            try:
+                follow_pip(process.stdout or (), count_requirements(requirements.read_text(encoding="utf-8")))
+            except BaseException:
+                process.kill()
+                raise
         self.log.seek(began)
         output = self.log.read()
-        return diagnose(output) if done.returncode != 0 else None
+        return diagnose(output) if process.returncode != 0 else None
 
 
 @contextmanager
@@ -257,12 +263,14 @@ def precompile_bytecode(env: Environment) -> Iterator[None]:
     compiler = begin("-m", "compileall", "-q", "cluster", "scenarios", "tui")
     try:
         yield
+        show_progress("  compiling")
         begin("-c", f"import {', '.join(STARTUP_MODULES)}").wait()
     except BaseException:
         compiler.kill()
         raise
     finally:
         compiler.wait()
+        show_progress("")
 
 
 def prepare(env: Environment, requested_python: str) -> None:
@@ -270,7 +278,8 @@ def prepare(env: Environment, requested_python: str) -> None:
     with build_lock(env) as lock:
         if is_ready(env, requested_python):
             return  # a concurrent start has built it
-        log_status(f"preparing {display_path(env.venv)} (first run, up to 20 s; longer on a busy machine) ...")
+        log_status(f"installing the dependencies into {display_path(env.venv)} ...")
+        show_progress("  running the installer")
         if not is_usable(env, requested_python):
             remove(env)
             create(env)

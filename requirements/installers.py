@@ -19,11 +19,11 @@ import sys
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from requirements.locked import CHECKOUT, BootstrapError, locked_pip
+from requirements.locked import CHECKOUT, BootstrapError, locked_pip, write_locked_index
 
 DOWNLOAD_TIMEOUT_S = 60
 PIP_WHEEL_BYTES_MAX = 16 * 2**20
@@ -115,20 +115,46 @@ class Installer:
 
 
 def log_status(line: str) -> None:
+    show_progress("")
     sys.stderr.write(f"faultline: {line}\n")
     sys.stderr.flush()
 
 
+def show_progress(text: str) -> None:
+    """Replace the progress line on a terminal. An empty text erases it."""
+    if sys.stderr.isatty() and os.environ.get("TERM") != "dumb":
+        sys.stderr.write(f"\r\x1b[K{text}")
+        sys.stderr.flush()
+
+
+def follow_pip(output: Iterable[bytes], total: int) -> None:
+    """Show the progress that pip reports for `total` requirements."""
+    count = 0
+    for line in output:
+        if line.startswith((b"Collecting ", b"Processing ", b"Ignoring ", b"Requirement already")):
+            count += 1
+            show_progress(f"  downloading package {count} of {total}")
+        elif line.startswith(b"Installing "):
+            show_progress("  installing the packages")
+
+
 def find_installers(python: Path, folder: Path) -> Iterator[Installer]:
-    """Yield the installers for the environment of `python`, fastest first. pip may be downloaded into `folder`."""
+    """Yield the installers for the environment of `python`, fastest first. They may need files in `folder`."""
     locked = ("--no-deps", "--require-hashes", "--only-binary", ":all:")
     environ = installer_environ(os.environ)
     uv = shutil.which("uv")
     if uv and command_succeeds([uv, "--version"]):
         yield Installer("uv", (uv, "pip", "install", "--quiet", "--python", str(python), *locked), environ)
     pip = pip_command(python, folder)
-    quiet = ("--quiet", "--no-compile", "--disable-pip-version-check", "--no-input")
-    yield Installer("pip", (*pip, "install", *quiet, *locked), {**environ, **pip_settings(pip)})
+    command = (*pip, "install", "--no-compile", "--disable-pip-version-check", "--no-input", *locked)
+    environ = environ | pip_settings(pip)
+    if not environ.keys() & {"PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_NO_INDEX"}:
+        # pip spends most of its time on PyPI's lists of every file ever released: 16,000 for aiohttp and yarl alone.
+        index = folder / "faultline-index"
+        shutil.rmtree(index, ignore_errors=True)
+        write_locked_index((CHECKOUT / "uv.lock").read_text(encoding="utf-8"), index)
+        yield Installer("pip", (*command, "--index-url", index.absolute().as_uri()), environ)
+    yield Installer("pip", command, environ)
 
 
 def installer_environ(environ: Mapping[str, str]) -> dict[str, str]:

@@ -1,6 +1,6 @@
-"""Reads from `uv.lock` what the exported requirements lack: pip's own wheel, and which packages are optional.
+"""Reads from `uv.lock` what the exported requirements lack: the wheels' URLs, and which packages are optional.
 
-It uses only the standard library. Parsing the lock takes 0.2 s, so that happens only when pip or a wheel is missing.
+It uses only the standard library. Parsing the lock takes 0.2 s, so that happens only when uv or a wheel is missing.
 """
 
 from __future__ import annotations
@@ -40,6 +40,20 @@ def locked_pip(lock_text: str) -> tuple[str, str]:
         "this Python has no pip, and uv.lock does not list it; "
         "install pip (Debian, Ubuntu: apt-get install python3-venv)"
     )
+
+
+def write_locked_index(lock_text: str, folder: Path) -> None:
+    """Write a package index (PEP 503) that links to the locked wheels on PyPI, and to nothing else."""
+    for package in tomllib.loads(lock_text)["package"]:
+        (folder / package["name"]).mkdir(parents=True, exist_ok=True)
+        # The lock can have several versions of a package.
+        with (folder / package["name"] / "index.html").open("a", encoding="utf-8") as page:
+            page.write("<!DOCTYPE html>\n")
+            page.writelines(f'<a href="{wheel["url"]}"></a>\n' for wheel in package.get("wheels", ()))
+
+
+def count_requirements(requirements: str) -> int:
+    return len(_REQUIREMENT.findall(requirements))
 
 
 def group_requirements(kind: str, requirements: str, lock_text: str) -> list[RequirementGroup]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import http.server
 import os
+import re
 import socket
 import sys
 import threading
@@ -44,11 +45,36 @@ def test_uv_settings_take_precedence() -> None:
     assert installers.installer_environ({"PIP_INDEX_URL": "a", "UV_DEFAULT_INDEX": "b"})["UV_DEFAULT_INDEX"] == "b"
 
 
-def test_every_installer_checks_hashes_and_builds_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_installer_checks_hashes_and_builds_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(installers, "command_succeeds", lambda _command: True)
     monkeypatch.setattr(installers, "pip_settings", lambda _pip: {})
-    for installer in installers.find_installers(VENV / "bin/python", VENV):
+    for installer in installers.find_installers(VENV / "bin/python", tmp_path):
         assert {"--require-hashes", "--only-binary"} <= set(installer.command)
+
+
+@pytest.mark.parametrize("setting", ["PIP_CERT", "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_NO_INDEX"])
+def test_locked_index_is_tried_first_unless_the_user_has_an_index(
+    checkout: Path, monkeypatch: pytest.MonkeyPatch, setting: str
+) -> None:
+    urls = [f"https://files.invalid/six-{version}-py3-none-any.whl" for version in (1, 2)]
+    lock = "".join(f'[[package]]\nname = "six"\nwheels = [{{ url = "{url}" }}]\n' for url in urls)
+    (checkout / "uv.lock").write_text(lock)
+    monkeypatch.setattr(installers, "command_succeeds", lambda command: "pip" in command)
+    monkeypatch.setattr(installers, "pip_settings", lambda _pip: {setting: "1"})
+    found = ["--index-url" in each.command for each in installers.find_installers(VENV / "bin/python", checkout)]
+    if setting == "PIP_CERT":
+        assert found == [True, False]
+        assert re.findall('href="(.*?)"', (checkout / "faultline-index/six/index.html").read_text()) == urls
+    else:
+        assert found == [False]
+
+
+def test_progress_counts_each_requirement_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    shown: list[str] = []
+    monkeypatch.setattr(installers, "show_progress", lambda text: shown.append(text.strip()))
+    output = [b"Ignoring colorama: markers", b"Collecting six==1", b"  Downloading six", b"Installing collected"]
+    installers.follow_pip(output, 2)
+    assert shown == ["downloading package 1 of 2", "downloading package 2 of 2", "installing the packages"]
 
 
 @pytest.mark.parametrize("where", ["file", "environment"])
