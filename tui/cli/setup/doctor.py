@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import importlib.metadata
 import importlib.util
 import json
@@ -34,6 +35,20 @@ from tui.cli.launcher_name import with_launcher_name
 FSYNC_SAMPLES = 20
 FSYNC_SLOW_MS = 20.0
 WAKEUP_SLOW_MS = 5.0
+# The kernel setting or error that rules out namespaces or disk faults -> what the user can do.
+_KERNEL_REMEDIES = {
+    **{
+        setting.partition("=")[0]: f"To lift this restriction for all users until a reboot: sudo sysctl -w {setting}"
+        for setting in (
+            "kernel.apparmor_restrict_unprivileged_userns=0",
+            "kernel.unprivileged_userns_clone=1",
+            *(f"user.max_{kind}_namespaces=10000" for kind in ("user", "net", "mnt")),
+        )
+    },
+    # A process can have only one seccomp listener, and WSL's mirrored networking installs its own.
+    os.strerror(errno.EBUSY): "Another program already intercepts system calls. On WSL 2, set networkingMode=nat in "
+    "%UserProfile%\\.wslconfig, and run wsl --shutdown. Elsewhere, run outside the container or sandbox",
+}
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -254,15 +269,22 @@ def _check_etcd() -> Finding:
     )
 
 
+def _suggest_kernel_remedy(reason: str) -> str:
+    remedies = (remedy for part, remedy in _KERNEL_REMEDIES.items() if part in reason)
+    return next(remedies, "Run on a recent Linux, outside any container or sandbox")
+
+
 def _check_namespaces() -> Finding:
     if reason := namespaces.explain_unavailable():
-        return Finding("namespaces", "note", reason, "servers fall back to proxies, and their disks cannot be filled")
+        effect = "servers fall back to proxies, and their disks cannot be filled"
+        return Finding("namespaces", "note", reason, f"{effect}. {_suggest_kernel_remedy(reason)}")
     return Finding("namespaces", "ok", "servers can have private networks and volumes")
 
 
 def _check_disk_faults() -> Finding:
     if reason := sync_calls.explain_unavailable():
-        return Finding("disk faults", "note", reason, "the disks of servers cannot be slow, hang or fail")
+        effect = "the disks of servers cannot be slow, hang or fail"
+        return Finding("disk faults", "note", reason, f"{effect}. {_suggest_kernel_remedy(reason)}")
     return Finding("disk faults", "ok", "the disks of servers can be slow, hang or fail")
 
 

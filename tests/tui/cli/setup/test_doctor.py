@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import os
 import resource
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from cluster import __version__
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras
+from cluster.runtime.platform import namespaces, sync_calls
 from tui.cli import run
 from tui.cli.exits import USAGE
 from tui.cli.incident import options as incident_options
@@ -85,3 +89,27 @@ def test_only_the_hard_file_limit_is_reported(
 ) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: limits)
     assert doctor._check_open_files().remedy == remedy
+
+
+@pytest.mark.parametrize(("setting", "forbidding"), namespaces._RESTRICTIONS.items())
+def test_forbidden_namespaces_come_with_the_command_that_allows_them(
+    setting: str, forbidding: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / setting).write_text(forbidding)
+    monkeypatch.setattr(namespaces, "IS_LINUX", True)
+    monkeypatch.setattr(namespaces, "Path", lambda _root, *parts: tmp_path / ".".join(parts))
+    monkeypatch.setattr(namespaces, "_call_in_child", mock.Mock(side_effect=PermissionError))
+    monkeypatch.setattr(namespaces, "explain_unavailable", namespaces.explain_unavailable.__wrapped__)
+    _, value = doctor._check_namespaces().remedy.split(f"sudo sysctl -w {setting}=")
+    assert int(value) != int(forbidding)
+
+
+def test_existing_seccomp_listener_comes_with_the_wsl_setting(monkeypatch: pytest.MonkeyPatch) -> None:
+    if reason := sync_calls.explain_unavailable():
+        pytest.skip(reason)
+    monkeypatch.setattr(sync_calls, "explain_unavailable", sync_calls.explain_unavailable.__wrapped__)
+    with ThreadPoolExecutor(1) as thread:  # the filter ends with this thread
+        listener = thread.submit(sync_calls.intercept_syncs).result()
+        finding = thread.submit(doctor._check_disk_faults).result()
+    os.close(listener)
+    assert "networkingMode=nat" in finding.remedy
