@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
 
 DEFAULT_LEVEL = 2
+# A first drill is one of these: each has two processes, needs no server, and assumes no knowledge of a protocol.
+_FIRST_SLUGS = ("double-refund", "idempotency-key-collision")
 
 
 def choose_incident(
@@ -55,6 +57,9 @@ def choose_incident(
     if family:
         candidates = filter_by_family(candidates, family)
     history = [] if any_incident or seed is not None else load_all(drills_home())[0]
+    is_first = seed is None and not (any_incident or family or any(drill.is_own_practice for drill in history))
+    if is_first:
+        candidates = [spec for spec in candidates if spec.slug in _FIRST_SLUGS] or candidates
     spec = pick_incident(candidates, effective_seed, history, time.time())
     if seed is None:
         return spec_for_cause(spec, pick_cause(spec, effective_seed, history))

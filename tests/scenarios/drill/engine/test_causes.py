@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from itertools import combinations
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
@@ -174,6 +175,20 @@ def test_drill_without_slug_or_seed_varies_the_cause(any_incident, monkeypatch):
     chosen = [choose(effective_seed=seed, any_incident=any_incident) for seed in range(1, 13)]
     assert all(spec.drill.cause_name for spec in chosen if spec.drill.causes)
     assert any(spec.drill.root_cause.id != load_incident(spec.slug).spec.drill.root_cause.id for spec in chosen)
+
+
+def test_only_a_first_drill_is_limited_to_small_incidents(monkeypatch):
+    def is_small(spec):
+        return len(spec.processes) == 2 and not spec.backends
+
+    history = []
+    monkeypatch.setattr("scenarios.catalog.load_specs", lambda: SPECS)
+    monkeypatch.setattr("scenarios.drill.report.history.load_all", lambda home: (history, []))
+    seed = find_seed("gossip-storm", SPECS, 1)
+    assert all(is_small(choose(effective_seed=seed + offset)) for offset in range(8))
+    assert choose(seed=seed).slug == choose(effective_seed=seed, any_incident=True).slug == "gossip-storm"
+    history.append(mock.Mock(is_own_practice=True))
+    assert choose(effective_seed=seed).slug == "gossip-storm"
 
 
 def test_cause_option_is_rejected_where_it_cannot_apply():
