@@ -51,6 +51,7 @@ ALLOWED = {
         "cluster/external/sim/runtimes.py: go: downloading",
         "cluster/external/sim/shims/faultline_shim/watches.py",
         "cluster/external/sim/watch_typos.py",
+        "tui/cli/setup/completion.py",
         "api/faultline/_engine/options.py: str(error)",
     ),
     "parses a trainee's free-text answer": (
