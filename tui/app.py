@@ -14,11 +14,12 @@ import os
 import time
 from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from msgspec.structs import replace
 from textual import events, on
 from textual.app import App
+from textual.binding import Binding
 from textual.filter import LineFilter
 
 from cluster.core.errors import FaultlineError
@@ -53,6 +54,9 @@ from tui.widgets.control_filter import CONTROL_FILTER
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
+if TYPE_CHECKING:
+    from tui.shell.menu import MenuEntry
+
 TOAST_S = 4.0
 TOAST_S_PRESENTING = 8.0  # how long a toast stays when the dashboard is presented to an audience
 
@@ -64,12 +68,16 @@ class DashboardOptions(NamedTuple):
         modes: Modes to add. To configure a built-in mode, pass an instance of it here.
         on_start: Called with the app once its first screen is shown.
         state_dir: The directory for the dashboard's own files, or None to write none.
+        load_menu: Returns the entries of the menu.
+        previous_entry: The command line of the entry that the menu selects first.
     """
 
     modes: Sequence[Mode[Any]] = ()
     on_start: Callable[[FaultlineApp], None] | None = None
     state_dir: Path | None = None
     config: Config = Config()
+    load_menu: Callable[[], Sequence[MenuEntry]] = tuple
+    previous_entry: str = ""
 
 
 class FaultlineApp(App[None]):
@@ -83,6 +91,8 @@ class FaultlineApp(App[None]):
     TITLE = "faultline"
     ENABLE_COMMAND_PALETTE = True
     COMMANDS: ClassVar = {ActionProvider}
+    # Only a priority binding also applies under overlays and dialogs.
+    BINDINGS: ClassVar = [Binding("ctrl+c", "help_quit", show=False, priority=True)]
     NOTIFICATION_TIMEOUT = TOAST_S
 
     def __init__(
@@ -129,6 +139,11 @@ class FaultlineApp(App[None]):
     def errors(self) -> list[str]:
         """The UI errors to print after the terminal has been restored."""
         return [*self.painter.tracebacks.values(), *([self.lost] if self.lost else [])]
+
+    @property
+    def chosen_entry(self) -> str:
+        """The command line of the menu entry for which the dashboard quit, or ""."""
+        return self._quit_handler.chosen_entry
 
     @property
     def frame_due(self) -> bool:
@@ -288,9 +303,7 @@ class FaultlineApp(App[None]):
     # ---- messages from screens --------------------------------------------------------------------------------------
 
     def on_mode_screen_key_pressed(self, message: ModeScreen.KeyPressed) -> None:
-        if message.key == "ctrl+c":
-            self.action_help_quit()
-        elif not redirect_to_overlay(self.screen, message):
+        if not redirect_to_overlay(self.screen, message):
             self._copying.clear_selection()
             if self.keyboard.press(message.key, message.character):
                 self._request_immediate_frame()
@@ -356,7 +369,7 @@ class FaultlineApp(App[None]):
         self.notify(make_printable(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
     def open(self, name: str, *arguments: object) -> None:
-        """Open a dialog: "help", "palette", "themes", or a mode's overlay, whose constructor receives `arguments`."""
+        """Open "help", "menu", "palette", "themes" or a mode's overlay. Its constructor receives `arguments`."""
         match name:
             case "palette":
                 self.action_command_palette()
@@ -367,11 +380,27 @@ class FaultlineApp(App[None]):
                     HelpScreen(self._theme_styles, self.painter, self.modes, lambda: self.store.ui),
                     self.keyboard.run_help_entry,
                 )
+            case "menu":
+                self.open_menu(*map(str, arguments))
             case "themes":
                 self._theming.open_picker()
             case _:
                 self.push_screen(self.modes.load_overlay(name)(self._theme_styles, self.painter, *arguments))
                 self._request_immediate_frame()
+
+    def open_menu(self, query: str = "", *, is_standalone: bool = False) -> None:
+        from tui.shell.menu import MenuScreen  # not needed for the first frame
+
+        menu = MenuScreen(
+            self._theme_styles,
+            self.painter,
+            load=self._options.load_menu,
+            start=self._quit_handler.request_quit,
+            query=query,
+            selected=self._options.previous_entry,
+            is_standalone=is_standalone,
+        )
+        self.push_screen(menu)
 
     def suspend_to_shell(self) -> None:
         self._suspender.suspend()

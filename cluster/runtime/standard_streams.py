@@ -12,7 +12,7 @@ import errno
 import io
 import select
 import sys
-from typing import Any, Final, TextIO
+from typing import Any, ClassVar, Final, TextIO
 
 from cluster.text.escaping import escape_controls
 
@@ -27,6 +27,8 @@ class LossyFile(io.FileIO):
     With `raises_broken_pipe`, a closed pipe still raises `BrokenPipeError`, so that the writer can stop.
     """
 
+    total_bytes: ClassVar[int] = 0  # written through all instances
+
     def __init__(self, descriptor: int, *, raises_broken_pipe: bool = False) -> None:
         super().__init__(descriptor, "w", closefd=False)
         self._raises_broken_pipe = raises_broken_pipe
@@ -37,6 +39,7 @@ class LossyFile(io.FileIO):
             # None means that another process sharing the pipe or terminal has made it non-blocking.
             while (written := super().write(data)) is None:
                 select.select([], [self], [])
+            LossyFile.total_bytes += written
             return written
         except OSError as error:
             if self._raises_broken_pipe and error.errno == errno.EPIPE:

@@ -12,6 +12,7 @@ Invariants:
 
 from __future__ import annotations
 
+import atexit
 import codecs
 import importlib
 import json
@@ -31,6 +32,7 @@ from cluster.runtime.platform.system import IS_WINDOWS
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 from scenarios.packs.registry import REGISTRY
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, print_error, report_internal_error
+from tui.cli.handover import HANDOVER
 from tui.cli.help_wrapping import HelpContext
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import pack_directories
@@ -56,6 +58,7 @@ To run the tests in a checkout: ./faultline test [--exhaustive] [ARGS]
 HELP_SECTIONS = {
     "Live cluster": {
         "live": "Start a cluster and its dashboard (the default command).",
+        "menu": "Choose a drill, talk, incident, server or past result.",
         "own": "Test your own distributed system, written in any language.",
         "examples": "List or copy the example nodes for `faultline own`.",
         "attach": "Attach to a running lab.",
@@ -102,6 +105,7 @@ HELP_SECTIONS = {
 # Subpackage -> its commands. Each command is a module with the command's name.
 _PACKAGES = {
     "lab": ("live", "attach", "recover", "replay", "export"),
+    "menu": ("menu",),
     "own": ("own", "examples"),
     "incident": ("incidents", "show", "run", "pair", "demo", "talk", "matrix", "meta", "verify", "new", "validate"),
     "drill": ("drill", "drills"),
@@ -189,6 +193,7 @@ def main() -> None:
     # keeps JSON output valid.
     codecs.register_error("faultline", _escape_as_json)
     output = install_lossy_stdout(errors="faultline")
+    atexit.register(HANDOVER.start_next)  # before the command registers its own cleanup, which then runs first
     code = run(sys.argv[1:])
     try:
         sys.stdout.flush()
@@ -198,6 +203,7 @@ def main() -> None:
     if output.write_error:
         otherwise = "" if code == ENVIRONMENT else f" (the exit code would have been {code})"
         code = print_error(f"standard output: {output.write_error}{otherwise}", ENVIRONMENT)
+    HANDOVER.prepare(sys.argv[1:], code)
     sys.exit(code)
 
 

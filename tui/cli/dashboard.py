@@ -22,6 +22,7 @@ from cluster.session.protocol import Session
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
 from tui.cli.exits import TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
+from tui.cli.handover import HANDOVER
 from tui.cli.idle_gc import collect_when_idle
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_player import run_script_when_ready
@@ -31,6 +32,7 @@ from tui.state import UiState
 
 if TYPE_CHECKING:
     from tui.app import DashboardOptions, FaultlineApp
+    from tui.shell.menu import MenuEntry
 
 # Textual paints a change on its next tick. At 120 ticks per second, the average wait is 4 ms. The high rate is cheap,
 # because most ticks have nothing to paint. Textual reads this variable when it is imported.
@@ -68,15 +70,25 @@ def build_app(
     from tui.shell.config import load_config
 
     home = state_home()
-    config = load_config({"theme": theme, "glyphs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
+    given = {"theme": theme, "glyphs": "ascii" if ui.ascii else ""}
+    HANDOVER.display_variables = {f"FAULTLINE_{key.upper()}": value for key, value in given.items() if value}
+    config = load_config(given, os.environ, config_file(), home)
     ui = replace(ui, ascii=config.of("glyphs") == "ascii", is_new_user=config.is_new_user, history=config.history)
     return FaultlineApp(
         session,
         initial_view,
         ui,
         theme=config.of("theme"),
-        dashboard_options=options._replace(config=config, state_dir=home),
+        dashboard_options=options._replace(
+            config=config, state_dir=home, load_menu=_load_menu, previous_entry=HANDOVER.previous_entry
+        ),
     )
+
+
+def _load_menu() -> list[MenuEntry]:
+    from tui.cli.menu.entries import list_menu_entries  # imports every catalog
+
+    return list_menu_entries()
 
 
 async def run_app(
@@ -112,6 +124,7 @@ async def run_app(
         script_task = tasks.create_task(run_script_when_ready(app.store, session, script or ScriptTracker()))
         try:
             await app.run_async(mouse=app.takes_mouse)
+            HANDOVER.end_dashboard(app.chosen_entry, is_signalled=bool(signalled))
             if on_quit is not None and not signalled and not app.return_code:
                 script_task.cancel()
                 await on_quit()

@@ -35,7 +35,7 @@ class Dashboard(Protocol):
         """Run `work` in the background. If it raises `FaultlineError`, show the error as a toast."""
 
     def open(self, name: str, /, *arguments: object) -> None:
-        """Open a dialog: "help", "palette", "themes", or a mode's overlay, whose constructor receives `arguments`."""
+        """Open "help", "menu", "palette", "themes" or a mode's overlay. Its constructor receives `arguments`."""
 
     def suspend_to_shell(self) -> None:
         """Suspend the dashboard and return to the user's shell."""

@@ -8,6 +8,7 @@ from textual import events
 
 from tui.shell import help_layout as layout
 from tui.shell.help_entries import HelpEntry, help_entries
+from tui.shell.keys import find_menu_filter
 from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet
 from tui.shell.overlays import Overlay
@@ -22,7 +23,8 @@ QUERY_CHARS_MAX = 60
 class HelpScreen(Overlay):
     """The help overlay. Typing searches, and tab switches between keys and legend.
 
-    The overlay's result is the action of the entry that the user chose, or "" if the user chose none.
+    The overlay's result is the action of the entry that the user chose, or "" if the user chose none. The
+    action "menu" is followed by the menu's filter.
     """
 
     def __init__(
@@ -91,7 +93,8 @@ class HelpScreen(Overlay):
                     self.dismiss("")
             case "enter":
                 if not self._shows_legend and (entries := self._entries()):
-                    self.dismiss(entries[min(self._selected, len(entries) - 1)].action)
+                    action = entries[min(self._selected, len(entries) - 1)].action
+                    self.dismiss(f"menu {find_menu_filter(self._query) or ''}" if action == "menu" else action)
             case "up" | "down" | "pageup" | "pagedown" | "home" | "end":
                 self._move_selection_or_scroll(event.key)
             case "backspace":

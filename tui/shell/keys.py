@@ -9,6 +9,7 @@
 | "rows"    | Up, down, page up and page down                                    |
 | "panes"   | Next and previous pane, zoom, End (newest line) and Esc (back)     |
 | "present" | Presentation mode                                                  |
+| "menu"    | The menu. A drill omits it, so that nothing suggests the answer.   |
 | "tabs"    | Switching screens, and `!` to lock the keys that inject faults     |
 
 The keys of "tabs" are declared by the modes, not here.
@@ -19,14 +20,28 @@ from __future__ import annotations
 from tui.shell.action import TAB_GROUP, Action
 from tui.state import UiState
 
-SHELL_SCOPES = frozenset({"global", "tools", "rows", "panes", "present", "tabs"})
+SHELL_SCOPES = frozenset({"global", "tools", "rows", "panes", "present", "menu", "tabs"})
 # An action's `group` only decides where the help screen lists it. It is independent of the action's scope.
 HELP_HEADING_BY_GROUP = {TAB_GROUP: "Screens", "target": "Select", "look": "View", "tool": "General"}
 # Each key in the footer has a priority number, starting at 0. A narrow footer drops the largest numbers first. A key
 # with this number is shown only if all other keys and the separators fit.
 LOWEST_PRIORITY = 10
 # The keys at the right end of a typical footer, as action name -> priority.
-FOOTER_TAIL_PRIORITIES = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "help": 0, "quit": 1}
+FOOTER_TAIL_PRIORITIES = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "menu": 7, "help": 0, "quit": 1}
+# In a help search or on the command line, these words lead to the menu, and become its filter.
+MENU_TOPICS = (
+    "drill",
+    "talk",
+    "demo",
+    "incident",
+    "server",
+    "own",
+    "debug",
+    "debugger",
+    "recent",
+    "recording",
+    "result",
+)
 
 ACTIONS = (
     Action(
@@ -165,6 +180,17 @@ ACTIONS = (
         description="Open the command palette to search for an action by name.",
     ),
     Action(
+        name="menu",
+        scope="menu",
+        keys=("O", "shift+o"),
+        fallback_keys=("0",),  # many fonts draw the two alike
+        key_label="O",
+        group="tool",
+        label="Menu",
+        description="Open the menu of drills, talks, incidents, real servers, the debugger and recent results.",
+        keywords="on-call training, drills, talks, demos, recordings",
+    ),
+    Action(
         name="help",
         scope="global",
         keys=("question_mark",),
@@ -193,6 +219,14 @@ ACTIONS = (
         keywords="exit",
     ),
 )
+
+
+def find_menu_filter(text: str) -> str | None:
+    """Return the menu's filter for text such as `talk raft` or `menu`, or None if the text is about something else."""
+    first, _, rest = text.strip().lower().partition(" ")
+    if first == "menu":
+        return rest
+    return f"{first} {rest}".strip() if first.removesuffix("s") in MENU_TOPICS else None
 
 
 def rejection_message(ui: UiState) -> str:

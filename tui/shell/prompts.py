@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from tui.shell import reducer as r
 from tui.shell.action import DEFAULT_PAUSE_S
 from tui.shell.dashboard import Dashboard
+from tui.shell.keys import find_menu_filter
 from tui.shell.store import Store
 from tui.state import PreviewLine, Prompt, hints
 
@@ -20,6 +21,7 @@ from tui.state import PreviewLine, Prompt, hints
 PromptHandler = Callable[[Prompt, str, str], None]
 
 FILTER_HINT = "Filter events and nodes by text. Press enter to apply or esc to clear."
+MENU_HINT = "Press enter to choose from the menu."
 
 # The commands that are available in every mode. `CommandLine` runs them itself instead of passing them to the mode.
 SHELL_COMMANDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit")
@@ -34,6 +36,7 @@ class CommandLine:
     - `complete(text)` returns the complete lines that start with `text`.
     - `preview(text)` returns the lines to show below the prompt.
     - `run_command(line)` runs the command.
+    - `has_menu` says whether lines such as `talk` open the menu.
     """
 
     def __init__(
@@ -46,6 +49,7 @@ class CommandLine:
         complete: Callable[[str], Sequence[str]],
         preview: Callable[[str], tuple[PreviewLine, ...]],
         run_command: Callable[[str], None],
+        has_menu: bool = True,
     ) -> None:
         self._store = store
         self._dashboard = dashboard
@@ -54,6 +58,7 @@ class CommandLine:
         self._complete = complete
         self._preview = preview
         self._run_command = run_command
+        self._has_menu = has_menu
 
     def open(self, text: str = "") -> None:
         self._show(Prompt(self._prompt_kind, "", text))
@@ -70,7 +75,11 @@ class CommandLine:
             self._show(typed)
 
     def _show(self, prompt: Prompt) -> None:
-        self._store.dispatch(r.PromptOpened(replace(prompt, label=self._label(), preview=self._preview(prompt.value))))
+        preview = hints(MENU_HINT) if self._opens_menu(prompt.value) else self._preview(prompt.value)
+        self._store.dispatch(r.PromptOpened(replace(prompt, label=self._label(), preview=preview)))
+
+    def _opens_menu(self, line: str) -> bool:
+        return self._has_menu and find_menu_filter(line) is not None
 
     def _execute_line(self, line: str) -> None:
         """Run the line if it is one of `SHELL_COMMANDS` or an alias of one. Otherwise pass it to the mode."""
@@ -82,6 +91,8 @@ class CommandLine:
             self._dashboard.open("themes")
         elif line in ("copy", "copy row", "copy pane", "copy screen"):
             self._dashboard.copy(line.removeprefix("copy").strip() or "row")
+        elif self._opens_menu(line):
+            self._dashboard.open("menu", find_menu_filter(line))
         elif line:
             self._store.dispatch(r.CommandEntered(line))
             self._run_command(line)

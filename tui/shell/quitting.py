@@ -36,31 +36,34 @@ FULL_DIALOG_HEIGHT_MIN = 18  # terminal height below which the dialog is compact
 class QuitScreen(ModalScreen[str]):
     """The quit dialog. It is dismissed with "leave", "stay" or the name of a `QuitOption`.
 
-    Invariant: pressing `q` or `ctrl+c` again always quits.
+    With `entry`, the command line of a menu entry, it asks whether to quit in order to start that entry.
+
+    Invariant: after `q` or `ctrl+c` opened the dialog, pressing either always quits.
     """
 
     AUTO_FOCUS = "#stay"
 
-    def __init__(self, sentences: Sequence[str], options: Sequence[QuitOption] = ()) -> None:
+    def __init__(self, sentences: Sequence[str], options: Sequence[QuitOption] = (), entry: str = "") -> None:
         super().__init__()
+        self._question = f"Start {entry}?" if entry else "Quit?"
         self._consequences = sentences
         self._explanations = [option.explanation for option in options]
         self._buttons = {
-            "leave": _ButtonSpec("q", "Quit", "Quit", "quit"),
+            "leave": _ButtonSpec("y", "Start", "Start", "start") if entry else _ButtonSpec("q", "Quit", "Quit", "quit"),
             **{
                 option.name: _ButtonSpec(option.key, option.label, option.short_label, option.hint)
                 for option in options
             },
             "stay": _ButtonSpec("esc", "Cancel", "Cancel", "cancel"),
         }
-        self._by_key = {"q": "leave", "ctrl+c": "leave", "escape": "stay"}
+        self._by_key = {self._buttons["leave"].key: "leave", "escape": "stay"}
         self._by_key |= {option.key: option.name for option in options}
 
     def compose(self) -> ComposeResult:
         small = self.app.size.height < FULL_DIALOG_HEIGHT_MIN  # drop the explanations so that the buttons stay visible
         self.set_class(small, "-small")
         with Vertical(id="dialog"):
-            yield Static("Quit?", id="what", markup=False)
+            yield Static(self._question, id="what", markup=False)
             yield Static(
                 "\n".join((*self._consequences, *(self._explanations if not small else ()))),
                 id="sentence",
@@ -108,9 +111,17 @@ class QuitHandler:
         self._options: list[QuitOption] = []
         self._is_dialog_open = False
         self._at_once = skip_confirmation
+        self._requested_entry = ""
+        self.chosen_entry = ""  # set only once quitting is confirmed
 
-    def request_quit(self) -> None:
-        """Quit or open the dialog. A second call while the dialog is open or opening counts as confirmation."""
+    def request_quit(self, entry: str = "") -> None:
+        """Quit or open the dialog. A second call while the dialog is open or opening counts as confirmation.
+
+        `entry` is the command line of the menu entry to start afterwards.
+        """
+        if entry and self._is_dialog_open:
+            return  # a repeated enter in the menu is no confirmation
+        self._requested_entry = entry
         self._may_exit = None
         at_once = self._at_once or self._is_dialog_open or self._dashboard.lost
         notices = (
@@ -118,21 +129,25 @@ class QuitHandler:
         )
         if sentences := [notice.warning for notice in notices if notice.warning]:
             self._options = [notice.option for notice in notices if notice.option is not None]
-            dialog = QuitScreen(sentences, self._options)
+            dialog = QuitScreen(sentences, self._options, entry)
             self._is_dialog_open = True
             self._dashboard.push_screen(dialog, self._handle_choice)
         else:
-            self._dashboard.exit()
+            self._exit()
 
     def poll(self) -> None:
         """Quit if the chosen `QuitOption` is done. Call this after every change."""
         if self._may_exit is not None and self._may_exit():
-            self._dashboard.exit()
+            self._exit()
+
+    def _exit(self) -> None:
+        self.chosen_entry = self._requested_entry
+        self._dashboard.exit()
 
     def _handle_choice(self, choice: str | None) -> None:
         self._is_dialog_open = False
         if choice == "leave":
-            self._dashboard.exit()
+            self._exit()
         for option in self._options:
             if option.name == choice:
                 self._may_exit = option.is_done

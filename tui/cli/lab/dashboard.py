@@ -27,6 +27,7 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from tui.cli.dashboard import THREAD_SWITCH_INTERVAL_S, build_app, print_notice, require_terminal, run_app
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED
+from tui.cli.handover import HANDOVER
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, derive_interactive_verdict
 from tui.cli.share_options import mirror_modes
@@ -151,6 +152,7 @@ async def _show_session(
     app = build_app(session, initial_view, ui, theme, options)
     export_lab_metrics(lambda: app.store.view)
     signalled = await run_app(app, session, script, splash)
+    code = GOOD
     if ui.mode != "REPLAY":
         from tui.cli.lab.summary import format_exit_summary  # imported late to keep startup fast
         from tui.cli.script_report import format_rows, script_rows
@@ -161,11 +163,14 @@ async def _show_session(
         for row in format_rows(rows):
             print_notice(row)
         print_notice(format_exit_summary(app.store.view))
+        code = int(derive_interactive_verdict(app.store.view, script).code)
+        if code == GOOD and not rows and not app.errors:
+            HANDOVER.skip_output()
     if signalled:
         return INTERRUPTED
     if app.lost:
         return ENVIRONMENT
-    return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
+    return code
 
 
 async def _show_user_supplied_lab(

@@ -134,6 +134,7 @@ ACTIONS: tuple[Action, ...] = (
         name="why-selected",
         scope="debugger",
         keys=("w",),
+        fallback_keys=("W", "shift+w"),  # the key for "Why" on the lab's screens
         key_label="w",
         group="debugger",
         label="Why",

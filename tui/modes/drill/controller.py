@@ -98,6 +98,7 @@ class DrillController(Controller):
             complete=drill.list_completions,
             preview=lambda text: hints(*drill.explain_command(text)),
             run_command=self._execute_typed_line,
+            has_menu=False,
         )
         self.prompts = {
             "drill:": self._command_line.handle_key,

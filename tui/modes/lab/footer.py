@@ -33,6 +33,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
         "command": 4,
         "filter": 9,
         **FOOTER_TAIL_PRIORITIES,
+        "menu": 2,  # a new user starts here
     },
 )
 # The keys that matter more on the Gossip screen.

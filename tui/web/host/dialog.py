@@ -67,8 +67,6 @@ class LinksDialog(Overlay, PrivateScreen):
         event.prevent_default()  # Textual would also call `Overlay.on_key`, which copies through a file
         if event.key in _CLOSING_KEYS:
             self.dismiss()
-        elif event.key == "ctrl+c":  # the app's own binding does not apply on a modal screen
-            cast("FaultlineApp", self.app).request_quit()
         else:
             self._handle_link_key(event.key, is_confirmed=is_confirmed)
 

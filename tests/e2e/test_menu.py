@@ -1,0 +1,51 @@
+"""The menu, in a real terminal."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+import psutil
+import pytest
+
+from tests.e2e.terminal import Terminal
+
+pytestmark = [pytest.mark.terminal, pytest.mark.exhaustive]
+
+
+def has_ended(process: psutil.Process) -> bool:
+    try:
+        return process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
+
+
+def test_entries_start_return_to_the_menu_and_end_with_sigkill(runtime: Path) -> None:
+    (runtime / "damaged.flt").write_text("not a recording")
+    with closing(Terminal(runtime, 80, 24)) as terminal:
+        terminal.type_line(f"cd {runtime}")
+        terminal.start("-n", "3")
+        terminal.until("O Menu", "★ leader")
+        (faultline,) = psutil.Process(terminal.shell).children()
+        first_lab = faultline.children(recursive=True)
+        terminal.press("O")
+        terminal.until("MENU")
+        terminal.type_line("debugger")
+        terminal.until(r"Start faultline debug 4 --calm\?")
+        terminal.press("y")
+        terminal.until("c Cause")
+        terminal.wait_for(lambda: all(map(has_ended, first_lab)))
+
+        terminal.press("q")
+        terminal.until("▸debugger")
+        terminal.type_line("damaged.flt")
+        terminal.until("faultline: damaged.flt", "Press enter to return to the menu")
+        terminal.press("Enter")
+        terminal.until("▸damaged.flt")
+
+        terminal.type_line("live cluster")
+        terminal.until("O Menu", "★ leader")
+        second_lab = faultline.children(recursive=True)
+        assert len(second_lab) > 5
+        faultline.kill()
+        terminal.wait_for(lambda: all(map(has_ended, second_lab)))

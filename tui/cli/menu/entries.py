@@ -1,0 +1,165 @@
+"""Builds the menu's entries from the catalogs, and checks each with the code that its command would run."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from cluster.backends.redis.embedded import find_server_program
+from cluster.core.errors import FaultlineError
+from cluster.external.server_spec import build_server_spec
+from cluster.talks.loading import SHIPPED_TALKS, load_talk
+from cluster.text.escaping import quote_path
+from scenarios.catalog import CatalogEntry, command_argument, list_entries
+from scenarios.drill.engine.plan import LEVELS
+from scenarios.drill.engine.resumable import is_active_checkpoint
+from scenarios.drill.report.saved_drill import read as read_drill
+from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
+from scenarios.records.outcome import variant_name
+from scenarios.run.backend_overrides import check_packages
+from scenarios.spec.backends import needed_backends
+from scenarios.spec.model import IncidentSpec
+from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
+from tui.cli.drill.choice import DEFAULT_LEVEL
+from tui.cli.incident.demo import build_playlist
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.own.examples import EXAMPLES, EXAMPLES_DIR, SERVER_NAMES
+from tui.cli.user_paths import drills_home, runs_home
+from tui.modes.incidents.view import RUN_OVERHEAD_S
+from tui.shell.menu import MenuEntry
+
+RECENT_MAX = 5  # of each kind, so that a batch of incident runs does not displace the drills
+TALK_STEP_S = 30  # an estimate of the time to watch a step and read its caption aloud
+UNTIMED = "untimed"
+
+
+def list_menu_entries() -> list[MenuEntry]:
+    """Return all entries in display order. This reads many files, so call it outside the UI's thread."""
+    entries = [
+        *_list_labs(),
+        *_list_drills(),
+        *_list_talks(),
+        *_list_servers(),
+        *_list_recent(),
+        *map(_describe_incident, list_entries()),
+    ]
+    return [entry._replace(command=with_launcher_name(f"faultline {entry.command}")) for entry in entries]
+
+
+def _find_obstacle(check: Callable[..., object], *arguments: object) -> str:
+    try:
+        check(*arguments)
+    except (FaultlineError, OSError) as error:
+        # A location in a shipped file would push the install command off the screen.
+        return str(error).removeprefix(f"{EXAMPLES_DIR}/")
+    return ""
+
+
+def _format_minutes(duration_s: float) -> str:
+    return f"{math.ceil(duration_s / 60)} min"
+
+
+def _list_labs() -> Iterator[MenuEntry]:
+    yield MenuEntry("Explore", "live cluster", "Inject faults into five Raft and gossip nodes", UNTIMED, "live")
+    yield MenuEntry("Explore", "debugger", "Step through an election, and ask why", UNTIMED, "debug 4 --calm")
+
+
+def _list_drills() -> Iterator[MenuEntry]:
+    group = "On-call drills"
+    limit_s = LEVELS[DEFAULT_LEVEL].batch_interval_s * LEVELS[DEFAULT_LEVEL].max_batches
+    duration = f"~{_format_minutes(limit_s)}"
+    yield MenuEntry(group, "next drill", "Get paged, find the cause, and get a score", duration, "drill")
+    yield MenuEntry(group, "cluster drill", "Diagnose a node or network fault", duration, "drill --lab")
+    for system in SYSTEMS:
+        yield MenuEntry(
+            group,
+            f"{system} drill",
+            f"Repair a real {system} from a shell",
+            f"~{_format_minutes(2 * limit_s)}",  # see `plan_server_drill`
+            f"drill {system}",
+            _find_obstacle(load_server_drill, system, 0),
+        )
+
+
+def _list_talks() -> Iterator[MenuEntry]:
+    group = "Talks and demos"
+    for name in SHIPPED_TALKS:
+        talk = load_talk(name)
+        yield MenuEntry(group, name, talk.title, f"~{_format_minutes(len(talk.steps) * TALK_STEP_S)}", f"talk {name}")
+    slugs, each_s = build_playlist((), None)
+    summary = f"Present {len(slugs)} failures, broken and then fixed"
+    yield MenuEntry(group, "demo", summary, f"~{_format_minutes(len(slugs) * each_s)}", "demo")
+
+
+def _list_servers() -> Iterator[MenuEntry]:
+    descriptions = {example.name: example.description for example in EXAMPLES}
+    for name in SERVER_NAMES:
+        servers = descriptions[f"{name}.toml"].removeprefix("Server file for ").partition(" (needs ")[0]
+        obstacle = _find_obstacle(build_server_spec, str(EXAMPLES_DIR / f"{name}.toml"))
+        yield MenuEntry("Real servers to partition or crash", name, f"Run {servers}", UNTIMED, f"own {name}", obstacle)
+
+
+def _describe_incident(incident: CatalogEntry) -> MenuEntry:
+    slug = incident.row.slug
+    entry = MenuEntry("Incidents", slug, incident.title, "", f"run {command_argument(slug)} --watch")
+    if incident.spec is None:
+        return entry._replace(obstacle=incident.error or "this incident is not implemented")
+    broken_s = incident.spec.scenario.typical_durations_s[0]
+    return entry._replace(
+        duration=f"~{broken_s + RUN_OVERHEAD_S:.0f} s" if broken_s else "",
+        obstacle=_find_obstacle(_require_backends, incident.spec),
+    )
+
+
+def _require_backends(spec: IncidentSpec) -> None:
+    backends = needed_backends(spec.backends, spec.variant_settings("broken"))
+    check_packages(backends, {})
+    if any(backend.kind == "redis" for backend in backends.values()):
+        find_server_program()
+
+
+def _list_recent() -> list[MenuEntry]:
+    """List the saved drills and incident runs, and the recordings and repros in the current directory."""
+    folder = drills_home()
+    drills = [path for path in folder.glob("*.json") if not is_active_checkpoint(path)] if folder else []
+    runs = [verdict.parent for verdict in runs_home().glob(f"*/{VERDICT_FILE}")]
+    dated = [
+        *_list_newest(drills, "drills --score", _summarize_drill),
+        *_list_newest(runs, "replay", _summarize_run),
+        *_list_newest(Path().glob("*.flt"), "replay", lambda path: (path.name, "Recording")),
+        *_list_newest(Path().glob("repro-*.json"), "debug", lambda path: (path.name, "Simulated failure")),
+    ]
+    return [entry for _, entry in sorted(dated, reverse=True)]
+
+
+def _list_newest(
+    paths: Iterable[Path], command: str, summarize: Callable[[Path], tuple[str, str]]
+) -> Iterator[tuple[float, MenuEntry]]:
+    """Yield the modification time and the entry of the newest paths. `summarize` returns a name and a summary."""
+    dated = []
+    for path in paths:
+        with suppress(OSError):  # a dangling link, or a run that another process has just pruned
+            dated.append((path.stat().st_mtime, path))
+    for at_s, path in sorted(dated)[-RECENT_MAX:]:
+        obstacle = ""
+        try:
+            name, summary = summarize(path)
+        except (FaultlineError, OSError) as error:
+            name, summary, obstacle = path.name, "Unreadable", str(error)
+        summary += time.strftime(", %b %d %H:%M", time.localtime(at_s))
+        line = f"{command} {quote_path(path)}"
+        yield at_s, MenuEntry("Recent recordings and past results", name, summary, UNTIMED, line, obstacle)
+
+
+def _summarize_drill(path: Path) -> tuple[str, str]:
+    drill = read_drill(path)
+    score = f"score {drill.score.total}" if drill.has_final_score else "no final score"
+    return drill.log.plan.slug, f"Drill report: {score}"
+
+
+def _summarize_run(run_dir: Path) -> tuple[str, str]:
+    outcome = read_verdict(run_dir).outcome
+    return outcome.slug, f"{variant_name(outcome.variant).capitalize()} run: {outcome.verdict}"

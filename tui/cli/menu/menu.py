@@ -1,0 +1,33 @@
+"""`faultline menu`: show the menu without starting a lab."""
+
+from __future__ import annotations
+
+import asyncio
+
+import click
+
+from tui.cli.exits import GOOD, INTERRUPTED
+
+
+@click.command("menu")
+def command() -> int:
+    """Choose a drill, talk, incident, server or past result.
+
+    Type to filter the list, and press enter to start an entry. Quitting the entry returns to the menu. In the
+    dashboard, press O to open it.
+    """
+    from cluster.session.idle import IdleSession
+    from cluster.telemetry.view import EMPTY
+    from tui.cli.dashboard import build_app, require_terminal, run_app
+    from tui.state import UiState
+
+    async def run() -> int:
+        from tui.app import DashboardOptions
+
+        session = IdleSession()
+        options = DashboardOptions(on_start=lambda app: app.open_menu(is_standalone=True))
+        app = build_app(session, EMPTY, UiState(has_lab=False), "", options)
+        return INTERRUPTED if await run_app(app, session) else GOOD
+
+    require_terminal()
+    return asyncio.run(run())

@@ -1,0 +1,201 @@
+"""The menu: a filtered list of the commands that the user can start, such as drills and talks."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from textual import events
+
+from tui.shell.line_editor import prompt_after_key
+from tui.shell.mode import View
+from tui.shell.overlays import Overlay
+from tui.shell.painter import Painter
+from tui.state import Prompt, Row, UiState
+from tui.terminal.screen_capture import PrivateScreen
+from tui.widgets.drawing.spans import clip, fit, pad, window_around, wrap_to_rows
+from tui.widgets.rows import RowPane
+from tui.widgets.themes import ThemeStyles
+
+NAME_WIDTH = 24  # fits the longest name of a built-in incident
+DETAIL_HEIGHT_MIN = 4  # enough for most entries, so that the list rarely changes its height
+
+
+class MenuEntry(NamedTuple):
+    """An entry. `command` is a shell command line, and `obstacle` says why it cannot run here."""
+
+    group: str
+    name: str
+    summary: str
+    duration: str
+    command: str
+    obstacle: str = ""
+
+
+def filter_entries(entries: Sequence[MenuEntry], query: str) -> list[MenuEntry]:
+    """Return the entries that contain every word of `query`. Matches of the group and name come first."""
+    words = query.lower().lstrip("/:").split()  # k9s users start a filter with these keys
+
+    def matches(*texts: str) -> bool:
+        return all(word in " ".join(texts).lower() for word in words)
+
+    def describe_command(entry: MenuEntry) -> str:
+        return " ".join(word for word in entry.command.split()[1:] if "/" not in word)  # a path would match too much
+
+    found = [entry for entry in entries if matches(entry.group, entry.name, entry.summary, describe_command(entry))]
+    found.sort(key=lambda entry: not matches(entry.group, entry.name))
+    groups = [entry.group for entry in found]
+    return sorted(found, key=lambda entry: groups.index(entry.group))
+
+
+class MenuScreen(Overlay, PrivateScreen):
+    """The menu. Browsers do not see it, because it shows the user's paths and scores.
+
+    Args:
+        load: Returns the entries. It runs in a thread.
+        start: Called with the command line of the chosen entry.
+        selected: The command line of the entry to select first.
+        is_standalone: Whether there is no screen to go back to, so that closing the menu quits.
+    """
+
+    def __init__(
+        self,
+        theme_styles: ThemeStyles,
+        painter: Painter,
+        *,
+        load: Callable[[], Sequence[MenuEntry]],
+        start: Callable[[str], None],
+        query: str,
+        selected: str,
+        is_standalone: bool,
+    ) -> None:
+        super().__init__(theme_styles, painter)
+        self._load = load
+        self._start = start
+        self._query = query
+        self._selected = "" if query else selected
+        self._is_standalone = is_standalone
+        self._entries: Sequence[MenuEntry] | None = None
+        self._is_start_pending = False
+        self._visible: list[MenuEntry | str] = []  # an entry or a heading for each row of the list
+
+    def on_mount(self) -> None:
+        self.run_worker(self._load_entries())
+
+    async def _load_entries(self) -> None:
+        self._entries = await asyncio.to_thread(self._load)
+        if self._is_start_pending and self.is_active:
+            self._start_selected()
+        self.post_message(self.RepaintRequested())
+
+    def _list_matches(self) -> tuple[list[MenuEntry], int]:
+        """Return the matching entries and the index of the selected one."""
+        found = filter_entries(self._entries or (), self._query)
+        return found, next((index for index, entry in enumerate(found) if entry.command == self._selected), 0)
+
+    def render_header(self, ui: UiState) -> Row:
+        if self._query:
+            return (("MENU  ", "title"), ("filter ", "dim"), (self._query, "accent"), (" ", "caret"))
+        return (("MENU  ", "title"), ("type to filter: drill, talk, server, incident, recent", "dim"))
+
+    def render_footer(self, rows_below: int) -> Row:
+        found, index = self._list_matches()
+        leave = "quit" if self._is_standalone else "back"
+        escape: Row = (("esc ", "key"), ("clear" if self._query else leave, "dim"))
+        if not found:
+            return escape
+        start: Row = () if found[index].obstacle else (("enter ", "key"), ("start  ", "dim"))
+        return (("↑↓ ", "key"), (f"{index + 1} of {len(found)}  ", "dim"), *start, *escape)
+
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
+        found, index = self._list_matches()
+        self._visible = []
+        if not found:
+            return [(("loading" if self._entries is None else "No match. Press esc to clear the filter.", "dim"),)]
+        height = self.query_one(RowPane).content_height
+        details = _render_details(found[index], width)
+        list_height = max(1, height - max(len(details), DETAIL_HEIGHT_MIN))
+        lines: list[MenuEntry | str] = []
+        for entry in found:
+            lines += [entry] if entry.group in lines else [entry.group, entry]
+        self._visible = [lines[i] for i in window_around(len(lines), lines.index(found[index]), list_height)]
+        rows = [_render_line(line, width, is_selected=line == found[index]) for line in self._visible]
+        return fit([*rows, *[()] * (list_height - len(rows)), *details], width, height, ascii=ui.ascii)
+
+    def on_key(self, event: events.Key) -> None:
+        event.stop()
+        event.prevent_default()  # letters are filter text here, not the keys of `Overlay`
+        self._is_start_pending = False
+        page = len(self._visible)
+        total = len(self._entries or ())
+        moves = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -total, "end": total}
+        if event.key in moves:
+            self._move_selection(moves[event.key])
+        elif event.key == "enter":
+            self._start_selected()
+        elif event.key == "escape":
+            self._clear_or_close()
+        else:
+            self._edit_query(event.key, event.character or "")
+        self.post_message(self.RepaintRequested())
+
+    def on_paste(self, event: events.Paste) -> None:
+        self._edit_query("paste", event.text)
+        self.post_message(self.RepaintRequested())
+
+    def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
+        self._move_selection(-message.lines)
+
+    def on_row_pane_clicked(self, message: RowPane.Clicked) -> None:
+        if 0 < message.line <= len(self._visible) and isinstance(line := self._visible[message.line - 1], MenuEntry):
+            self._selected = line.command
+
+    def _edit_query(self, key: str, character: str) -> None:
+        query = prompt_after_key(Prompt("/", "", self._query), key, character).value
+        if query != self._query:
+            self._query = query
+            self._selected = ""
+
+    def _clear_or_close(self) -> None:
+        if self._query:
+            self._query = ""
+        elif self._is_standalone:
+            self.app.exit()
+        elif self.is_active:
+            self.dismiss()
+
+    def _move_selection(self, by: int) -> None:
+        found, index = self._list_matches()
+        if found:
+            self._selected = found[max(0, min(index + by, len(found) - 1))].command
+
+    def _start_selected(self) -> None:
+        found, index = self._list_matches()
+        if self._entries is None:
+            self._is_start_pending = bool(self._query)  # a stray enter must not restart the previous entry
+        elif found and not found[index].obstacle:
+            self._start(found[index].command)
+        else:
+            self.app.bell()
+
+
+def _render_line(line: MenuEntry | str, width: int, *, is_selected: bool) -> Row:
+    if isinstance(line, str):
+        return ((line.upper(), "heading"),)
+    style = "dim" if line.obstacle else "text"
+    note = ("unavailable", "warn") if line.obstacle else (line.duration, "dim")
+    name = (f"▸{line.name}", "title+cursor") if is_selected else (f" {line.name}", style)
+    spans = list(clip([name], NAME_WIDTH - 1))
+    pad(spans, NAME_WIDTH)
+    spans = list(clip([*spans, (line.summary, style)], width - len(note[0]) - 1))
+    pad(spans, width - len(note[0]))
+    return (*spans, note)
+
+
+def _render_details(entry: MenuEntry, width: int) -> list[Row]:
+    rows: list[Row] = [(("─" * width, "frame"),), *wrap_to_rows(entry.summary, width, "text")]
+    rows += wrap_to_rows(entry.command, width, "accent", "$ ")
+    if entry.obstacle:
+        rows += wrap_to_rows(f"Unavailable: {entry.obstacle}", width, "warn", lines_max=6)
+    return rows
