@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
@@ -68,7 +68,7 @@ class DashboardOptions(NamedTuple):
         modes: Modes to add. To configure a built-in mode, pass an instance of it here.
         on_start: Called with the app once its first screen is shown.
         state_dir: The directory for the dashboard's own files, or None to write none.
-        load_menu: Returns the entries of the menu.
+        load_menu: A generator of the menu's entries.
         previous_entry: The command line of the entry that the menu selects first.
     """
 
@@ -76,7 +76,7 @@ class DashboardOptions(NamedTuple):
     on_start: Callable[[FaultlineApp], None] | None = None
     state_dir: Path | None = None
     config: Config = Config()
-    load_menu: Callable[[], Sequence[MenuEntry]] = tuple
+    load_menu: Callable[[], Iterable[MenuEntry]] = tuple
     previous_entry: str = ""
 
 
@@ -394,7 +394,7 @@ class FaultlineApp(App[None]):
         menu = MenuScreen(
             self._theme_styles,
             self.painter,
-            load=self._options.load_menu,
+            source=iter(self._options.load_menu()),
             start=self._quit_handler.request_quit,
             query=query,
             selected=self._options.previous_entry,

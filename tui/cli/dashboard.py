@@ -11,7 +11,7 @@ import gc
 import os
 import signal
 import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -85,10 +85,10 @@ def build_app(
     )
 
 
-def _load_menu() -> list[MenuEntry]:
+def _load_menu() -> Iterator[MenuEntry]:
     from tui.cli.menu.entries import list_menu_entries  # imports every catalog
 
-    return list_menu_entries()
+    yield from list_menu_entries()
 
 
 async def run_app(

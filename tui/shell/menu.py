@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from textual import events
@@ -18,12 +18,18 @@ from tui.widgets.drawing.spans import clip, fit, pad, window_around, wrap_to_row
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
-NAME_WIDTH = 24  # fits the longest name of a built-in incident
+NAME_WIDTH = 27  # fits the longest name of a built-in incident
 DETAIL_HEIGHT_MIN = 4  # enough for most entries, so that the list rarely changes its height
 
 
 class MenuEntry(NamedTuple):
-    """An entry. `command` is a shell command line, and `obstacle` says why it cannot run here."""
+    """An entry of the menu.
+
+    Attributes:
+        command: The shell command line.
+        obstacle: Why the entry cannot run here, or "".
+        check: Finds the obstacle. It is slow, so it runs only after all entries are shown.
+    """
 
     group: str
     name: str
@@ -31,6 +37,7 @@ class MenuEntry(NamedTuple):
     duration: str
     command: str
     obstacle: str = ""
+    check: Callable[[], str] | None = None
 
 
 def filter_entries(entries: Sequence[MenuEntry], query: str) -> list[MenuEntry]:
@@ -53,7 +60,7 @@ class MenuScreen(Overlay, PrivateScreen):
     """The menu. Browsers do not see it, because it shows the user's paths and scores.
 
     Args:
-        load: Returns the entries. It runs in a thread.
+        source: Yields the entries. It runs in a thread.
         start: Called with the command line of the chosen entry.
         selected: The command line of the entry to select first.
         is_standalone: Whether there is no screen to go back to, so that closing the menu quits.
@@ -64,34 +71,43 @@ class MenuScreen(Overlay, PrivateScreen):
         theme_styles: ThemeStyles,
         painter: Painter,
         *,
-        load: Callable[[], Sequence[MenuEntry]],
+        source: Iterator[MenuEntry],
         start: Callable[[str], None],
         query: str,
         selected: str,
         is_standalone: bool,
     ) -> None:
         super().__init__(theme_styles, painter)
-        self._load = load
+        self._source = source
         self._start = start
         self._query = query
         self._selected = "" if query else selected
         self._is_standalone = is_standalone
-        self._entries: Sequence[MenuEntry] | None = None
+        self._entries: list[MenuEntry] = []
+        self._is_loading = True
         self._is_start_pending = False
         self._visible: list[MenuEntry | str] = []  # an entry or a heading for each row of the list
 
     def on_mount(self) -> None:
-        self.run_worker(self._load_entries())
+        self.run_worker(self._load_entries(), name="menu")
 
     async def _load_entries(self) -> None:
-        self._entries = await asyncio.to_thread(self._load)
+        while (entry := await asyncio.to_thread(next, self._source, None)) is not None:
+            self._entries.append(entry)
+            if len(self._entries) == 1 or entry.group != self._entries[-2].group:
+                self.post_message(self.RepaintRequested())  # a frame for every entry would slow the loading
+        self._is_loading = False
         if self._is_start_pending and self.is_active:
             self._start_selected()
         self.post_message(self.RepaintRequested())
+        for index, entry in enumerate(self._entries):
+            if entry.check is not None and (obstacle := await asyncio.to_thread(entry.check)):
+                self._entries[index] = entry._replace(obstacle=obstacle)
+                self.post_message(self.RepaintRequested())
 
     def _list_matches(self) -> tuple[list[MenuEntry], int]:
         """Return the matching entries and the index of the selected one."""
-        found = filter_entries(self._entries or (), self._query)
+        found = filter_entries(self._entries, self._query)
         return found, next((index for index, entry in enumerate(found) if entry.command == self._selected), 0)
 
     def render_header(self, ui: UiState) -> Row:
@@ -106,13 +122,14 @@ class MenuScreen(Overlay, PrivateScreen):
         if not found:
             return escape
         start: Row = () if found[index].obstacle else (("enter ", "key"), ("start  ", "dim"))
-        return (("↑↓ ", "key"), (f"{index + 1} of {len(found)}  ", "dim"), *start, *escape)
+        position = "loading" if self._is_loading else f"{index + 1} of {len(found)}"
+        return (("↑↓ ", "key"), (f"{position}  ", "dim"), *start, *escape)
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         found, index = self._list_matches()
         self._visible = []
         if not found:
-            return [(("loading" if self._entries is None else "No match. Press esc to clear the filter.", "dim"),)]
+            return [(("loading" if self._is_loading else "No match. Press esc to clear the filter.", "dim"),)]
         height = self.query_one(RowPane).content_height
         details = _render_details(found[index], width)
         list_height = max(1, height - max(len(details), DETAIL_HEIGHT_MIN))
@@ -128,7 +145,7 @@ class MenuScreen(Overlay, PrivateScreen):
         event.prevent_default()  # letters are filter text here, not the keys of `Overlay`
         self._is_start_pending = False
         page = len(self._visible)
-        total = len(self._entries or ())
+        total = len(self._entries)
         moves = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -total, "end": total}
         if event.key in moves:
             self._move_selection(moves[event.key])
@@ -172,8 +189,8 @@ class MenuScreen(Overlay, PrivateScreen):
 
     def _start_selected(self) -> None:
         found, index = self._list_matches()
-        if self._entries is None:
-            self._is_start_pending = bool(self._query)  # a stray enter must not restart the previous entry
+        if self._is_loading and self._query:
+            self._is_start_pending = True  # a better match may follow
         elif found and not found[index].obstacle:
             self._start(found[index].command)
         else:

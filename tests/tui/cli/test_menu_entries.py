@@ -19,7 +19,7 @@ pytestmark = pytest.mark.exhaustive
 
 
 def test_every_catalog_item_has_an_entry_whose_command_parses() -> None:
-    listed = entries.list_menu_entries()
+    listed = list(entries.list_menu_entries())
     assert {*SHIPPED_TALKS, *SERVER_NAMES, *(spec.slug for spec in load_specs())} <= {entry.name for entry in listed}
     for entry in listed:
         assert entry.summary
@@ -32,10 +32,10 @@ def test_every_catalog_item_has_an_entry_whose_command_parses() -> None:
 
 def test_missing_server_has_an_install_command(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    obstacles = {entry.name: entry.obstacle for entry in entries.list_menu_entries()}
+    obstacles = {entry.name: entry.check() for entry in entries.list_menu_entries() if entry.check}
     assert "apt install etcd" in obstacles["etcd"]
     assert "apt install etcd" in obstacles["etcd drill"]
-    assert not obstacles["raft"]
+    assert not obstacles["stale-lock-holder"]
 
 
 def test_recent_files_are_newest_first_even_if_damaged(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

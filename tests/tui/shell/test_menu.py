@@ -22,7 +22,9 @@ from tui.terminal.screen_capture import capture_screen
 
 ENTRIES = (
     MenuEntry("Explore", "live", "Five Raft nodes", "untimed", "faultline live"),
-    MenuEntry("Drills", "etcd", "Repair it", "~20 min", "faultline drill etcd", "apt install etcd-server"),
+    MenuEntry(
+        "Drills", "etcd", "Repair it", "~20 min", "faultline drill etcd", check=lambda: "apt install etcd-server"
+    ),
     MenuEntry("Talks", "raft", "One log", "~9 min", "faultline talk raft"),
     MenuEntry("Recent", "[b]\x1b[2J.flt", "Recording", "untimed", "faultline replay /raft/a.flt"),
 )
@@ -41,8 +43,9 @@ async def after_keys(keys: str) -> AsyncIterator[FaultlineApp]:
         for key in keys.split():
             await pilot.press(key)
             await painted(pilot)
-            while isinstance(app.screen, MenuScreen) and "loading" in text_of(app, "overlay"):
-                await painted(pilot)
+            while any(worker.name == "menu" and not worker.is_finished for worker in app.workers):
+                await pilot.pause()
+            await painted(pilot)
         yield app
 
 

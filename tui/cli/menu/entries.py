@@ -6,6 +6,7 @@ import math
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from cluster.backends.redis.embedded import find_server_program
@@ -36,24 +37,18 @@ TALK_STEP_S = 30  # an estimate of the time to watch a step and read its caption
 UNTIMED = "untimed"
 
 
-def list_menu_entries() -> list[MenuEntry]:
-    """Return all entries in display order. This reads many files, so call it outside the UI's thread."""
-    entries = [
-        *_list_labs(),
-        *_list_drills(),
-        *_list_talks(),
-        *_list_servers(),
-        *_list_recent(),
-        *map(_describe_incident, list_entries()),
-    ]
-    return [entry._replace(command=with_launcher_name(f"faultline {entry.command}")) for entry in entries]
+def list_menu_entries() -> Iterator[MenuEntry]:
+    """Yield the entries in display order. This reads many files, so iterate outside the UI's thread."""
+    for list_group in (_list_labs, _list_drills, _list_talks, _list_servers, _list_recent, _list_incidents):
+        for entry in list_group():
+            yield entry._replace(command=with_launcher_name(f"faultline {entry.command}"))
 
 
 def _find_obstacle(check: Callable[..., object], *arguments: object) -> str:
     try:
         check(*arguments)
     except (FaultlineError, OSError) as error:
-        # A location in a shipped file would push the install command off the screen.
+        # The directory of a shipped file could push the install command off the screen.
         return str(error).removeprefix(f"{EXAMPLES_DIR}/")
     return ""
 
@@ -63,7 +58,7 @@ def _format_minutes(duration_s: float) -> str:
 
 
 def _list_labs() -> Iterator[MenuEntry]:
-    yield MenuEntry("Explore", "live cluster", "Inject faults into five Raft and gossip nodes", UNTIMED, "live")
+    yield MenuEntry("Explore", "live cluster", "Inject faults into five built-in nodes", UNTIMED, "live")
     yield MenuEntry("Explore", "debugger", "Step through an election, and ask why", UNTIMED, "debug 4 --calm")
 
 
@@ -71,7 +66,7 @@ def _list_drills() -> Iterator[MenuEntry]:
     group = "On-call drills"
     limit_s = LEVELS[DEFAULT_LEVEL].batch_interval_s * LEVELS[DEFAULT_LEVEL].max_batches
     duration = f"~{_format_minutes(limit_s)}"
-    yield MenuEntry(group, "next drill", "Get paged, find the cause, and get a score", duration, "drill")
+    yield MenuEntry(group, "next drill", "Get paged, find the cause, get a score", duration, "drill")
     yield MenuEntry(group, "cluster drill", "Diagnose a node or network fault", duration, "drill --lab")
     for system in SYSTEMS:
         yield MenuEntry(
@@ -80,7 +75,7 @@ def _list_drills() -> Iterator[MenuEntry]:
             f"Repair a real {system} from a shell",
             f"~{_format_minutes(2 * limit_s)}",  # see `plan_server_drill`
             f"drill {system}",
-            _find_obstacle(load_server_drill, system, 0),
+            check=partial(_find_obstacle, load_server_drill, system, 0),
         )
 
 
@@ -90,7 +85,7 @@ def _list_talks() -> Iterator[MenuEntry]:
         talk = load_talk(name)
         yield MenuEntry(group, name, talk.title, f"~{_format_minutes(len(talk.steps) * TALK_STEP_S)}", f"talk {name}")
     slugs, each_s = build_playlist((), None)
-    summary = f"Present {len(slugs)} failures, broken and then fixed"
+    summary = f"Present {len(slugs)} failures and their fixes"
     yield MenuEntry(group, "demo", summary, f"~{_format_minutes(len(slugs) * each_s)}", "demo")
 
 
@@ -98,8 +93,14 @@ def _list_servers() -> Iterator[MenuEntry]:
     descriptions = {example.name: example.description for example in EXAMPLES}
     for name in SERVER_NAMES:
         servers = descriptions[f"{name}.toml"].removeprefix("Server file for ").partition(" (needs ")[0]
-        obstacle = _find_obstacle(build_server_spec, str(EXAMPLES_DIR / f"{name}.toml"))
-        yield MenuEntry("Real servers to partition or crash", name, f"Run {servers}", UNTIMED, f"own {name}", obstacle)
+        check = partial(_find_obstacle, build_server_spec, str(EXAMPLES_DIR / f"{name}.toml"))
+        yield MenuEntry(
+            "Real servers to partition or crash", name, f"Run {servers}", UNTIMED, f"own {name}", check=check
+        )
+
+
+def _list_incidents() -> Iterator[MenuEntry]:
+    return map(_describe_incident, list_entries())
 
 
 def _describe_incident(incident: CatalogEntry) -> MenuEntry:
@@ -110,7 +111,7 @@ def _describe_incident(incident: CatalogEntry) -> MenuEntry:
     broken_s = incident.spec.scenario.typical_durations_s[0]
     return entry._replace(
         duration=f"~{broken_s + RUN_OVERHEAD_S:.0f} s" if broken_s else "",
-        obstacle=_find_obstacle(_require_backends, incident.spec),
+        check=partial(_find_obstacle, _require_backends, incident.spec),
     )
 
 

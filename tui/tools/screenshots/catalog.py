@@ -135,6 +135,7 @@ _HAS_LEADER = r"(?s)★ leader.*q Quit"
 _FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "n3 1:x=1┃2:x=2", "find out", r"\(c\) ")
 
 TERMINAL_SHOTS = (
+    TerminalShot("menu", "menu", (Cue(r"1 of \d+", 3),)),
     TerminalShot("drill", "drill stale-lock-holder --seed 7", (Cue("PAGE", 1),)),
     TerminalShot("server-drill", "drill --servers postgres --seed 1", (Cue("PAGE", 3),)),
     TerminalShot("demo", "demo --only stale-lock-holder", (Cue("Next", 1, "n"), Cue("BROKEN  FAIL", 1))),
