@@ -10,10 +10,11 @@ import os
 import shlex
 import sys
 
-from cluster.runtime.standard_streams import LossyFile
+from cluster.runtime.standard_streams import STDOUT_FD, LossyFile
 from tui.cli.exits import ENVIRONMENT, INTERRUPTED, print_error
 
 _ENTRY_VARIABLE = "FAULTLINE_MENU_ENTRY"
+_ERASE_PREVIOUS_LINE = b"\x1b[A\x1b[K"
 
 
 class Handover:
@@ -49,7 +50,7 @@ class Handover:
             return
         if self._next_entry:
             following = shlex.split(self._next_entry)[1:]
-            purpose = f"start {self._next_entry}"
+            purpose = "continue"
         elif self.previous_entry and arguments != ["menu"]:
             following = ["menu"]
             purpose = "return to the menu"
@@ -79,6 +80,7 @@ def _wait_for_enter(purpose: str) -> bool:
         termios.tcflush(sys.stdin, termios.TCIFLUSH)  # a key pressed during the shutdown must not dismiss the report
         print(f"\nPress enter to {purpose}, or ctrl+c to quit. ", end="", flush=True)
         if sys.stdin.buffer.readline().strip(b" ") not in (b"", b"q\n"):
+            os.write(STDOUT_FD, _ERASE_PREVIOUS_LINE)  # it would reappear while the next command starts or stops
             return True
     except (KeyboardInterrupt, OSError, termios.error):
         print()

@@ -46,6 +46,8 @@ def test_recent_files_are_newest_first_even_if_damaged(monkeypatch: pytest.Monke
         Path(name).touch()
         os.utime(name, (at_s, at_s))
     Path("dangling.flt").symlink_to("nowhere")
+    Path("drill-batch-broken-changed").mkdir()
+    Path("drill-batch-broken-changed/verdict.json").touch()
     damaged, *recordings = (entry for entry in entries.list_menu_entries() if entry.group.startswith("Recent"))
     assert "damaged.json" in damaged.obstacle
     files = [shlex.split(entry.command)[2] for entry in recordings]

@@ -29,6 +29,7 @@ from tui.cli.incident.demo import build_playlist
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own.examples import EXAMPLES, EXAMPLES_DIR, SERVER_NAMES
 from tui.cli.user_paths import drills_home, runs_home
+from tui.modes.incidents.state import BROKEN, VARIANTS
 from tui.modes.incidents.view import RUN_OVERHEAD_S
 from tui.shell.menu import MenuEntry
 
@@ -116,7 +117,7 @@ def _describe_incident(incident: CatalogEntry) -> MenuEntry:
 
 
 def _require_backends(spec: IncidentSpec) -> None:
-    backends = needed_backends(spec.backends, spec.variant_settings("broken"))
+    backends = needed_backends(spec.backends, spec.variant_settings(BROKEN))
     check_packages(backends, {})
     if any(backend.kind == "redis" for backend in backends.values()):
         find_server_program()
@@ -126,7 +127,8 @@ def _list_recent() -> list[MenuEntry]:
     """List the saved drills and incident runs, and the recordings and repros in the current directory."""
     folder = drills_home()
     drills = [path for path in folder.glob("*.json") if not is_active_checkpoint(path)] if folder else []
-    runs = [verdict.parent for verdict in runs_home().glob(f"*/{VERDICT_FILE}")]
+    # As in the catalog, omit the runs with changed settings. They include a drill's batches, which name its incident.
+    runs = [file.parent for variant in VARIANTS for file in runs_home().glob(f"*-{variant}/{VERDICT_FILE}")]
     dated = [
         *_list_newest(drills, "drills --score", _summarize_drill),
         *_list_newest(runs, "replay", _summarize_run),
