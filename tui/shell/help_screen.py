@@ -24,7 +24,7 @@ class HelpScreen(Overlay):
     """The help overlay. Typing searches, and tab switches between keys and legend.
 
     The overlay's result is the action of the entry that the user chose, or "" if the user chose none. The
-    action "menu" is followed by the menu's filter.
+    action "menu" is followed by a colon and the menu's filter.
     """
 
     def __init__(
@@ -94,7 +94,7 @@ class HelpScreen(Overlay):
             case "enter":
                 if not self._shows_legend and (entries := self._entries()):
                     action = entries[min(self._selected, len(entries) - 1)].action
-                    self.dismiss(f"menu {find_menu_filter(self._query) or ''}" if action == "menu" else action)
+                    self.dismiss(f"menu:{find_menu_filter(self._query) or ''}" if action == "menu" else action)
             case "up" | "down" | "pageup" | "pagedown" | "home" | "end":
                 self._move_selection_or_scroll(event.key)
             case "backspace":

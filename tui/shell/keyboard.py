@@ -65,8 +65,8 @@ class Keyboard:
         """Run the action selected in the help. If the entry is a typed command, open the command line with it."""
         if action and action.startswith(":"):
             self._context.current.open_command_line(f"{action[1:]} ")
-        elif action and action.startswith("menu "):
-            self._context.dashboard.open("menu", action.removeprefix("menu "))
+        elif action and action.startswith("menu:"):
+            self._context.dashboard.open("menu", action.removeprefix("menu:"))
         elif action:
             self.run_action(action)
 

@@ -27,7 +27,14 @@ HELP_HEADING_BY_GROUP = {TAB_GROUP: "Screens", "target": "Select", "look": "View
 # with this number is shown only if all other keys and the separators fit.
 LOWEST_PRIORITY = 10
 # The keys at the right end of a typical footer, as action name -> priority.
-FOOTER_TAIL_PRIORITIES = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "menu": 9, "help": 0, "quit": 1}
+FOOTER_TAIL_PRIORITIES = {
+    "copy-row": LOWEST_PRIORITY,
+    "next-pane": 8,
+    "zoom": 8,
+    "menu": LOWEST_PRIORITY,
+    "help": 0,
+    "quit": 1,
+}
 # In a help search or on the command line, these words lead to the menu, and become its filter.
 MENU_TOPICS = (
     "drill",

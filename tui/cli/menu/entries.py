@@ -25,9 +25,8 @@ from scenarios.spec.backends import needed_backends
 from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
 from tui.cli.drill.choice import DEFAULT_LEVEL
-from tui.cli.incident.demo import build_playlist
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.own.examples import EXAMPLES, EXAMPLES_DIR, SERVER_NAMES
+from tui.cli.own.examples import EXAMPLES_DIR, SERVERS
 from tui.cli.user_paths import drills_home, runs_home
 from tui.modes.incidents.state import BROKEN, VARIANTS
 from tui.modes.incidents.view import RUN_OVERHEAD_S
@@ -49,8 +48,7 @@ def _find_obstacle(check: Callable[..., object], *arguments: object) -> str:
     try:
         check(*arguments)
     except (FaultlineError, OSError) as error:
-        # The directory of a shipped file could push the install command off the screen.
-        return str(error).removeprefix(f"{EXAMPLES_DIR}/")
+        return str(error)
     return ""
 
 
@@ -85,15 +83,11 @@ def _list_talks() -> Iterator[MenuEntry]:
     for name in SHIPPED_TALKS:
         talk = load_talk(name)
         yield MenuEntry(group, name, talk.title, f"~{_format_minutes(len(talk.steps) * TALK_STEP_S)}", f"talk {name}")
-    slugs, each_s = build_playlist((), None)
-    summary = f"Present {len(slugs)} failures and their fixes"
-    yield MenuEntry(group, "demo", summary, f"~{_format_minutes(len(slugs) * each_s)}", "demo")
+    yield MenuEntry(group, "demo", "Present famous failures and their fixes", "~20 min", "demo --minutes 20")
 
 
 def _list_servers() -> Iterator[MenuEntry]:
-    descriptions = {example.name: example.description for example in EXAMPLES}
-    for name in SERVER_NAMES:
-        servers = descriptions[f"{name}.toml"].removeprefix("Server file for ").partition(" (needs ")[0]
+    for name, servers, _ in SERVERS:
         check = partial(_find_obstacle, build_server_spec, str(EXAMPLES_DIR / f"{name}.toml"))
         yield MenuEntry(
             "Real servers to partition or crash", name, f"Run {servers}", UNTIMED, f"own {name}", check=check
@@ -159,7 +153,7 @@ def _list_newest(
 
 def _summarize_drill(path: Path) -> tuple[str, str]:
     drill = read_drill(path)
-    score = f"score {drill.score.total}" if drill.has_final_score else "no final score"
+    score = f"score {drill.score.total}" if drill.has_final_score else "unscored"
     return drill.log.plan.slug, f"Drill report: {score}"
 
 

@@ -39,6 +39,16 @@ class Example(NamedTuple):
     options: str | None = None
 
 
+# For each server file: its name, what it runs, and what must be installed.
+SERVERS = (
+    ("etcd", "a three-member etcd cluster", "etcd"),
+    ("consul", "three Consul servers: Raft and gossip", "consul"),
+    ("serf", "three Serf agents: gossip over UDP", "serf"),
+    ("redis", "Redis with Sentinel", "redis-server"),
+    ("redis-cluster", "Redis Cluster", "redis-server 7 and redis-cli"),
+    ("patroni", "PostgreSQL under Patroni", "Patroni and etcd"),
+    ("postgres", "a single PostgreSQL server", "PostgreSQL"),
+)
 EXAMPLES = (
     Example("echo.py", "The smallest node", "-w echo -n 1"),
     Example("unique_ids.py", "Unique IDs without coordination", "-w unique-ids -n 3"),
@@ -51,13 +61,7 @@ EXAMPLES = (
     Example("echo.mjs", "The smallest node in JavaScript (needs Node.js)", "-w echo -n 1"),
     Example("broadcast.mjs", "Batched broadcast in JavaScript (needs Node.js)", "-w broadcast --nemesis partition"),
     Example("node.mjs", "Library for the JavaScript nodes"),
-    Example("etcd.toml", "Server file for a three-member etcd cluster (needs etcd)", ""),
-    Example("consul.toml", "Server file for three Consul servers: Raft and gossip (needs consul)", ""),
-    Example("serf.toml", "Server file for three Serf agents: gossip over UDP (needs serf)", ""),
-    Example("redis.toml", "Server file for Redis with Sentinel (needs redis-server)", ""),
-    Example("redis-cluster.toml", "Server file for Redis Cluster (needs redis-server 7 and redis-cli)", ""),
-    Example("patroni.toml", "Server file for PostgreSQL under Patroni (needs Patroni and etcd)", ""),
-    Example("postgres.toml", "Server file for a single PostgreSQL server (needs PostgreSQL)", ""),
+    *(Example(f"{name}.toml", f"Server file for {servers} (needs {needs})", "") for name, servers, needs in SERVERS),
     Example("postgres_adapter.py", "Workload client for the PostgreSQL files (needs psycopg)"),
     *(
         Example(f"{system}-drill{suffix}", f"{contents} of `drill --servers {system}`")
@@ -65,7 +69,7 @@ EXAMPLES = (
         for suffix, contents in ((".toml", "Servers"), (".causes.toml", "Causes and answers"))
     ),
 )
-SERVER_NAMES = tuple(Path(example.name).stem for example in EXAMPLES if example.options == "")
+SERVER_NAMES = tuple(name for name, _, _ in SERVERS)
 # What the real programs print as their version. Redis has no program with the name of its server files.
 _SERVER_VERSION = re.compile(rb"etcd Version: |Consul v|Agent Protocol: |patroni \d|postgres \(PostgreSQL\)")
 _VERSION_TIMEOUT_S = 10  # Patroni takes a few seconds on a busy machine
