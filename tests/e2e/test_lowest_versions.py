@@ -133,6 +133,14 @@ def test_dask_workers_produce_the_same_traces(full):
     assert remote["trace_hash"] == full.report(*sweep)["trace_hash"]
 
 
+@needs("native")
+def test_native_runtime_is_built_from_the_wheel(full):
+    node = CHECKOUT / "cluster/examples/echo.py"
+    sweep = ("sim", str(full.python), str(node), "--runtime", "native", "-w", "echo", "-n", "1", "--seeds", "0..0")
+    assert "PASS" in full.run("env", f"XDG_CACHE_HOME={full.folder}", full.script, *sweep)
+    assert list(full.folder.glob("faultline/runtime/*/faultline-runtime"))
+
+
 def test_benchmark_runs_beside_pysyncobj(full):
     assert "pysyncobj" in full.run(
         full.script, "bench", "raft", "--against", "pysyncobj", "--inflight", "16", "--for", "1s", "--rounds", "1"

@@ -31,6 +31,7 @@ import psutil
 
 from cluster.core.errors import UNDECODABLE, FaultlineError
 from cluster.core.types import NODES_MAX, SECOND, Micros
+from cluster.external.lab.crash_logs import find_error
 from cluster.external.lab.options import advise_on_typescript
 from cluster.external.router.pipes import count_unread_bytes
 from cluster.external.router.process_groups import measure_activity, measure_usage
@@ -526,8 +527,12 @@ class NodeProcess:
         self.close()
         assert self._status is not None
         turn = self._take_turn()
+        is_native = self._runtime.name == "native"
+        log_tail = (find_error(turn.stderr),) if is_native else _trim_to_error(turn.stderr)
         if self._status > 0:
-            how = describe_exit(self._status, _trim_to_error(turn.stderr)).description
+            how = describe_exit(self._status, log_tail).description
+        elif is_native and self._status == -signal.SIGABRT:  # a failed assertion, or an uncaught exception
+            how = f"was killed by {describe_exit(self._status, log_tail).description}"
         else:
             how = f"was killed by {signal_name(-self._status)}" if self._status else "exited with 0"
         error = NodeExited(f"{self._node} {how}", self._node, turn)

@@ -61,7 +61,8 @@ Examples:
   faultline sim --engine dask://10.0.0.7:8786
 
 \b
-With PROGRAM, simulate your own Python, Node.js or Go nodes instead:
+With PROGRAM, simulate your own nodes instead:
+  faultline sim ./target/debug/node -w g-counter -n 3
   faultline sim ./node.py -w broadcast --seeds 0..199 -- --verbose
   faultline sim ./raft.py --watch role=raft.state --watch term=raft.term
   faultline sim --repro repro-node-lost-17.json ./node.py

@@ -14,7 +14,6 @@ import psutil
 
 from cluster.core.errors import UsageError
 from cluster.external.sim.children import GuardedProcess
-from cluster.external.sim.native.settings import RUNTIME_FILE, is_program_code
 from cluster.processes.launch import close_pipes
 
 _PROMPT: Final = "<faultline-gdb>"
@@ -25,6 +24,8 @@ _SETUP: Final = (
     "set width 0",
     "set height 0",
     "set debuginfod enabled off",
+    "set debug-file-directory",  # the system's debug files are slow to read
+    "set libthread-db-search-path /nonexistent",  # the C library lists threads that the kernel does not have
     "set print frame-arguments scalars",
     "handle SIGSYS SIGSEGV SIGUSR1 SIGPIPE nostop noprint pass",  # the runtime's traps
 )
@@ -79,8 +80,7 @@ class Gdb:
         # The kernel, and therefore gdb, knows only of the runtime, which has loaded the program by itself.
         for index, (path, offset) in enumerate(list_images(pid).items()):
             command = "add-symbol-file" if index else "symbol-file"
-            is_wanted = is_program_code(path) and not path.endswith(RUNTIME_FILE)
-            self.run(f"{command} {'' if is_wanted else '-readnever'} -o {offset:#x} {quote(path)}")
+            self.run(f"{command} -o {offset:#x} {quote(path)}")
 
     def list_sources(self) -> list[str]:
         """Return the user's own source files."""
