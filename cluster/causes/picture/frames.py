@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from functools import lru_cache
+from collections.abc import Iterator
+from contextlib import suppress
 
 import msgspec
 from msgspec.structs import replace
@@ -22,13 +23,16 @@ from cluster.causes.picture.node_states import (
 )
 from cluster.causes.picture.notes import Note, list_notes
 from cluster.causes.picture.observed import MESSAGES
+from cluster.causes.raft.configurations import current_configuration
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
-from cluster.commands import model, parse
+from cluster.commands import Command, model, parse
 from cluster.commands.dialect import LAB, USER_NODE_LAB
+from cluster.commands.roster import Pair, Roster
 from cluster.core.errors import UsageError
 from cluster.core.raft.ready import MembershipChanged
+from cluster.core.raft.state import STOPPED_TIMER_US
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.input_kinds import START
@@ -46,6 +50,7 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
         began_us: The true time at which a slow-motion clip begins; None in real time.
         groups: How to arrange the nodes. In slow motion, they stay in place when a partition starts or ends.
         sides: The sides of the partition at this moment, or a single side.
+        cuts: The blocked links within a side, as (sender, receiver).
         timer_max_us: The election timeout that fills a timer's bar.
         omitted_count: The number of messages that are in flight on screen, but not in `flights`.
         lost_count: The number of messages in focus that a slow-motion clip has lost so far.
@@ -71,6 +76,7 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
     omitted_count: int
     lost_count: int
     notes: tuple[Note, ...]
+    cuts: frozenset[Pair] = frozenset()
     has_client: bool = False
     exchange: Exchange | None = None
     contents: dict[tuple[int, int], str] = {}
@@ -97,6 +103,7 @@ class Film:
             )
         event_steps = [event.step for event in trace.events if first_step < event.step <= last_step]
         self._sides = {step: find_sides(trace, self._nodes, step) for step in (first_step, *event_steps)}
+        self._cuts = {step: find_cuts(trace, nodes, sides, step) for step, sides in self._sides.items()}
         self._loss_steps = sorted(flight.lost.step for flight in (*clip.flights, *clip.omitted) if flight.lost)
         self._timer_max_us = self._find_longest_timer()
         self._rumour_states = self._list_rumour_states() if clip.focus.protocol == RUMOUR else {}
@@ -106,7 +113,8 @@ class Film:
     def frame_at(self, screen_s: float) -> Frame:
         clip = self.clip
         step, at_us = clip.locate(screen_s)
-        sides = self._sides[max(since for since in self._sides if since <= step)]
+        event_step = max(since for since in self._sides if since <= step)
+        sides = self._sides[event_step]
         partitions = [each for each in self._sides.values() if len(each) > 1]
         flights = tuple(flight for flight in clip.flights if flight.is_visible(screen_s))
         return Frame(
@@ -118,6 +126,7 @@ class Film:
             nodes=tuple(self._read_node(node, step, at_us) for node in self._nodes),
             groups=partitions[0] if clip.is_slow_motion and partitions and len(sides) == 1 else sides,
             sides=sides,
+            cuts=self._cuts[event_step],
             timer_max_us=self._timer_max_us,
             flights=flights,
             omitted_count=sum(flight.is_visible(screen_s) for flight in clip.omitted),
@@ -184,7 +193,7 @@ class Film:
             for turn in (*filter(None, earlier), *self.clip.footage.list_turns())
             if turn.changed and (change := turn.change("election_due_us")) and isinstance(change.after, int)
         ]
-        return max([1, *timeouts])
+        return max([1, *(timeout for timeout in timeouts if timeout < STOPPED_TIMER_US // 2)])
 
 
 def _has_crashed_since(trace: RunTrace, turn: Turn, step: int) -> bool:
@@ -199,17 +208,45 @@ def _has_non_voters(trace: RunTrace, nodes: tuple[NodeId, ...], until_step: int)
     return any(len(report.membership.voters) < len(nodes) for report in reports)
 
 
-def find_sides(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Sides:
-    """Return the groups of nodes that the active faults separate completely, in order of their first node."""
+def _list_active_faults(trace: RunTrace, step: int) -> Iterator[tuple[int, Command]]:
+    """Yield the first step and the command of each fault."""
     active = {}
     for record in trace.events:
         if record.step <= step and isinstance(record.event, FaultBegan):
-            active[record.event.id] = record.event.text
+            active[record.event.id] = record.step, record.event.text
         elif record.step <= step and isinstance(record.event, FaultEnded):
             active.pop(record.event.id, None)
+    for began_step, text in active.values():
+        with suppress(UsageError):  # a fault of another release; its losses are still drawn
+            yield began_step, parse(text, USER_NODE_LAB if trace.protocols.has_user_nodes else LAB)
+
+
+def find_cuts(trace: RunTrace, nodes: tuple[NodeId, ...], sides: Sides, step: int) -> frozenset[Pair]:
+    """Return the links that the active faults block, except those between `sides`. `nodes` is the whole lab."""
     members = tuple(filter(is_node, nodes))
-    has_user_nodes = trace.protocols.has_user_nodes
-    splits = [side for text in active.values() for side in _list_separated_groups(text, members, has_user_nodes)]
+    links: list[Pair] = []
+    for began_step, fault in _list_active_faults(trace, step):
+        if isinstance(fault, model.Partition | model.ShapedPartition) and fault.blocks_links:
+            with suppress(UsageError):  # an incomplete trace can show too few voters for a ring or a bridge
+                links += fault.affected_links(Roster(nodes=members, voters=_find_voters(trace, members, began_step)))
+    return frozenset((a, b) for a, b in links if any(a in side and b in side for side in sides))
+
+
+def _find_voters(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> tuple[NodeId, ...]:
+    """Return the nodes that shape a ring or a bridge: a lab's current voters, or a simulation's initial ones."""
+    if trace.protocols.has_user_nodes:
+        return nodes
+    if trace.turns and trace.turns[0].replies is not None:  # only a simulation traces replies
+        step = trace.turns[0].step
+    elif known := current_configuration(trace, max(nodes, key=lambda node: trace.int_value(node, "term", step)), step):
+        return known.membership.voters
+    return tuple(node for node in nodes if trace.value(node, "role", step) not in ("observer", "learner"))
+
+
+def find_sides(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Sides:
+    """Return the groups of nodes that the active faults separate completely, in order of their first node."""
+    members = tuple(filter(is_node, nodes))
+    splits = [side for _, fault in _list_active_faults(trace, step) for side in _list_separated_groups(fault, members)]
     sides: dict[tuple[bool, ...], list[NodeId]] = {}
     for node in members:
         sides.setdefault(tuple(node in side for side in splits), []).append(node)
@@ -218,12 +255,7 @@ def find_sides(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Sides:
     return tuple(map(tuple, sides.values()))
 
 
-@lru_cache(maxsize=64)
-def _list_separated_groups(fault_text: str, nodes: tuple[NodeId, ...], has_user_nodes: bool) -> Sides:
-    try:
-        fault = parse(fault_text, USER_NODE_LAB if has_user_nodes else LAB)
-    except UsageError:
-        return ()  # a fault of another release; its losses are still drawn
+def _list_separated_groups(fault: Command, nodes: tuple[NodeId, ...]) -> Sides:
     if isinstance(fault, model.Isolate):
         return tuple((node,) for node in fault.targets)
     if isinstance(fault, model.Partition) and not fault.one_way:

@@ -11,6 +11,7 @@ LEGEND: Legend = {
         *(Symbol(label.text, label_style(label), label.meaning) for label in LABELS),
         Symbol("✗", "bad", "lost message"),
         Symbol("┃", "cut", "partition"),
+        Symbol("╳ →╳", "bad", "cut link: both ways, one way"),
     ],
     "Nodes": [
         *(node_symbol(state) for state in ("leader", "follower", "candidate", "stale", "paused", "dead", "starting")),

@@ -1,4 +1,4 @@
-"""Draws the nodes of a frame, the partition between them, and the messages in flight.
+"""Draws the nodes of a frame, the partition and the cut links between them, and the messages in flight.
 
 Invariant: a message never covers a node or another message. One that finds no room is counted instead.
 """
@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 from itertools import combinations
+from math import dist
 
 from rich.cells import cell_len
 
@@ -23,6 +24,7 @@ from tui.widgets.drawing.canvas import Canvas, Point
 from tui.widgets.drawing.spans import width_of
 
 _LABEL_WIDTH = 4
+_NAMED_CUTS_MAX = 10  # all links of five nodes; more names would leave no room for messages
 _ARC_SIZE = 201  # before scaling
 _STYLE_BY_WEIGHT = {
     Weight.VOTE: "candidate+inverse",
@@ -45,6 +47,7 @@ class NetworkDrawing:
         positions: The center of each node.
         drawn: Each flight that found room, with the position and the text of its label.
         hidden_nodes: The nodes that found no room.
+        cuts: The cut links. One that is cut in both directions appears once.
     """
 
     def __init__(self, frame: Frame, width: int, height: int, *, ascii: bool, selected: NodeId = "") -> None:
@@ -64,10 +67,16 @@ class NetworkDrawing:
             self._draw_node(node.node, lines, is_selected=node.node == selected)
         if frame.has_client:
             self._put_row(1, height - 1, render_client(frame))
+        self.cuts = sorted((a, b) for a, b in frame.cuts if a < b or (b, a) not in frame.cuts)
+        routes = {(a, b): _trace_link(positions[a], positions[b], self._has_cards) for a, b in self.cuts}
+        for link, route in routes.items():
+            self._mark_cut(*link, route)
         for flight in sorted(frame.flights, key=lambda flight: (-flight.label.weight.value, flight.lost is None)):
             self._draw_label(flight)
         for x in self._walls:
             self._fill([(x, y) for y in range(nodes_height)], "┃", "cut")
+        for route in routes.values():
+            self._fill(route, "┄", "cut")
         for flight, _, _ in self.drawn:
             if flight.label.weight in (Weight.VOTE, Weight.DATA):
                 self._fill(self._route(flight)[::2], "·", "line")
@@ -91,6 +100,17 @@ class NetworkDrawing:
         for text, style in row:
             self._canvas.put(x, y, text, style)
             x += cell_len(text)
+
+    def _mark_cut(self, sender: NodeId, receiver: NodeId, route: tuple[Point, ...]) -> None:
+        """Name a link as near to its middle as there is room, or else only cross it out."""
+        text = f"{sender} {'╳' if (receiver, sender) in self._frame.cuts else '→╳'} {receiver}"
+        middle = route[len(route) // 2]
+        for x, y in sorted(route, key=lambda cell: dist(cell, middle)) if len(self.cuts) <= _NAMED_CUTS_MAX else ():
+            left = max(0, x - len(text) // 2)
+            if self._has_room(left - 1, y, len(text) + 2):
+                self._canvas.put(left, y, text, "bad")
+                return
+        self._fill([middle], "╳", "bad")
 
     def _route(self, flight: Flight) -> tuple[Point, ...]:
         """Return the cells that a message passes, up to its receiver or to the place where it is lost."""

@@ -90,6 +90,9 @@ def _render_legend(frame: Frame, network: NetworkDrawing, width: int) -> Line:
     notice = f"{counts} not drawn " if counts else ""
     shown = {flight.label for flight, _, _ in network.drawn}
     entries = [("✗", "bad", "lost")] if any(flight.lost for flight in frame.flights) else []
+    one_way = sum((receiver, sender) not in frame.cuts for sender, receiver in network.cuts)
+    cuts = (("╳", len(network.cuts) - one_way, "cut link"), ("→╳", one_way, "one-way cut"))
+    entries += [(symbol, "bad", count(number, noun)) for symbol, number, noun in cuts if number]
     labels = [label for label in LABELS if label in shown]
     # A user's message type has several labels if its weight varies, and needs none unless it is abbreviated.
     others = {label.meaning: label for label in sorted(shown.difference(LABELS), key=_rank_label)}

@@ -1,0 +1,49 @@
+"""Cut links in a still picture."""
+
+import asyncio
+
+import pytest
+
+from cluster.causes.picture.clip import Clip
+from cluster.causes.picture.frames import Film
+from cluster.talks.simulated import SimulatedPerformance
+from cluster.talks.talk import Step, Talk
+from tui.modes.picture.panes.picture import render_frame
+from tui.state import UiState
+
+
+def stage(commands, nodes=5, voters=0):
+    steps = (Step(caption="", prepare=tuple(commands.split("; ")), until="1ms"),)
+    talk = Talk(title="", steps=steps, nodes=nodes, voters=voters, simulated=True)
+    (scene,) = asyncio.run(SimulatedPerformance(talk).perform(0))
+    return scene, Film(Clip(scene.footage, scene.focus)).frame_at(0.0)
+
+
+@pytest.mark.parametrize(
+    "commands",
+    [
+        "partition n1 > rest",
+        "partition ring",
+        "partition bridge",
+        "remove n2; to 10ms; partition bridge",
+        "add n6; to 200ms; partition ring",
+        "partition n1 | n2; partition n3 > n4; undo",
+    ],
+)
+def test_frame_has_exactly_the_links_that_the_network_blocks(commands):
+    scene, frame = stage(commands, nodes=6, voters=5)
+    assert frame.cuts
+    assert frame.cuts == {(link.source, link.target) for link in scene.cluster.plan.links if link.cut}
+
+
+@pytest.mark.parametrize("size", [(78, 14), (118, 26), (44, 30)])
+def test_cuts_are_named_with_their_direction(size):
+    _, frame = stage("partition n1 | n3; partition n4 > n2")
+    text = "".join(text for row in render_frame(frame, UiState(), *size) for text, _ in row)
+    assert "n1 ╳ n3" in text
+    assert "n4 →╳ n2" in text
+
+
+def test_links_across_a_complete_partition_are_left_to_its_wall():
+    _, frame = stage("partition n1,n2 | rest; partition n3 > n1,n4")
+    assert frame.cuts == {("n3", "n4")}
