@@ -55,6 +55,7 @@ class OperatorCommand(msgspec.Struct, frozen=True, gc=False):
     Verbs:
     - "transfer": transfer leadership to the node in `argument`.
     - "timeout": make the election timer expire now.
+    - "start-timer": turn `election_timers` on, and start the election timer.
     - "rumour": spread the text in `argument` by gossip.
     - "forget": drop the node in `argument` from gossip and failure detection, until `NodesDiscovered` names it again.
     - "add", "remove": add the nodes listed in `argument` as voters, or remove them.
@@ -68,6 +69,7 @@ class OperatorCommand(msgspec.Struct, frozen=True, gc=False):
 
 FORGET = "forget"
 TIMEOUT = "timeout"
+START_TIMER = "start-timer"
 MEMBERSHIP_VERBS = ("add", "learn", "remove", "replace")
 
 

@@ -16,10 +16,13 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from cluster.core.detect.detector import FailureDetector
 from cluster.core.effects import (
     FORGET,
     MEMBERSHIP_VERBS,
+    START_TIMER,
     TIMEOUT,
     AppliedDigest,
     ClientBatch,
@@ -220,6 +223,11 @@ class Replica:
             self._submit_to_raft(parse_membership_change(input), now, effects)
         elif input.verb == TIMEOUT:
             self._expire_election_timer(now, effects)
+        elif input.verb == START_TIMER:
+            self.set_raft_policy(replace(self._policy, election_timers=True))
+            if self.raft is not None:
+                self.raft.state.reset_election_timer(now)
+                self._step_raft(Tick(), now, effects)  # updates Raft's deadline
         elif input.verb == FORGET:
             self._forget(input.argument, now)
         elif input.verb == "rumour":

@@ -8,7 +8,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from heapq import heappush
 from typing import Final, NamedTuple
@@ -19,6 +19,7 @@ from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand
 from cluster.commands import model
 from cluster.commands.roster import resolve
 from cluster.commands.settings import SAFEGUARDS, bugs_in
+from cluster.core.effects import START_TIMER, OperatorCommand
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import Micros
@@ -59,7 +60,12 @@ class _StateCheck(NamedTuple):
     """A call of `check_states`."""
 
 
-Action = LabCommand | Request | Drop | DelayMessage
+class StartTimers(NamedTuple):
+    """Turns `election_timers` on, without the restart that `set` needs."""
+
+
+Action = LabCommand | Request | Drop | DelayMessage | StartTimers
+StepListener = Callable[["StagedRun"], None]  # it may raise an exception to abandon the run
 
 
 class StagedRun(Branch):
@@ -67,7 +73,8 @@ class StagedRun(Branch):
 
     setup: StagedSetup
 
-    def __init__(self, setup: StagedSetup) -> None:
+    def __init__(self, setup: StagedSetup, on_step: StepListener | None = None) -> None:
+        self._on_step = on_step
         self._events: list[Event | HistoryLine] = []
         self._view = EMPTY  # without `_events`, which are folded in only on demand
         self._actions: list[tuple[int, Action | _Alarm | _StateCheck]] = []  # each with the step that it followed
@@ -88,11 +95,11 @@ class StagedRun(Branch):
     def now_us(self) -> Micros:
         return self._world.now
 
-    def fork(self, step: int) -> StagedRun:
+    def fork(self, step: int, on_step: StepListener | None = None) -> StagedRun:
         """Return a copy that ends at `step`. The messages that were dropped or delayed by then remain so."""
-        copy = StagedRun(self.setup)
+        copy = StagedRun(self.setup, on_step)
         for after_step, action in self._actions:
-            if after_step + isinstance(action, LabCommand | Request) <= step:
+            if after_step + isinstance(action, LabCommand | Request | StartTimers) <= step:
                 copy._advance(after_step - copy.steps_available)
                 copy.act(action)
         copy._advance(step - copy.steps_available)
@@ -138,6 +145,8 @@ class StagedRun(Branch):
         for _ in range(steps):
             self._stepped_run.advance(1)
             self._record_violations()
+            if self._on_step is not None:
+                self._on_step(self)
 
     def _record_violations(self) -> None:
         self._stepped_run.record_deferred_violations()
@@ -160,7 +169,8 @@ class StagedRun(Branch):
         elif isinstance(action, Drop | DelayMessage):
             apply_step_action(world, action)
         else:
-            callback = self._send_request if isinstance(action, Request) else self._execute
+            callbacks: dict[type, Callable[..., None]] = {Request: self._send_request, StartTimers: self._start_timers}
+            callback = callbacks.get(type(action), self._execute)
             heappush(world.callback_queue, (world.now, _BEFORE_ALL_CALLBACKS, callback, action))
             self._advance(1)
 
@@ -176,6 +186,13 @@ class StagedRun(Branch):
             else:
                 execute_immediate(world, command, roster, USER_ISSUER, OpenExpectations(world, lambda: EMPTY))
 
+    def _start_timers(self, _: StartTimers) -> None:
+        self._world.tuner.set(model.SetSetting("election_timers", "on"))
+        for host in self._world.hosts.values():
+            replica = host.replica
+            if replica is not None and not (replica.raft and replica.raft.state.policy.election_timers):
+                host.deliver(OperatorCommand(START_TIMER, ""))
+
     def _send_request(self, request: Request) -> None:
         roster = self._world.roster()
         node, *others = resolve((request.target,), roster)
@@ -184,7 +201,9 @@ class StagedRun(Branch):
         StagedClient(self._world, node).send_operation(to_client_operation(request.command))
 
 
-def start_staged_run(seed: int, nodes: int, voters: int, policy: Policy) -> StagedRun:
+def start_staged_run(
+    seed: int, nodes: int, voters: int, policy: Policy, on_step: StepListener | None = None
+) -> StagedRun:
     setup = StagedSetup(
         seed=seed,
         nodes=nodes,
@@ -196,4 +215,4 @@ def start_staged_run(seed: int, nodes: int, voters: int, policy: Policy) -> Stag
         uniform_environment=True,
         keep_going=True,
     )
-    return StagedRun(setup)
+    return StagedRun(setup, on_step)

@@ -5,28 +5,44 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.core.types import MS, Micros
-from cluster.sim.staged_run import Action, StagedRun
+from cluster.sim.staged_run import Action, StagedRun, StartTimers, StepListener
+from cluster.talks.loading import check_direction
 from cluster.talks.scenes import Scene, choose_why_topic
-from cluster.talks.simulated import cut_footage, fork_scene
+from cluster.talks.simulated import CommandSequence, cut_footage, fork_scene
 from cluster.telemetry.input_kinds import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, TIMER
 
 _ROUTINE_INPUTS: Final = (GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, TIMER)
 _QUIET_US: Final[Micros] = 5 * MS  # many round trips
 
 
-def improvise(scene: Scene, step: int, action: Action | None) -> Scene:
+def improvise(scene: Scene, step: int, action: Action | str | None, on_step: StepListener | None = None) -> Scene:
     """Return a scene that starts at `step` with `action`. Raise `UsageError` if that is impossible.
 
-    It ends when the next burst of Raft activity is over, or after the longest election timeout.
+    A text is a line as in a step's `do`. Election timers run, even if the script has turned them off. Unless the line
+    itself waits, the scene ends when the next burst of Raft activity is over, or after the longest election timeout.
     """
-    run = fork_scene(scene, step)
-    if action is not None:
+    step = max(step, scene.acted_step)  # the picture may not have reached the previous action yet
+    run = fork_scene(scene, step, on_step)
+    if not scene.acted_step:
+        run.act(StartTimers())
+    step, began_us = run.steps_available, run.now_us
+    if isinstance(action, str):
+        check_direction(action, list(run.nodes), {})
+        CommandSequence(run, {}, scene.focus.peer).play([action])
+    elif action is not None:
         run.act(action)
-    _run_until_quiet(run)
+    has_waited = run.now_us > began_us
+    acted_step = step if has_waited else run.steps_available
+    if not has_waited:
+        _run_until_quiet(run)
     run.check_states()
     footage = cut_footage(run, step)
     return scene._replace(
-        run=run, footage=footage, why_topic=choose_why_topic(footage, scene.focus), drops=run.list_drops()
+        run=run,
+        footage=footage,
+        why_topic=choose_why_topic(footage, scene.focus),
+        drops=run.list_drops(),
+        acted_step=acted_step,
     )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from typing import Final
 
 from msgspec.structs import replace
@@ -23,22 +23,27 @@ from cluster.session.commander import APPLY_TIMEOUT_S, LabCommander
 from cluster.session.live import LiveSession
 from cluster.session.trace_reader import REPORT_DELAY_MAX_US, create_run
 from cluster.supervisor.profiles import policy_of
-from cluster.talks.scenes import END_MARKER, START_MARKER, STEP_TIMEOUT_S, Scene, Take, collect_values
+from cluster.talks.scenes import END_MARKER, START_MARKER, STEP_TIMEOUT_S, Scene, Take, collect_values, read_rejection
 from cluster.talks.talk import Step, Talk
 from cluster.talks.values import fill
-from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.freeze import lab_age_us
 
 _POLL_TIME_DIVISOR: Final = 8
+_TRACE_LAG_S: Final = 3  # lets the trace of a step's last moments arrive, so that `until = "30s"` can hold
+_TESTED_AT_ONCE_US: Final[Micros] = SECOND  # of the trace: while it is tested, neither keys nor timeouts are handled
 
 
 class LivePerformance(LabCommander):
-    """Create it with `open_performance`. Calls of `perform` must not overlap."""
+    """Create it with `open_performance`.
+
+    Calls of `perform` must not overlap, but can be cancelled. `progress` describes the running one.
+    """
 
     def __init__(self, session: LiveSession, talk: Talk) -> None:
         super().__init__(session)
+        self.progress = ""
         self._talk = talk
         self._run: RecordedRun | None = None  # None while the lab does not match the scenes
         self._merged_us: Micros = 0
@@ -64,13 +69,22 @@ class LivePerformance(LabCommander):
                 await self._reset(start)
             for step in self._talk.steps[start + len(self._scenes) : index + 1]:
                 self._scenes.append(await self._run_step(step))
-        except TimeoutError:
+        except (TimeoutError, UsageError, asyncio.CancelledError) as error:
             self._run = None
-            raise EnvironmentFailed("the lab did not respond in time") from None
-        except UsageError:
-            self._run = None
+            if not self.has_ended:
+                await self.session.submit(END_MARKER)  # an overloaded lab may not respond, so do not wait
+            if isinstance(error, TimeoutError):
+                raise EnvironmentFailed(f"the lab did not respond in time, while {self.progress}") from None
             raise
         return self._scenes[: index - start + 1]
+
+    async def execute(self, text: str) -> CommandDone:
+        """Raise `TimeoutError` if the lab does not respond. An `expect` command also gets the time that it asks for."""
+        self.progress = f"running '{text}'"
+        command = parse(text)
+        asked_s = command.window_us / SECOND if isinstance(command, model.Expect) else 0
+        async with asyncio.timeout((STEP_TIMEOUT_S + asked_s) / self.view.plan.pace):
+            return await super().execute(text)
 
     def _add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
         if self._run is not None and isinstance(reports, TraceBatch):
@@ -124,28 +138,37 @@ class LivePerformance(LabCommander):
         for line in step.prepare:
             await self._require(fill(line, collect_values(self._scenes)))
         take = Take(step, self._scenes, run, (await self._require(START_MARKER)).at_us)
-        for line in take.commands[:-1]:
+        lines = [fill(line, collect_values(self._scenes)) for line in step.do]
+        for line in lines[:-1]:
             await self._require(line)
-        if take.commands and step.until and isinstance(parse(take.commands[-1]), model.Put | model.Get):
-            await self.session.submit(take.commands[-1])  # the step may be about a request that cannot complete
-        elif take.commands:
-            await self._require(take.commands[-1])
-        with suppress(TimeoutError):  # the scene reports what is missing
-            async with asyncio.timeout(STEP_TIMEOUT_S):
-                await self._wait_for_trace(self.view.latest_event_us)
-                await self._wait_for_stop(take)
+        reason = ""
+        if step.rejection:
+            reason = read_rejection(await self.execute(lines[-1]))
+        elif lines and step.until and isinstance(parse(lines[-1]), model.Put | model.Get):
+            await self.session.submit(lines[-1])  # the step may be about a request that cannot complete
+        elif lines:
+            await self._require(lines[-1])
+        self.progress = f"waiting up to {STEP_TIMEOUT_S} s for {step.until or 'the nodes'}"
+        async with asyncio.timeout(STEP_TIMEOUT_S + _TRACE_LAG_S):
+            await self._wait_for_stop(take)
         ended_us = (await self._require(END_MARKER)).at_us
         await self._wait_for_trace(ended_us)
-        return take.build_scene(ended_us, self.view)
+        return take.build_scene(ended_us, self.view, reason)
 
     async def _wait_for_stop(self, take: Take) -> None:
-        while True:
+        """Raise `UsageError` if the step does not stop in time."""
+        tested_us = self.view.latest_event_us
+        deadline_us = now_us() + STEP_TIMEOUT_S * SECOND + REPORT_DELAY_MAX_US
+        while tested_us < deadline_us:
+            await self._wait_for_trace(tested_us + 1)
+            tested_us = min(self._merged_us, tested_us + _TESTED_AT_ONCE_US)
             began_us = now_us()
-            if take.has_stopped(self._merged_us):
+            if take.has_stopped(tested_us):
                 return
             # On a busy machine, leave most of the time for reading the trace, which would otherwise fall behind.
-            await asyncio.sleep(_POLL_TIME_DIVISOR * (now_us() - began_us) / SECOND)
-            await self._wait_for_trace(self._merged_us + 1)
+            rest_us = min(_POLL_TIME_DIVISOR * (now_us() - began_us), _TESTED_AT_ONCE_US)
+            await asyncio.sleep(rest_us / SECOND if tested_us == self._merged_us else 0)
+        raise UsageError(f"{take.describe_miss(tested_us)} after {STEP_TIMEOUT_S} s")
 
     async def _wait_for_trace(self, at_us: Micros) -> None:
         await self.wait_until(lambda: self._merged_us >= at_us, APPLY_TIMEOUT_S)
@@ -155,8 +178,8 @@ class LivePerformance(LabCommander):
         command = parse(line)
         sent_us = now_us()
         done = await self.execute(line)
-        if not done.ok and done.outcome is not CommandOutcome.NEEDLESS:
-            raise UsageError(f"{line}: {done.answer}")
+        if reason := read_rejection(done):
+            raise UsageError(f"{line}: {reason}")
         if isinstance(command, model.Reset):
             await self.wait_until(self._has_settled, APPLY_TIMEOUT_S)
         elif isinstance(command, model.Rumour):

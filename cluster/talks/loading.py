@@ -103,11 +103,17 @@ def _check_talk(talk: Talk) -> None:
 
 def _check_step(step: Step, nodes: list[NodeId], earlier: Mapping[str, Lookup], *, is_simulated: bool) -> None:
     """Check a step, and append the nodes that it adds to `nodes`."""
-    check_line = _check_direction if is_simulated else _check_command
+    check_line = check_direction if is_simulated else _check_command
     for key, lines in (("prepare", step.prepare), ("do", step.do)):
         for line in lines:
             with _locate_errors(f"{key} {line[:40]!r}"):
                 check_line(line, nodes, earlier)
+    if step.rejection:
+        with _locate_errors("rejection"):
+            _check_text(step.rejection, earlier)
+            last = parse_direction(step.do[-1], earlier) if step.do else None
+            if not isinstance(last, LabCommand) or isinstance(last.command, model.Expect):
+                raise UsageError("`do` must end with a command such as 'remove n1', not with a request or a wait")
     # A duration includes the time that an `expect` command takes, but the step's timeout starts after it.
     has_waited = not is_simulated and any(isinstance(parse(fill(line, earlier)), model.Expect) for line in step.do)
     for key, texts in (("until", [step.until] if step.until else []), ("expect", step.expect)):
@@ -138,7 +144,8 @@ def _check_command(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]
         check_resolvable(command, nodes)
 
 
-def _check_direction(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]) -> None:
+def check_direction(line: str, nodes: list[NodeId], earlier: Mapping[str, Lookup]) -> None:
+    """Raise `UsageError` if a simulated talk could never run this line."""
     _check_text(line, {**earlier, "": _read_example})
     match parse_direction(line, earlier):
         case Condition() as condition:

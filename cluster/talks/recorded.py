@@ -18,7 +18,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.session.recording import Recording
 from cluster.talks.loading import SHIPPED_TALKS, load_talk, shipped_talk_path
-from cluster.talks.scenes import END_MARKER, START_MARKER, Scene, Take
+from cluster.talks.scenes import END_MARKER, START_MARKER, Scene, Take, read_rejection
 from cluster.talks.talk import Talk
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.fold import fold
@@ -78,6 +78,8 @@ def find_fallback(talk: Talk, runs_dir: Path) -> RecordedPerformance | None:
 class RecordedPerformance:
     """Reads the recording at `path` when the first scene is needed."""
 
+    progress = "reading the recording"
+
     def __init__(self, talk: Talk, path: Path) -> None:
         self._talk = talk
         self._path = path
@@ -93,15 +95,18 @@ class RecordedPerformance:
         with closing(Recording(str(self._path))) as recording:
             run = load_recorded_run(recording)
             view = EMPTY
-            began_us = 0
+            began_us, reason = 0, ""
             for event in recording.events(0, recording.event_count):
                 view = fold(view, event)
                 if isinstance(event, CommandDone) and event.text == START_MARKER:
-                    began_us = event.at_us
+                    began_us, reason = event.at_us, ""
+                elif isinstance(event, CommandDone) and not event.ok:
+                    reason = reason or read_rejection(event)
                 elif isinstance(event, CommandDone) and event.text == END_MARKER and len(scenes) < len(steps):
                     earlier = scenes[self._talk.start_of_part(len(scenes)) :]
                     try:
-                        scenes.append(Take(steps[len(scenes)], earlier, run, began_us).build_scene(event.at_us, view))
+                        take = Take(steps[len(scenes)], earlier, run, began_us)
+                        scenes.append(take.build_scene(event.at_us, view, reason))
                     except UsageError as error:
                         raise UsageError(f"step {len(scenes) + 1} of the recording: {error}") from None
         if len(scenes) < len(steps):

@@ -19,6 +19,8 @@ from cluster.core.types import Micros, NodeId
 from cluster.talks.conditions import Condition
 from cluster.talks.talk import Step
 from cluster.talks.values import Lookup, Observation, fill
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.events import CommandDone
 from cluster.telemetry.input_kinds import COMMAND
 from cluster.telemetry.view import ClusterView
 
@@ -49,6 +51,8 @@ class Scene(NamedTuple):
         overrun: What a live lab did between the stop and the freeze. None if the step is simulated.
         aftermath: What a live lab did outside the footage, in words, or "".
         drops: The step and the id of each message that the script or the speaker has dropped.
+        rejection: The command that the cluster rejected as expected, and the reason, or "".
+        acted_step: The step of the speaker's latest action, or 0 in a scripted scene.
     """
 
     step: Step
@@ -63,6 +67,8 @@ class Scene(NamedTuple):
     overrun: Footage | None = None
     aftermath: str = ""
     drops: tuple[tuple[int, int], ...] = ()
+    rejection: str = ""
+    acted_step: int = 0
 
     def list_dropped(self, until_step: int) -> set[int]:
         return {number for step, number in self.drops if step <= until_step}
@@ -106,6 +112,21 @@ def compose_scene(
     return Scene(step, caption, commands, run, footage, focus, cluster, topic, question)
 
 
+def check_rejection(step: Step, values: Mapping[str, Lookup], reason: str) -> str:
+    """Return `Scene.rejection`, given why the last command was rejected, or "". Raise `UsageError` on a mismatch."""
+    if not step.rejection:
+        return ""
+    outcome = f"'{fill(step.do[-1], values)}' was {f'rejected: {reason}' if reason else 'accepted'}"
+    if (expected := fill(step.rejection, values)).lower() not in reason.lower():
+        raise UsageError(f"rejection: expected '{expected}', but {outcome}")
+    return outcome
+
+
+def read_rejection(done: CommandDone) -> str:
+    """Return why a lab rejected a command, or "". A command whose effect already holds counts as accepted."""
+    return "" if done.ok or done.outcome is CommandOutcome.NEEDLESS else done.answer
+
+
 def choose_why_topic(footage: Footage, focus: Focus, conditions: Sequence[Condition] = ()) -> str:
     """Return the subject of the footage, preferably one of `conditions`, or "" if it has none."""
     observation = Observation(footage, focus.peer)
@@ -135,7 +156,7 @@ class Take:
         self._until = Condition(step.until, self._values) if step.until else None
         self._tested_step = 0
         self._peer: NodeId = fill(step.peer, self._values).lower()
-        self.commands = tuple(fill(line, self._values) for line in step.do)
+        self.commands = tuple(fill(line, self._values) for line in step.accepted_commands)
 
     def has_stopped(self, at_us: Micros) -> bool:
         """Return whether the step has reached its stop. Call it with increasing times, until it returns True."""
@@ -143,18 +164,23 @@ class Take:
         since_step, self._tested_step = self._tested_step, footage.last_step
         return self._until is None or self._until.find_stop(footage, self._peer, since_step) is not None
 
-    def build_scene(self, ended_us: Micros, cluster: ClusterView) -> Scene:
-        """Return the scene. Raise `UsageError` if the step did not go as scripted."""
+    def describe_miss(self, at_us: Micros) -> str:
+        assert self._until is not None, "the step has not stopped"
+        return f"until: {self._until.describe_miss(self._cut(at_us), self._peer)}"
+
+    def build_scene(self, ended_us: Micros, cluster: ClusterView, reason: str = "") -> Scene:
+        """Return the scene, or raise `UsageError` if the step went wrong. `reason` is that of `check_rejection`."""
+        rejection = check_rejection(self._step, self._values, reason)
         footage = self._cut(ended_us)
         frozen_step = footage.last_step
         if self._until is not None:
             stop = self._until.find_stop(footage, self._peer)
             if stop is None:
-                raise UsageError(f"until: {self._until.describe_miss(footage, self._peer)}")
+                raise UsageError(self.describe_miss(ended_us))
             footage = footage._replace(last_step=stop)
         scene = compose_scene(self._step, self._values, self._run, footage, cluster)
         overrun = footage._replace(first_step=footage.last_step, last_step=frozen_step)
-        return scene._replace(overrun=overrun, aftermath=self._describe_unseen(scene, overrun))
+        return scene._replace(overrun=overrun, aftermath=self._describe_unseen(scene, overrun), rejection=rejection)
 
     def _describe_unseen(self, scene: Scene, overrun: Footage) -> str:
         """Describe what the lab did between the stop and the freeze, and between its resumption and the start."""

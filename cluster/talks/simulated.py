@@ -7,7 +7,8 @@ depend on the steps that have run since.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand
@@ -16,11 +17,12 @@ from cluster.causes.picture.clip import Footage
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.sim.staged_run import StagedRun, start_staged_run
+from cluster.sim.branch import RECORDED_STEPS_MAX
+from cluster.sim.staged_run import StagedRun, StepListener, start_staged_run
 from cluster.supervisor.profiles import voters_of
 from cluster.talks.conditions import Condition
 from cluster.talks.directions import MessageRule, parse_direction
-from cluster.talks.scenes import STEP_TIMEOUT_S, Scene, collect_values, compose_scene
+from cluster.talks.scenes import STEP_TIMEOUT_S, Scene, check_rejection, collect_values, compose_scene
 from cluster.talks.talk import Step, Talk
 from cluster.talks.values import Lookup, fill
 from cluster.telemetry.roster import build_roster
@@ -30,9 +32,10 @@ _SETTLING_US: Final[Micros] = SECOND  # for the first election, and for every no
 
 
 class SimulatedPerformance:
-    """Calls of `perform` must not overlap."""
+    """Calls of `perform` must not overlap, but can be cancelled. `progress` describes the running one."""
 
     def __init__(self, talk: Talk) -> None:
+        self.progress = ""
         self._talk = talk
         self._scenes_by_part: dict[int, list[Scene]] = {}
 
@@ -41,40 +44,63 @@ class SimulatedPerformance:
         start = self._talk.start_of_part(index)
         scenes = self._scenes_by_part.setdefault(start, [])
         for step in self._talk.steps[start + len(scenes) : index + 1]:
-            scenes.append(await asyncio.to_thread(self._run_step, step, start, scenes))
+            scenes.append(await self.simulate(partial(self._run_step, step, start, tuple(scenes))))
         return scenes[: index - start + 1]
 
-    def _run_step(self, step: Step, part_start: int, earlier: Sequence[Scene]) -> Scene:
-        run = fork_scene(earlier[-1], earlier[-1].footage.last_step) if earlier else self._start_cluster(part_start)
+    async def simulate(self, work: Callable[[StepListener], Scene]) -> Scene:
+        """Run `work` in a thread, which ends at its next step if this call is cancelled."""
+
+        def on_step(run: StagedRun) -> None:
+            if not is_awaited:
+                raise asyncio.CancelledError
+            self.progress = (
+                f"at {run.now_us / SECOND:.1f} s, event {run.steps_available:,} of at most {RECORDED_STEPS_MAX:,}"
+            )
+
+        is_awaited = True
+        try:
+            return await asyncio.to_thread(work, on_step)
+        finally:
+            is_awaited = False
+            self.progress = ""
+
+    def _run_step(self, step: Step, part_start: int, earlier: Sequence[Scene], on_step: StepListener) -> Scene:
+        if earlier:
+            run = fork_scene(earlier[-1], earlier[-1].footage.last_step, on_step)
+        else:
+            run = self._start_cluster(part_start, on_step)
         values = collect_values(earlier)
         peer = fill(step.peer, values).lower()
-        _Sequence(run, values, peer).play(step.prepare, "")
+        CommandSequence(run, values, peer).play(step.prepare)
         first_step = run.steps_available
-        _Sequence(run, values, peer).play(step.do, step.until)
+        sequence = CommandSequence(run, values, peer)
+        sequence.follow(step.accepted_commands)
+        rejection = check_rejection(step, values, sequence.try_command(step.do[-1], on_step) if step.rejection else "")
+        sequence.play((), step.until)
         run.check_states()
         scene = compose_scene(step, values, run, cut_footage(run, first_step), run.read_view())
-        return scene._replace(drops=run.list_drops())
+        return scene._replace(drops=run.list_drops(), rejection=rejection)
 
-    def _start_cluster(self, part_start: int) -> StagedRun:
+    def _start_cluster(self, part_start: int, on_step: StepListener) -> StagedRun:
         talk = self._talk
         voters = voters_of(talk.build_lab_spec())
-        run = start_staged_run(talk.seed, talk.nodes, len(voters), talk.build_policy(part_start))
+        run = start_staged_run(talk.seed, talk.nodes, len(voters), talk.build_policy(part_start), on_step)
         run.act(LabCommand(model.Timeout(voters[:1])))
         for _ in run.run_for(_SETTLING_US):
             pass
         return run
 
 
-def fork_scene(scene: Scene, step: int) -> StagedRun:
+def fork_scene(scene: Scene, step: int, on_step: StepListener | None = None) -> StagedRun:
     assert isinstance(scene.run, StagedRun), "the scene is simulated"
-    return scene.run.fork(step)
+    return scene.run.fork(step, on_step)
 
 
 def cut_footage(run: StagedRun, first_step: int) -> Footage:
     return Footage(run.trace, run.nodes, run.at_us, first_step, run.steps_available)
 
 
-class _Sequence:
+class CommandSequence:
     """Plays one list of commands. Its `drop` and `delay` rules last until its end."""
 
     def __init__(self, run: StagedRun, values: Mapping[str, Lookup], peer: str) -> None:
@@ -84,12 +110,25 @@ class _Sequence:
         self._resumed_step = run.steps_available  # where the last `to` stopped
         self._matched: dict[MessageRule, set[int]] = {}  # the ids of the messages that each rule has affected
 
-    def play(self, lines: Sequence[str], until: str) -> None:
+    def follow(self, lines: Sequence[str]) -> None:
         for line in lines:
             try:
                 self._follow(line)
             except UsageError as error:
                 raise UsageError(f"{line}: {error}") from None
+
+    def try_command(self, line: str, on_step: StepListener) -> str:
+        """Return why the cluster would reject a command now, or "". The run does not change."""
+        trial = CommandSequence(self._run.fork(self._run.steps_available, on_step), self._values, self._peer)
+        try:
+            trial._follow(line)
+        except UsageError as error:
+            return str(error)
+        return ""
+
+    def play(self, lines: Sequence[str], until: str = "") -> None:
+        """Follow the last lines of the list, and run to its stop."""
+        self.follow(lines)
         try:
             if until:
                 self._run_to(Condition(until, self._values))

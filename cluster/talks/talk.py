@@ -29,10 +29,16 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
     prepare: tuple[str, ...] = ()
     do: tuple[str, ...] = ()
     until: str = ""
+    rejection: str = ""
     expect: tuple[str, ...] = ()
     view: Literal["raft", "rumor", "suspicion", "nodes", "logs", "spread", "phi", "events"] = "raft"
     peer: str = "n1"
     settings: Settings = msgspec.field(default_factory=dict, name="set")
+
+    @property
+    def accepted_commands(self) -> tuple[str, ...]:
+        """`do`, without its last command if the step expects a `rejection` of that command."""
+        return self.do[:-1] if self.rejection else self.do
 
 
 class Talk(msgspec.Struct, frozen=True, kw_only=True):

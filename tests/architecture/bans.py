@@ -46,6 +46,8 @@ RUNS_USER_CODE = (
 # Files that may create a task outside a TaskGroup, with the reason.
 LOOSE_TASKS: dict[str, str] = {
     "cluster/session/commander.py": "the last events arrive after the tasks of all requests have been cancelled",
+    "tui/cli/incident/talk_rehearsal.py": "a TaskGroup would wrap the step's error; `finally` cancels the task",
+    "tui/modes/talk/controller.py": "a key cancels the task, and the worker that awaits it then handles that key",
 }
 # Test files that may poll (always with a deadline), with the reason why there is no event to await.
 POLLS = {

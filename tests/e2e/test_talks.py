@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import re
 import signal
@@ -9,7 +10,11 @@ from contextlib import closing
 
 import pytest
 
+from cluster.core.errors import UsageError
+from cluster.talks import live
 from cluster.talks.loading import SHIPPED_TALKS, load_talk
+from cluster.talks.recorded import find_fallback
+from cluster.talks.talk import Step, Talk
 from tests.e2e.terminal import Terminal
 from tui.cli.incident.talk_rehearsal import rehearse_talk
 
@@ -165,7 +170,7 @@ def test_speaker_changes_a_simulated_election_and_returns_to_the_script(terminal
     terminal.until("Off script: drop RequestVote from n2 to n3", r"✗vote\? dropped")
     terminal.press("Tab", "Tab")
     terminal.until("d Drop", gone="RequestVote from n2 to n3")  # the selection skips it
-    terminal.press("End", "Up", "t")
+    terminal.press("Up", "t")
     terminal.until("timeout n3")
     terminal.press("End")
     terminal.until("n3 starts term 2", "n2 rejects n3", "‖ end")  # n3 never saw n2's request for that term
@@ -181,6 +186,60 @@ def test_speaker_changes_a_simulated_election_and_returns_to_the_script(terminal
     terminal.until("n2 wins")
     terminal.press("?")
     terminal.until(r"shift\+tab Previous +Select")
+
+
+def test_speaker_crashes_the_leader_writes_cuts_a_link_and_returns_to_the_script(runtime):
+    with closing(Terminal(runtime, 80, 24)) as terminal:
+        terminal.start("demo", "--talk", "raft-safety", "--at", "2", "--runs", str(runtime / "runs"))
+        terminal.until("SIMULATED step 4", "★n1 T1", ": Cmd")
+        for command, result in (("crash leader", "★n[23] T2"), ("put y 7", "2:y=7┃"), ("cut n3 | n5", "n3 ╳ n5")):
+            terminal.press("End")
+            terminal.type_line(f":{command}")
+            terminal.until(f"Off script: .*{re.escape(command)}", "0 to return")
+            terminal.press("End")
+            terminal.until(result, "‖ end")
+        terminal.press("0")
+        terminal.until("SIMULATED step 4", "★n1 T1", gone="y=7|╳")
+        terminal.press("n")
+        terminal.until("SIMULATED step 5", "Press n to find out")
+
+
+def test_speaker_stops_retries_and_skips_a_step_that_never_ends(terminal, runtime):
+    (runtime / "talk.toml").write_text(CHOSEN_LEADER_TALK.replace("role leader", "{term} = 99"))
+    terminal.start("demo", "--talk", str(runtime / "talk.toml"), "--runs", str(runtime / "runs"))
+    terminal.until("Before.", within_s=60)
+    for key, result in (("Escape", "You stopped this step"), ("N", "A new cluster.")):
+        terminal.press("n")
+        terminal.until(r"esc stops +\d+ s: waiting up to 30 s for \{term\} = 99", within_s=60)
+        terminal.press(key)
+        terminal.until(result, within_s=25)
+
+
+def test_live_step_gives_up_unless_it_asks_for_a_longer_wait(monkeypatch, runtime):
+    steps = (
+        Step(caption=""),
+        Step(caption="", do=("expect leader for 3s",), until="5s"),
+        Step(caption="", until="{term} = 99"),
+    )
+
+    async def perform():
+        async with live.open_performance(Talk(title="", nodes=3, steps=steps)) as performance:
+            await performance.perform(0)
+            monkeypatch.setattr(live, "STEP_TIMEOUT_S", 2)
+            await performance.perform(1)
+            with pytest.raises(UsageError, match=r"= 99' does not hold \(term: \d\) after 2 s"):
+                await performance.perform(2)
+            await performance.wait_until(lambda: performance.view.frozen, 30)
+
+    asyncio.run(perform())
+
+
+def test_expected_rejection_is_rehearsed_and_recorded(runtime):
+    step = Step(caption="", do=("crash n3", "timeout n3"), rejection="is down")
+    talk = Talk(title="", nodes=3, steps=(step,))
+    assert rehearse_talk(talk, runtime) == 0
+    (scene,) = asyncio.run(find_fallback(talk, runtime).perform(0))
+    assert scene.rejection.startswith("'timeout n3' was rejected: n3 is down")
 
 
 def test_rehearsal_fails_on_a_false_claim_and_keeps_no_fallback(terminal, runtime):

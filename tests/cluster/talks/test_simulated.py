@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 
 import pytest
 
 from cluster.causes.debug_commands import Drop, LabCommand
+from cluster.causes.picture.clip import Clip
+from cluster.causes.picture.frames import Film
 from cluster.commands import parse
 from cluster.core.errors import UsageError
 from cluster.talks.conditions import Condition
@@ -124,3 +127,96 @@ def test_speaker_changes_the_outcome_without_changing_the_script(perform):
     assert read(improvise(dropped, dropped.footage.last_step, LabCommand(parse("timeout n4"))), "leader") == "n4"
     assert read(improvise(scripted, step, None), "leader") == "n2"
     assert scripted.run.steps_available == step
+
+
+def go_on(scene, *lines):
+    for line in lines:
+        scene = improvise(scene, scene.footage.last_step, line)
+    return scene
+
+
+@pytest.mark.parametrize(
+    ("before", "lines"),
+    [
+        ("to 1ms", []),
+        ("pause n2-n5", ["resume n2-n5"]),
+        ("crash n2-n5", ["restart n2-n5"]),
+        ("set election_timers on", []),
+    ],
+)
+def test_election_timers_run_off_script(perform, before, lines):
+    (scene,) = perform(f'do = ["crash n1", "{before}"]')
+    assert read(go_on(scene, *lines, "to {leaders} = 1"), "leader_term") == 2
+
+
+def test_timers_start_afresh_and_their_bars_drain(perform):
+    (scripted,) = perform('do = ["crash n1"]\nuntil = "3s"')
+    scene = go_on(scripted, "to 900ms")
+    film = Film(Clip(scene.footage, scene.focus))
+    frame = film.frame_at(film.clip.end_s)
+    assert not frame.notes
+    assert all(0.05 < node.timer_us / frame.timer_max_us < 0.55 for node in frame.nodes[1:])
+
+
+def test_command_keeps_a_write_that_the_picture_has_not_reached(perform):
+    written = go_on(*perform(""), "put x 7")
+    cut = improvise(written, written.footage.first_step, "partition n4 | n5")
+    assert read(go_on(cut, "get x"), "reply") == "x=7"
+
+
+@pytest.mark.parametrize(
+    "line", ["freeze", "reset", "workload on", "crash n9", "put x {", "to no commit", "drop", "?!"]
+)
+def test_impossible_typed_command_is_rejected(perform, line):
+    (scene,) = perform("")
+    with pytest.raises(UsageError):
+        go_on(scene, line)
+
+
+def test_step_expects_a_rejection_and_the_talk_continues(perform):
+    rejected, accepted = perform(
+        'do = ["crash n1", "timeout n2", "to role leader", "remove n1"]\nrejection = "no entry"\nuntil = "5ms"',
+        'do = ["remove n1"]\nuntil = "5ms"',
+    )
+    assert rejected.rejection == "'remove n1' was rejected: no entry of term 2 is committed yet"
+    assert (read(rejected, "config"), read(accepted, "config")) == ("n1 n2 n3 n4 n5", "n2 n3 n4 n5")
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        (["remove n5"], "expected 'no entry', but 'remove n5' was accepted"),
+        (["crash n1", "remove n5"], "expected 'no entry', but .* there is no leader"),
+        (["timeout n2", "to role leader", "remove n4", "remove n5"], "^remove n4: no entry"),
+        (["to 1ms"], "step 1: rejection: `do` must end"),
+        ([], "step 1: rejection: `do` must end"),
+    ],
+)
+def test_only_the_expected_rejection_passes(perform, lines, message):
+    with pytest.raises(UsageError, match=message):
+        perform(f'do = {lines}\nrejection = "no entry"')
+
+
+def test_cancelled_step_ends_its_thread(perform):
+    (scene,) = perform("")
+    performance = SimulatedPerformance(load_talk("raft-safety"))
+    has_begun, is_cancelled = threading.Event(), threading.Event()
+    steps = []
+
+    def work(on_step):
+        for step in scene.run.fork(scene.footage.last_step, on_step).run_for(1_000_000):
+            steps.append(step)
+            has_begun.set()
+            is_cancelled.wait()
+
+    async def cancel():
+        task = asyncio.create_task(performance.simulate(work))
+        await asyncio.to_thread(has_begun.wait, 60)
+        progress = performance.progress
+        task.cancel()
+        await asyncio.wait([task])
+        is_cancelled.set()
+        return progress
+
+    assert asyncio.run(cancel()) == f"at 1.0 s, event {steps[0]:,} of at most 200,000"
+    assert len(steps) == 1

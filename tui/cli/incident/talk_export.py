@@ -14,7 +14,7 @@ from cluster.text.escaping import quote_path
 from cluster.text.output_files import require_writable, write_atomically
 from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, VIOLATION, print_error
-from tui.cli.incident.talk_rehearsal import rehearse_talk
+from tui.cli.incident.talk_rehearsal import perform_with_progress, rehearse_talk
 from tui.modes.talk.export import build_talk_page
 from tui.shell.theming import load_styles
 from tui.state import UiState
@@ -57,7 +57,7 @@ async def _list_scenes(talk: Talk, performance: RecordedPerformance | SimulatedP
     scenes = []
     for index in range(len(talk.steps)):
         try:
-            scenes.append((await performance.perform(index))[-1])
+            scenes.append(await perform_with_progress(performance, index))
         except UsageError as error:
             if talk.simulated:  # a recording's error already names the step
                 raise UsageError(f"step {index + 1} failed: {error}") from None

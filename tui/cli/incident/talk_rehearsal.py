@@ -7,7 +7,8 @@ from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.talks.live import LivePerformance, open_performance
-from cluster.talks.recorded import recording_path, save_rehearsal
+from cluster.talks.recorded import RecordedPerformance, recording_path, save_rehearsal
+from cluster.talks.scenes import Scene
 from cluster.talks.simulated import SimulatedPerformance
 from cluster.talks.talk import Talk
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -15,9 +16,11 @@ from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, VIOLATION
+from tui.cli.incident.options import print_progress
 from tui.cli.launcher_name import with_launcher_name
 
 RECORDINGS_KEPT = 30
+_PROGRESS_INTERVAL_S = 5  # most steps take less, and print only their caption
 
 
 def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
@@ -62,9 +65,26 @@ async def _record_steps(talk: Talk, record: Path) -> bool:
 async def _run_steps(talk: Talk, performance: LivePerformance | SimulatedPerformance) -> bool:
     for index in range(len(talk.steps)):
         try:
-            scene = (await performance.perform(index))[-1]
+            scene = await perform_with_progress(performance, index)
         except UsageError as error:
             print(mask_controls(f"step {index + 1} failed: {error}"))
             return False
         print(mask_controls(f"step {index + 1}: {f'{scene.question} {scene.caption}'.strip()}"), flush=True)
     return True
+
+
+async def perform_with_progress(
+    performance: LivePerformance | RecordedPerformance | SimulatedPerformance, index: int
+) -> Scene:
+    """Return a step's scene. While a slow step runs, print its progress to stderr."""
+
+    async def report() -> None:
+        while True:
+            await asyncio.sleep(_PROGRESS_INTERVAL_S)
+            print_progress(mask_controls(f"step {index + 1} is running: {performance.progress}"))
+
+    reporter = asyncio.create_task(report())
+    try:
+        return (await performance.perform(index))[-1]
+    finally:
+        reporter.cancel()

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+import time
+from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -25,13 +26,25 @@ from tui.modes.picture.mode import PictureMode
 from tui.modes.picture.player import Player
 from tui.modes.picture.view import PictureView
 from tui.modes.talk import keys
-from tui.modes.talk.direct_control import build_action, select_message, select_node
+from tui.modes.talk.direct_control import build_action, complete_command, preview_command, select_message, select_node
 from tui.modes.talk.panes.stage import LAB_PANES
 from tui.modes.talk.state import TalkState
-from tui.modes.talk.view import TalkView
+from tui.modes.talk.view import STOPPED, TalkView
 from tui.shell.action import Action
 from tui.shell.controller import Context, Controller, QuitNotice
+from tui.shell.prompts import CommandLine
 from tui.state import UiState
+
+# The actions that interrupt a running step. `n` is not one of them, because it is easily pressed twice.
+_INTERRUPTING_ACTIONS = (
+    "agenda",
+    "return-to-script",
+    "previous-step",
+    "restart-incident",
+    "next-incident",
+    "previous-incident",
+    "recorded",
+)
 
 
 class Presentation(NamedTuple):
@@ -44,7 +57,7 @@ class Presentation(NamedTuple):
 
 
 class TalkController(Controller):
-    """While a step is running, only quitting is possible."""
+    """Runs one step or improvisation at a time, in the background."""
 
     def __init__(self, context: Context, presentation: Presentation) -> None:
         super().__init__(context)
@@ -53,6 +66,19 @@ class TalkController(Controller):
         self._prefers_recording = self._live is None and not self._talk.simulated
         self._seen: dict[int, tuple[Scene, bool]] = {}  # by step: the scene shown, and whether it was recorded
         self._scripted_view: TalkView | None = None  # where the speaker left a simulated script
+        self._work: asyncio.Task[None] | None = None
+        self._began_s = self._work_began_s = time.monotonic()
+        self._interruption: Action | None = None
+        self._command_line = CommandLine(
+            self._store,
+            self._dashboard,
+            "talk:",
+            label=lambda: ":",
+            complete=lambda text: complete_command(self._view, text),
+            preview=preview_command,
+            run_command=self._run_command,
+        )
+        self.prompts = {"talk:": self._command_line.handle_key}
         self._handlers: dict[str, Callable[[], None]] = {
             "next-step": self._advance,
             "agenda-select": self._advance,
@@ -84,8 +110,14 @@ class TalkController(Controller):
 
     def start(self) -> None:
         self._update(talk=self._talk)
-        self._dashboard.set_interval(1.0, lambda: self._update(elapsed_s=self._view.elapsed_s + 1))
+        self._dashboard.set_interval(1.0, self._tick)
         self._start_part(self._first_part)
+
+    def _tick(self) -> None:
+        now_s = time.monotonic()  # a busy machine skips ticks
+        performance = (self._recorded if self._view.is_recorded else self._live) or self._simulated
+        progress = f"{now_s - self._work_began_s:.0f} s: {performance.progress}"
+        self._update(elapsed_s=int(now_s - self._began_s), progress=progress)
 
     def quit_notice(self) -> QuitNotice:
         return QuitNotice() if self._view.quit_pending else QuitNotice("Quitting ends the talk.")
@@ -94,9 +126,15 @@ class TalkController(Controller):
         if action.name == "quit-demo" and self._view.quit_pending:
             self._dashboard.request_quit()
         self._update(quit_pending=action.name == "quit-demo")
-        if self._view.quit_pending or self._view.is_running:
+        if self._view.quit_pending:
             return
-        if self._view.agenda_cursor >= 0:
+        if action.name == "talk-command":  # at any time, or else the command's letters would act as keys
+            self.open_command_line()
+        elif self._work is not None:
+            if action.name in _INTERRUPTING_ACTIONS:
+                self._interruption = action
+                self._work.cancel()
+        elif self._view.agenda_cursor >= 0:
             self._handle_agenda_action(action.name)
         elif self._talk.simulated and action.name in keys.CONTROL_ACTIONS:
             self._control_picture(action.name)
@@ -105,6 +143,25 @@ class TalkController(Controller):
             self._stop_improvising()
             if not (was_off_script and action.name == "agenda"):
                 self._handlers[action.name]()
+
+    def _start_work(self, work: Coroutine[Any, Any, None], failure_if_stopped: str = "") -> None:
+        self._work, self._interruption = asyncio.create_task(work), None
+        self._work_began_s = time.monotonic()
+        self._update(is_running=True, progress="")
+        self._dashboard.run_in_background(self._finish_work(self._work, failure_if_stopped), "talk")
+
+    async def _finish_work(self, work: asyncio.Task[None], failure_if_stopped: str) -> None:
+        try:
+            await work
+        except asyncio.CancelledError:
+            if self._interruption is None:  # the app is closing
+                raise
+            self._update(failure=failure_if_stopped)
+        finally:
+            self._work = None
+            self._update(is_running=False)
+        if self._interruption is not None and self._interruption.name != "agenda":
+            self.run_action(self._interruption)
 
     def _handle_agenda_action(self, name: str) -> None:
         cursor = self._view.agenda_cursor
@@ -150,8 +207,8 @@ class TalkController(Controller):
             self._players.pop("talk", None)
             self._update(scene=None, picture=PictureView())
         question = self._view.question if index == self._view.index else ""
-        self._update(index=index, question=question, withholds_answer=False, failure="", is_running=True)
-        self._dashboard.run_in_background(self._present(index, asks=asks), "talk")
+        self._update(index=index, question=question, withholds_answer=False, failure="")
+        self._start_work(self._present(index, asks=asks), STOPPED)
 
     async def _present(self, index: int, *, asks: bool) -> None:
         question = " ".join(self._talk.steps[index].question.split()) if asks else ""
@@ -172,8 +229,6 @@ class TalkController(Controller):
                 self._show_scene((await self._perform(index))[-1])
         except FaultlineError as error:
             self._update(question="", failure=str(error))
-        finally:
-            self._update(is_running=False)
 
     async def _perform(self, index: int) -> Sequence[Scene]:
         scenes = await self._choose_and_perform(index)
@@ -284,24 +339,35 @@ class TalkController(Controller):
         except UsageError as error:
             self._dashboard.show_toast(str(error))
 
-    def _start_improvising(self, scene: Scene, step: int, action: StagedAction | None, text: str) -> None:
-        self._players["talk"].pause()
-        self._update(is_running=True)
-        self._dashboard.run_in_background(self._improvise(scene, step, action, text), "talk")
+    def open_command_line(self, text: str = "") -> None:
+        if "talk" in self._players:
+            self._players["talk"].pause()
+        self._update(agenda_cursor=-1)
+        self._command_line.open(text)
 
-    async def _improvise(self, scene: Scene, step: int, action: StagedAction | None, text: str) -> None:
+    def _run_command(self, line: str) -> None:
+        view = self._view
+        if view.scene is None or view.picture.frame is None or view.is_running or view.failure:
+            self._dashboard.show_toast("a command needs a moving picture: wait for the step, or press n", bad=True)
+        else:
+            self._start_improvising(view.scene, view.picture.frame.step, line, line)
+
+    def _start_improvising(self, scene: Scene, step: int, action: StagedAction | str | None, text: str) -> None:
+        self._players["talk"].pause()
+        self._start_work(self._improvise(scene, step, action, text))
+
+    async def _improvise(self, scene: Scene, step: int, action: StagedAction | str | None, text: str) -> None:
         try:
-            result = await asyncio.to_thread(improvise, scene, step, action)
-        except UsageError as error:
-            self._dashboard.show_toast(str(error), bad=True)
-            return
-        finally:
-            self._update(is_running=False)
+            result = await self._simulated.simulate(partial(improvise, scene, step, action))
+        except UsageError:
+            if isinstance(action, str) and self._view.improvised and self._view.picture.progress < 1:
+                self._players["talk"].run_action("play-clip")  # the error may say to wait for an election
+            raise
         view = self._view
         self._scripted_view = self._scripted_view or view
         self._update(improvised=(*view.improvised, text), question="", withholds_answer=False)
         player = self._play(result)
-        if action is not None:
+        if isinstance(action, StagedAction):
             player.pause()  # so that several actions can happen at one instant
 
     def _stop_improvising(self) -> None:

@@ -6,7 +6,8 @@ from collections.abc import Sequence
 from typing import Final, TypeVar
 
 from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand
-from cluster.commands import parse
+from cluster.commands import Roster, complete, parse
+from cluster.commands.dialect import LAB
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from cluster.sim.staged_run import Action
@@ -14,8 +15,11 @@ from cluster.talks.scenes import Scene
 from cluster.telemetry.turns import SentMessage
 from tui.modes.talk.state import DELAY_US
 from tui.modes.talk.view import TalkView
+from tui.shell.verbs import find_verb
+from tui.state import PreviewLine, hints
 
 NODE_VERBS: Final = {"crash-node": "crash", "restart-node": "restart", "time-out-node": "timeout"}
+_EXAMPLES: Final = "put x 1 · get x · via n2 get x · crash leader · partition n1 | n3 · heal"
 _T = TypeVar("_T")
 
 
@@ -66,3 +70,13 @@ def _build_node_action(view: TalkView, verb: str) -> tuple[Action, str]:
         raise UsageError("select a node first: press ↑ or ↓")
     line = f"{verb} {view.selected_node}"
     return LabCommand(parse(line)), line
+
+
+def complete_command(view: TalkView, text: str) -> list[str]:
+    nodes = view.scene.footage.nodes if view.scene is not None else ()
+    return complete(text, Roster(nodes=nodes, voters=nodes))
+
+
+def preview_command(text: str) -> tuple[PreviewLine, ...]:
+    verb = find_verb(text, LAB)
+    return hints(_EXAMPLES if verb is None else verb.usage)

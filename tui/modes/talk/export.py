@@ -30,6 +30,7 @@ def build_talk_page(talk: Talk, scenes: Sequence[Scene], ui: UiState, styles: Th
             pictures.insert(0, agenda if starts_part else slides[-1].pictures[-1])
         heading = talk.part_title(index) if starts_part else ""
         commands = [f"Commands: {'; '.join(scene.commands)}"] if scene.commands else []
+        commands += [scene.rejection] if scene.rejection else []
         slides.append(Slide(pictures, scene.caption, scene.question, heading, commands, scene.aftermath))
     origin = "simulated" if talk.simulated else "real cluster"
     return build_page(talk.title, origin, slides, PAGE_LEGEND, styles)

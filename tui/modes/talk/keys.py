@@ -27,7 +27,7 @@ def build_simulated_footer(state: TalkState) -> Footer:
     script = {"next-step": 0, "previous-step": 2, "agenda": 6}
     if state != TalkState():
         script = {"return-to-script": 0}
-    control = {"next-flight": 1, "agenda-down": 1, "run-on": 3}
+    control = {"next-flight": 1, "agenda-down": 1, "talk-command": 1, "run-on": 3}
     if state.has_selected_message:
         control = {"drop-flight": 0, "delay-flight": 0, **control}
     elif state.has_selected_node:
@@ -59,6 +59,7 @@ _CONTROLS = (
     ("crash-node", ("x",), "x", "Crash", "Crash the selected node."),
     ("restart-node", ("r",), "r", "Restart", "Restart the selected node."),
     ("time-out-node", ("t",), "t", "Timeout", "Make the selected node's election timer expire."),
+    ("talk-command", ("colon",), ":", "Cmd", "Type a write, a read or a fault, such as put x 1 or isolate n3."),
     ("run-on", ("f",), "f", "Run on", "Let time run on from the end of the picture."),
     ("return-to-script", ("0",), "0", "Script", "Discard your changes, and return to the script. Also esc."),
 )

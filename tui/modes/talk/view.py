@@ -9,6 +9,8 @@ from tui.modes.picture.view import PictureView
 from tui.modes.talk.state import TalkState
 from tui.state import ModeView
 
+STOPPED = "stopped"  # the `failure` of a step that the speaker interrupted
+
 
 class TalkView(ModeView, frozen=True, eq=False, kw_only=True):
     """The position in a talk.
@@ -19,6 +21,7 @@ class TalkView(ModeView, frozen=True, eq=False, kw_only=True):
         withholds_answer: Whether the scene's question stays in place of its caption, because its film has not ended.
         improvised: What the speaker has done since leaving a simulated script. `scene` then shows the result.
         failure: Why the step did not go as scripted, or "".
+        progress: For how long the step has been running and what it is doing, or "" at first.
         agenda_cursor: The selected part, or -1 if the list of parts is closed.
     """
 
@@ -33,6 +36,7 @@ class TalkView(ModeView, frozen=True, eq=False, kw_only=True):
     selected_node: str = ""
     failure: str = ""
     is_running: bool = False
+    progress: str = ""
     is_recorded: bool = False
     quit_pending: bool = False
     agenda_cursor: int = -1

@@ -6,7 +6,7 @@ from cluster.causes.descriptions import describe_message_fields
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.raft.descriptions import describe_entry
 from cluster.telemetry.turns import SentMessage
-from tui.modes.talk.view import TalkView
+from tui.modes.talk.view import STOPPED, TalkView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -14,7 +14,9 @@ _IMPROVISED_SHOWN = 6
 
 
 def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
-    if view.failure:
+    if view.failure == STOPPED:
+        text, style = "You stopped this step. Press n to try again, or N to skip the part.", "warn"
+    elif view.failure:
         retry = "" if view.talk.simulated else "n to try again, or "
         text, style = f"This step did not go as scripted: {view.failure}. Press {retry}N to skip the part.", "bad"
     elif view.selected_message is not None:
@@ -45,14 +47,17 @@ def render_status(view: TalkView) -> Row:
         return ((" Press q again to quit.", "warn"),)
     if view.is_running:
         activity = "reading the recording" if view.is_recorded else "running on the cluster"
-        return ((f" {'simulating' if view.talk.simulated else activity} …", "accent"),)
+        activity = "simulating" if view.talk.simulated else activity
+        return (" esc stops  " if view.progress else " ", "dim"), (f"{view.progress or activity} …", "accent")
     if view.improvised:
         lead_on = "f to run on" if view.picture.progress >= 1 else "space to play or pause"
-        return ((f" Press {lead_on}, or 0 to return to the script.", "dim"),)
-    if view.question:
+        return ((f" Press {lead_on}, : for a command, or 0 to return to the script.", "dim"),)
+    if view.question and not view.failure:
         return ((" Press n to find out.", "dim"),)
     if view.scene is None or view.failure:
         return ()
+    if view.scene.rejection and (view.picture.frame is None or view.picture.progress >= 1):
+        return ((f" {view.scene.rejection}", "warn"),)
     if view.scene.aftermath and view.picture.progress >= 1:
         return (" f shows the rest  ", "dim"), (view.scene.aftermath, "warn")
     if not view.scene.commands:
