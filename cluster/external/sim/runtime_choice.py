@@ -7,10 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from tempfile import TemporaryDirectory
+from typing import Final
+
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.external.sim.process import NodeProcess
 from cluster.external.sim.runtimes import Runtime, resolve_native, resolve_runtime
+
+# A JVM that is killed would leave its statistics file in /tmp.
+_TRIAL_PREFIX: Final = ("/bin/sh", "-c", 'JAVA_TOOL_OPTIONS="-XX:-UsePerfData $JAVA_TOOL_OPTIONS" exec "$@"', "sh")
 
 
 def choose_runtime(argv: Sequence[str], choice: str, work_dir: str) -> Runtime:
@@ -22,6 +28,7 @@ def choose_runtime(argv: Sequence[str], choice: str, work_dir: str) -> Runtime:
     runtime = resolve_runtime(argv)
     if choice == "shim" or runtime.name != "protocol":
         return runtime
-    with TemporaryDirectory(dir=work_dir) as data_dir, NodeProcess(runtime, "n0", 0, data_dir=data_dir) as process:
+    trial = replace(runtime, command=_TRIAL_PREFIX + runtime.command)
+    with TemporaryDirectory(dir=work_dir) as data_dir, NodeProcess(trial, "n0", 0, data_dir=data_dir) as process:
         needs_runtime = process.ignores_protocol()
     return resolve_native(argv) if needs_runtime else runtime

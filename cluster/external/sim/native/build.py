@@ -87,8 +87,7 @@ def _install(directory: Path) -> None:
         # Another process may install the same files meanwhile. The runtime comes last, and marks them as complete.
         for name in (*HOST_FILES, RANDOM_DEVICE_FILE, RUNTIME_FILE):
             (directory / name).parent.mkdir(parents=True, exist_ok=True)
-            with suppress(FileExistsError):
-                (directory / name).hardlink_to(scratch / name)
+            (scratch / name).replace(directory / name)
 
 
 def _probe(build: Build) -> Build:

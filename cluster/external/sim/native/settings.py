@@ -13,6 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from cluster.external.lab.options import user_python_path
+
 RUNTIME_VERSION: Final = 1
 RUNTIME_FILE: Final = "faultline-runtime"
 RANDOM_DEVICE_FILE: Final = "random_device.so"
@@ -58,7 +60,7 @@ _RANDOM_DEVICE_PATH: Final = f"/faultline-{RANDOM_DEVICE_FILE}"  # LD_PRELOAD ca
 # Even an unused variable can move a program's objects, and so change a run. These differ between two terminals.
 _SESSION_VARIABLE: Final = re.compile(
     r"_|OLDPWD|SHLVL|COLUMNS|LINES|COLORTERM|LS_COLORS|DISPLAY|WINDOWID|STY|GPG_TTY"
-    r"|(TERM|TMUX|SSH_|DBUS_|XDG_SESSION|GNOME_|KONSOLE_|KITTY_|VSCODE_|WT_|PYTEST_|DASK_|FAULTLINE_).*"
+    r"|(TERM|TMUX|SSH_|DBUS_|XDG_SESSION|GNOME_|KONSOLE_|KITTY_|VSCODE_|WT_|PYTEST_|DASK_|FAULTLINE_|PYTHONPATH).*"
 )
 _CODE_SUFFIXES: Final = (".rb", ".jar", ".class", ".java", ".clj", ".so", ".dll", ".py", ".js", ".sh", ".pl", ".lua")
 _SYSTEM_DIRECTORIES: Final = ("/usr/lib", "/usr/bin/", "/usr/share/", "/lib", "/bin/", "/etc/")
@@ -114,6 +116,7 @@ def _list_mounts(directory: Path) -> dict[str, object]:
 
 def _build_environment(build: Build) -> dict[str, str]:
     environment = {name: value for name, value in sorted(os.environ.items()) if not _SESSION_VARIABLE.fullmatch(name)}
+    environment["PYTHONPATH"] = os.fsdecode(user_python_path())
     environment["GOMAXPROCS"] = "1"  # with more, Go's garbage collector can spin without a system call
     environment["PYTHONDONTWRITEBYTECODE"] = "1"  # a later run would find the cache, and so differ
     if not build.traps_cpuid:
