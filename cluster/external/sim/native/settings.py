@@ -41,6 +41,7 @@ _TIMING: Final = {
     # After this many shorter waits in a row, each lasts `short_wait`. The loop would exceed a run's limit on turns.
     "short_waits_max": 100,
     "short_wait": 1 * _MS,
+    "turn_calls_max": 25_000,  # so many calls take `busy_sleep_max`, about as on a real kernel
 }
 
 # All that a program finds in /proc and /sys, apart from `_OWN_PROC_FILES`
@@ -119,6 +120,8 @@ def _build_environment(build: Build) -> dict[str, str]:
     environment["PYTHONPATH"] = os.fsdecode(user_python_path())
     environment["GOMAXPROCS"] = "1"  # with more, Go's garbage collector can spin without a system call
     environment["PYTHONDONTWRITEBYTECODE"] = "1"  # a later run would find the cache, and so differ
+    # AddressSanitizer's leak check needs ptrace, and by default it rejects a preloaded library.
+    environment["ASAN_OPTIONS"] = f"detect_leaks=0:verify_asan_link_order=0:{environment.get('ASAN_OPTIONS', '')}"
     if not build.traps_cpuid:
         environment["LD_PRELOAD"] = f"{_RANDOM_DEVICE_PATH} {environment.get('LD_PRELOAD', '')}".strip()
         environment["OPENSSL_ia32cap"] = "~0x4000000000000000:~0x40000"  # without RDRAND and RDSEED
