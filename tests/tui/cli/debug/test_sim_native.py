@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import io
 import json
-import os
 import re
 import shutil
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import psutil
@@ -147,16 +147,16 @@ def test_refusal_of_a_shim_suggests_the_option_that_works(sim, capsys):
 def test_nothing_outlives_sigkill(tmp_path, counter):
     temporary = tmp_path / "tmp"
     temporary.mkdir()
-    os.mkfifo(tmp_path / "started")
-    wrapper = ("sh", "-c", 'exec 3<&0; cat <&3 | setsid "$0" spin & sleep 0.01; printf x >started; wait', counter)
+    started = tmp_path / "started"
+    started.touch()
+    wrapper = ("sh", "-c", 'exec 3<&0; cat <&3 | setsid "$0" spin & sleep 0.01; printf x >>started; wait', counter)
     command = [sys.executable, "-m", "tui", "sim", *COUNTER, "--runtime", "native", "--", *wrapper]
     variables = environment(tmp_path, TMPDIR=str(temporary))
-    with (
-        open(os.open(tmp_path / "started", os.O_RDWR), "rb") as started,
-        subprocess.Popen(command, cwd=tmp_path, env=variables) as simulator,
-    ):
+    with subprocess.Popen(command, cwd=tmp_path, env=variables) as simulator:
         try:
-            assert started.read(2) == b"xx"
+            while len(started.read_text()) < 2:
+                assert simulator.poll() is None
+                time.sleep(0.01)
             descendants = psutil.Process(simulator.pid).children(recursive=True)
             assert [each.name() for each in descendants].count("node") == 2
             watcher = ProcessWatcher([each.pid for each in descendants])
