@@ -413,9 +413,8 @@ class _Run:
         for feature in turn.unsimulated:
             text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
-        for call in turn.missing_calls:
-            text = f"{node} tried the system call {call}, which is not simulated; it failed as on an older kernel"
-            self._notes.setdefault(call, text)
+        for feature in turn.missing:
+            self._notes.setdefault(feature, f"{node} tried {feature}, which the simulated host does not have")
         if turn.skipped_breakpoint:
             text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
             self._notes.setdefault(BREAKPOINT_NOTE, text)

@@ -42,7 +42,7 @@ from cluster.external.sim.file_times import stamp, stamp_changes
 from cluster.external.sim.machine import Machine
 from cluster.external.sim.native.build import find_build
 from cluster.external.sim.native.hangs import HANG_MARK, describe_stack
-from cluster.external.sim.native.settings import build_launch, is_program_code
+from cluster.external.sim.native.settings import OPTIONAL_HOST_FILE, build_launch, is_program_code
 from cluster.external.sim.runtimes import (
     SHIMS_DIR,
     USE_OWN,
@@ -74,7 +74,7 @@ _EPOCH_S: Final = 1_700_000_000
 _EPOCH_STEP_NS: Final = 1_001  # so that both the microseconds and the nanoseconds differ
 # The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
 _REPORT_START: Final = b'{"dest":"clock",'
-_MISSING_CALL_ERROR: Final = re.compile(rb"[Ff]unction not implemented|ENOSYS")
+_MISSING_ERROR: Final = re.compile(rb"[Ff]unction not implemented|ENOSYS|No such file|NoSuchFile")
 
 
 class Watched(NamedTuple):
@@ -101,7 +101,7 @@ class Turn(NamedTuple):
     watched: Watched | None = None
     is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
-    missing_calls: tuple[str, ...] = ()  # optional system calls that the native runtime does not have
+    missing: tuple[str, ...] = ()  # the optional system calls and the /proc files that the native runtime does not have
 
 
 class NodeError(FaultlineError):
@@ -235,7 +235,7 @@ class NodeProcess:
         self._input = bytearray()
         self._lines: list[bytes] = []
         self._unsimulated: tuple[str, ...] = ()
-        self._missing_calls: dict[str, None] = {}
+        self._missing: dict[str, None] = {}
         self._operations: list[FileOperation] = []
         self._stalls: list[Stall] = []
         self._imports: list[str] = []
@@ -433,7 +433,7 @@ class NodeProcess:
                 location = report.location or f"{report.call}() in thread {report.thread.decode(errors='replace')!r}"
                 self._stalls.append(Stall(self._node, self._now_us, report.number, location))
             elif report.type == "missing":
-                self._missing_calls[report.call or f"number {report.number}"] = None
+                self._record_missing(report)
             elif report.type == "breakpoint":
                 self._skipped_breakpoint = report.location
             elif report.type == "import":
@@ -450,6 +450,12 @@ class NodeProcess:
                 return report
         buffer[:0] = partial
         return None
+
+    def _record_missing(self, report: Report) -> None:
+        if not report.paths:
+            self._missing[f"the system call {report.call or report.number}"] = None
+        elif not OPTIONAL_HOST_FILE.fullmatch(path := report.paths[0].decode(errors="replace")):
+            self._missing[re.sub(r"(?<=/)\d+(?=/)", "PID", path)] = None
 
     def _decode_report(self, line: bytes) -> Report | None:
         try:
@@ -469,8 +475,8 @@ class NodeProcess:
             raise self._refuse(f"{self._node} uses {report.feature}, which cannot be simulated{advice}")
         stamp_changes(self._data_dir, self._operations, self._wall_clock_ns)
         self._transfer(0)  # stderr was written before the report, and one read empties a pipe
-        if self._missing_calls and _MISSING_CALL_ERROR.search(self._output[self._stderr]):  # one thread may have died
-            raise self._refuse_missing_calls(f"{self._node} reported an error")
+        if self._missing and _MISSING_ERROR.search(self._output[self._stderr]):  # one thread may have died
+            raise self._refuse_missing(f"{self._node} reported an error")
         wake = None if report.wake < 0 else max(report.wake, self._now_us + 1)
         is_struck = self._machine is not None and self._machine.is_struck
         return self._take_turn(wake, is_settled=not report.interrupted and not is_struck)
@@ -487,7 +493,7 @@ class NodeProcess:
         imports, self._imports = self._imports, []
         watched, self._watched = self._watched, None
         skipped, self._skipped_breakpoint = self._skipped_breakpoint, ""
-        missing_calls, self._missing_calls = self._missing_calls, {}
+        missing, self._missing = self._missing, {}
         return Turn(
             lines,
             stderr,
@@ -499,16 +505,16 @@ class NodeProcess:
             watched,
             is_settled,
             skipped,
-            tuple(missing_calls),
+            tuple(missing),
         )
 
     def _refuse(self, message: str) -> NodeRefused:
         self.close()
         return NodeRefused(message, self._node, self._take_turn())
 
-    def _refuse_missing_calls(self, failure: str, turn: Turn | None = None) -> NodeRefused:
-        calls = ", ".join(self._missing_calls if turn is None else turn.missing_calls)
-        return self._refuse(f"{failure}, after the system call {calls}, which cannot be simulated; {USE_OWN}")
+    def _refuse_missing(self, failure: str, turn: Turn | None = None) -> NodeRefused:
+        features = ", ".join(self._missing if turn is None else turn.missing)
+        return self._refuse(f"{failure}, after using {features}, which cannot be simulated; {USE_OWN}")
 
     def _describe_native_exit(self, report: Report | None) -> NodeError:
         """Blame the program only for an exit that the runtime reported, and did not cause."""
@@ -521,7 +527,7 @@ class NodeProcess:
             return self._refuse(f"either {cause}, or the native runtime has a bug; {USE_OWN}")
         self._status = os.waitstatus_to_exitcode(report.number)
         exited = self._describe_exit()
-        return self._refuse_missing_calls(str(exited), exited.turn) if exited.turn.missing_calls else exited
+        return self._refuse_missing(str(exited), exited.turn) if exited.turn.missing else exited
 
     def _describe_exit(self) -> NodeExited:
         self.close()

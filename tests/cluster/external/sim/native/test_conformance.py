@@ -9,6 +9,7 @@ import tempfile
 from functools import cache
 from pathlib import Path
 
+import psutil
 import pytest
 
 from cluster.external.sim.native.build import SOURCE_DIR, compile_runtime, find_build
@@ -193,8 +194,8 @@ REFUSALS = {
     "stack": "more than 8 MiB of stack",
     "arguments": "a script with more than 65536 arguments",
     "unsupported call": "the system call inotify_init1",
-    "optional call": "after the system call io_uring_setup",
-    "newer call": "after the system call number 999",
+    "optional call": "after using the system call io_uring_setup",
+    "newer call": "after using the system call 999",
     **{call: rf"sockets \({call}\)" for call in ("bind", "connect", "sendto")},
     **{
         call: f"{call} with the option"
@@ -237,3 +238,23 @@ def test_failure_of_the_program_is_an_exit(build, tmp_path, case, status):
     with pytest.raises(NodeExited) as raised:
         simulate(tmp_path, build("refusals.c"), case)
     assert raised.value.status == status
+
+
+@pytest.mark.parametrize("ending", ["2>/dev/null || exit 1", "; cat"], ids=["exits", "logs the error"])
+def test_failure_after_a_missing_proc_file_is_not_blamed_on_the_program(ending):
+    with pytest.raises(NodeRefused, match="after using /proc/uptime, which cannot be simulated"):
+        run(resolve_native(["sh", "-c", f"LC_ALL=C cat /proc/uptime {ending}"]))
+
+
+def test_tolerated_proc_file_is_named_unless_every_runtime_tries_it():
+    runtime = resolve_native(["sh", "-c", "cat /proc/uptime /proc/self/mountinfo 2>/dev/null; cat"])
+    with NodeProcess(runtime, "n0", 0) as node:
+        assert node.start().missing == ("/proc/uptime",)
+
+
+def test_kill_from_outside_is_not_blamed_on_the_program():
+    with NodeProcess(resolve_native(["cat"]), "n0", 0) as node:
+        node.start()
+        psutil.Process(node.pid).kill()
+        with pytest.raises(NodeRefused, match="the native runtime failed: n0 was killed by SIGKILL"):
+            node.tick(1, [])
