@@ -50,6 +50,8 @@ def private_api_uses(source: Source) -> Iterator[Finding]:
         match node:
             case ast.Attribute(value=ast.Name(id="self"), attr=name) | ast.FunctionDef(name=name):
                 is_suspect = bool(imports)
+            case ast.Attribute(value=ast.Name(id="os")):  # os._exit
+                continue
             case ast.Attribute(attr=name):
                 is_suspect = True
             case _:

@@ -133,21 +133,21 @@ class QuitHandler:
             self._is_dialog_open = True
             self._dashboard.push_screen(dialog, self._handle_choice)
         else:
-            self._exit()
+            self._leave()
 
     def poll(self) -> None:
         """Quit if the chosen `QuitOption` is done. Call this after every change."""
         if self._may_exit is not None and self._may_exit():
-            self._exit()
+            self._leave()
 
-    def _exit(self) -> None:
+    def _leave(self) -> None:
         self.chosen_entry = self._requested_entry
         self._dashboard.exit()
 
     def _handle_choice(self, choice: str | None) -> None:
         self._is_dialog_open = False
         if choice == "leave":
-            self._exit()
+            self._leave()
         for option in self._options:
             if option.name == choice:
                 self._may_exit = option.is_done

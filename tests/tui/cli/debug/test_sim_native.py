@@ -8,7 +8,6 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import psutil
@@ -147,16 +146,15 @@ def test_refusal_of_a_shim_suggests_the_option_that_works(sim, capsys):
 def test_nothing_outlives_sigkill(tmp_path, counter):
     temporary = tmp_path / "tmp"
     temporary.mkdir()
-    started = tmp_path / "started"
-    started.touch()
-    wrapper = ("sh", "-c", 'exec 3<&0; cat <&3 | setsid "$0" spin & sleep 0.01; printf x >>started; wait', counter)
-    command = [sys.executable, "-m", "tui", "sim", *COUNTER, "--runtime", "native", "--", *wrapper]
+    # The invariant announces that the nodes are running.
+    (tmp_path / "rules.py").write_text("import os\ndef check_start(nodes): os.write(1, b'x')")
+    script = """exec 3<&0; cat <&3 | setsid "$0" spin & sleep 0.01; echo 'faultline-state {"up": 1}' >&2; wait"""
+    options = (*COUNTER, "--invariant", "rules.py", "--runtime", "native")
+    command = [sys.executable, "-m", "tui", "sim", *options, "--", "sh", "-c", script, counter]
     variables = environment(tmp_path, TMPDIR=str(temporary))
-    with subprocess.Popen(command, cwd=tmp_path, env=variables) as simulator:
+    with subprocess.Popen(command, cwd=tmp_path, env=variables, stdout=subprocess.PIPE) as simulator:
         try:
-            while len(started.read_text()) < 2:
-                assert simulator.poll() is None
-                time.sleep(0.01)
+            assert simulator.stdout.read(1) == b"x"
             descendants = psutil.Process(simulator.pid).children(recursive=True)
             assert [each.name() for each in descendants].count("node") == 2
             watcher = ProcessWatcher([each.pid for each in descendants])

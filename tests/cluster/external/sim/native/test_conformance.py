@@ -16,6 +16,7 @@ from cluster.external.sim.native.build import SOURCE_DIR, compile_runtime, find_
 from cluster.external.sim.process import NodeExited, NodeProcess, NodeRefused
 from cluster.external.sim.runtime_choice import resolve_native
 from cluster.sim.rng import SeededRng
+from tests.cluster.external.sim.programs import run
 from tests.cluster.external.sim.test_machine import make_machine
 from tests.programs import needs
 
