@@ -15,6 +15,12 @@ from cluster.core.types import NODES_MAX, NodeId, is_node_id
 DEFAULT_NODES = 5
 PYTHON_NAME = re.compile(r"python[0-9.]*")
 
+_ADVICE_BY_SUFFIX = {
+    ".jar": "use: java -jar {}",
+    ".rb": "use: ruby {}",
+    ".java": "compile it, and use java -cp or java -jar",
+    **dict.fromkeys((".rs", ".c", ".cc", ".cpp"), "compile it, and pass the executable"),
+}
 _TYPESCRIPT_SUFFIXES = (".ts", ".mts", ".cts")
 _JAVASCRIPT_SUFFIXES = (".js", ".mjs", ".cjs", *_TYPESCRIPT_SUFFIXES)
 _CLIENT_COUNT = re.compile(r"([0-9]{1,6})(n?)\Z")
@@ -84,18 +90,17 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
         raise UsageError(
             f"program not found: {name!r}; pass the program and its arguments separately, not as one quoted string"
         )
-    if "/" not in name:
+    if "/" not in name and (shutil.which(name) or not os.path.isdir(name)):
         if not shutil.which(name):
             raise UsageError(f"program not found: {name} is neither in the current directory nor on PATH")
     elif not os.path.exists(name):
         raise UsageError(f"program not found: {name} does not exist")
     elif os.path.isdir(name):
-        raise UsageError(f"{name} is a directory; pass the path of an executable file")
+        hint = ", which cargo build puts in target/debug" if os.path.exists(f"{name}/Cargo.toml") else ""
+        raise UsageError(f"{name} is a directory; pass the path of an executable file{hint}")
     elif not os.access(name, os.X_OK):
-        raise UsageError(
-            f"{name} is not executable; run chmod +x {shlex.quote(name)}, or start the command with an interpreter"
-            + advise_on_typescript([name])
-        )
+        advice = _ADVICE_BY_SUFFIX.get(Path(name).suffix, "run chmod +x {}, or start the command with an interpreter")
+        raise UsageError(f"{name} is not executable; {advice.format(shlex.quote(name))}{advise_on_typescript([name])}")
     elif _has_crlf_shebang(name):
         raise UsageError(f"{name} has Windows line endings, which break its #! line; convert it to LF")
     return tuple(map(os.fsencode, (name, *words[1:])))

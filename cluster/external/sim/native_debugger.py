@@ -132,11 +132,19 @@ class NativeDebugger(SourceDebugger):
         for line in text.splitlines():
             self._console.show(mask_controls(line.expandtabs()))
         # Without a terminal, gdb does not repeat a command for an empty line.
-        self._last_command = command = self._console.read(gdb.prompt).strip() or self._last_command
+        self._last_command = command = self._read_command(gdb.prompt) or self._last_command
         if command in ("q", "quit", "exit", "k", "kill"):
             raise RerunEnded
         is_restart = re.match(r"(r|run|start)( |$)", command)
         gdb.send(r"echo The node is already running: use continue.\n" if is_restart else command)
+
+    def _read_command(self, prompt: str) -> str:
+        while True:
+            try:
+                return self._console.read(prompt).strip()
+            except KeyboardInterrupt as interrupt:  # as in gdb, Ctrl-C only clears the line
+                if interrupt.args:
+                    raise
 
     def release(self, pid: int) -> None:
         if pid == self._pid and self._gdb is not None:

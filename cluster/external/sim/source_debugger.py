@@ -39,7 +39,7 @@ class Console(Protocol):
     """The user's terminal, or a script."""
 
     def open(self) -> AbstractContextManager[None]:
-        """Take over the terminal. Until the context ends, Ctrl-C raises `KeyboardInterrupt`."""
+        """Take over the terminal. Meanwhile, Ctrl-C raises `KeyboardInterrupt`, and an exit signal adds its number."""
 
     def show(self, line: str) -> None: ...
 

@@ -36,7 +36,7 @@ class PdbConsole:
 
         def end_prompt(number: int, _frame: object) -> NoReturn:
             received.append(number)
-            raise KeyboardInterrupt
+            raise KeyboardInterrupt(number)
 
         handlers = {number: end_prompt for number in _EXIT_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN}
         replacements: dict[signal.Signals, Any] = {

@@ -110,7 +110,7 @@ class _SimCommand(ProgramCommand):
         except click.NoSuchOption as error:
             if not has_program:
                 raise
-            advice = "Use --faults." if error.option_name == "--nemesis" else "Put the program's own options after --"
+            advice = "Use --faults." if error.option_name == "--nemesis" else own.OWN_OPTIONS_ADVICE
             raise UsageError(f"{error.format_message()} {advice}") from error
 
 

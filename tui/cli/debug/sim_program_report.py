@@ -52,6 +52,8 @@ def format_program_report(report: Mapping[str, Any], argv: Sequence[str]) -> str
         of_states = (each["repro"] for each in failures if each["is_of_state"] and each["repro"])
         if report["program"]["runtime"] in ("python", "node") and (path := next(of_states, "")):
             rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(path)} --do pdb {program}"))
+        elif report["program"]["runtime"] == "native":  # with the program, the timeline offers gdb and branches
+            rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(repro)} {program}"))
     rows.append(_verdict_row(report))
     return "\n".join([mask_controls(heading), *format_rows(rows)])
 

@@ -52,19 +52,20 @@ invariant_option = click.option(
 
 
 class ProgramCommand(GroupedCommand):
-    """A command whose `program` argument may have options right after Python's name, as in `python3 -m node`."""
+    """A command whose `program` argument may have options right after an interpreter, as in `java -jar node.jar`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         flags = {"--", *(flag for param in self.get_params(ctx) for flag in (*param.opts, *param.secondary_opts))}
         words = []
-        follows_python = False
+        follows_interpreter = False
         for word in args:
             flag = word.partition("=")[0] if word.startswith("--") else word[:2]
-            if follows_python and word.startswith("-") and flag not in flags:
+            if follows_interpreter and word.startswith("-") and flag not in flags:
                 words.append(_OPTION_ESCAPE + word)
             else:
                 words.append(word)
-                follows_python = bool(PYTHON_NAME.fullmatch(Path(word).name))
+                name = Path(word).name
+                follows_interpreter = name in ("java", "ruby") or bool(PYTHON_NAME.fullmatch(name))
         rest = super().parse_args(ctx, words)
         ctx.params["program"] = tuple(word.removeprefix(_OPTION_ESCAPE) for word in ctx.params.get("program") or ())
         return rest

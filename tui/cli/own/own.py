@@ -55,6 +55,7 @@ _IGNORED_FLAGS = {
     "--strict-host-key-checking": "all nodes run on this machine",
 }
 _IGNORED_OPTIONS = dict.fromkeys(("--username", "--password", "--ssh-private-key"), "all nodes run on this machine")
+OWN_OPTIONS_ADVICE = "Put the program's own options after --, and faultline's before it"
 _OPTION_GROUPS = {
     "Common options": "--workload --node --nemesis --script --for --seed --headless",
     "Real servers": "--param --proxy-port --allow-other-users --allow-external",
@@ -104,7 +105,7 @@ class _OwnCommand(own_options.ProgramCommand):
                 raise UsageError(
                     "--watch needs `faultline sim`; in real time, nodes write faultline-state lines"
                 ) from error
-            raise UsageError(f"{error.format_message()} Put the program's own options after --") from error
+            raise UsageError(f"{error.format_message()} {OWN_OPTIONS_ADVICE}") from error
 
 
 def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:

@@ -115,12 +115,25 @@ def test_spin_loop_is_a_hang_with_its_line(counter, tmp_path):
     assert "spin" in (NODES / "counter.rs").read_text().splitlines()[line - 1]
 
 
-def test_java_runs_behind_a_wrapper_script(sim):
+def test_java_runs_directly_and_behind_a_wrapper_script(sim):
     subprocess.run([require("javac"), "-Xlint", "-Werror", "-d", ".", NODES / "Ids.java"], check=True)
     Path("server").write_text('#!/bin/sh\ncat | java -cp "$(dirname "$0")" Ids\n')
     Path("server").chmod(0o700)
     report = sim("./server", *IDS)  # which also runs its first seed three times
     assert (report["exit_code"], report["program"]["runtime"]) == (0, "native")
+    assert sim("java", "-Xmx64m", "-cp", ".", "Ids", *IDS, "--seeds", "1..1")["exit_code"] == 0
+
+
+@pytest.mark.parametrize(
+    ("path", "advice"),
+    [("a.jar", "java -jar ./a.jar"), ("a.rb", "ruby ./a.rb"), ("a.rs", "compile it"), ("a/Cargo.toml", "cargo build")],
+)
+def test_file_that_is_not_a_command_gets_advice(tmp_path, monkeypatch, capsys, path, advice):
+    monkeypatch.chdir(tmp_path)
+    Path(path).parent.mkdir(exist_ok=True)
+    Path(path).touch()
+    assert run(["sim", Path(path).parts[0]]) == 2
+    assert advice in capsys.readouterr().err
 
 
 def test_repro_notices_the_fix_of_a_ruby_library(sim):

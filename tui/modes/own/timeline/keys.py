@@ -81,7 +81,7 @@ _OPEN_PDB = Action(
     keys=("D", "shift+d"),
     key_label="D",
     group="debugger",
-    label="pdb",
+    label="pdb/gdb",
     description="Rerun the program, and stop in its code at the selected step, in pdb, gdb or Node.js's inspector. "
     "Needs faultline debug REPRO PROGRAM.",
     keywords="source debugger, breakpoint",
