@@ -113,7 +113,9 @@ def test_unknown_bug_error_lists_the_known_bugs(capsys: pytest.CaptureFixture[st
 
 
 def test_bug_names_are_completed() -> None:
-    assert live._complete_bug_names(None, None, "forget") == ["forget_vote_on_restart"]  # type: ignore[arg-type]
+    (option,) = (each for each in live.command.params if "--break" in each.opts)
+    items = option.shell_complete(live.command.make_context("live", []), "forget")
+    assert [item.value for item in items] == ["forget_vote_on_restart"]
 
 
 def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> None:
