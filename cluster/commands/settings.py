@@ -64,7 +64,9 @@ def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
     known = setting_sections()
     field = match_name(setting.text, known)
     if field is None:
-        raise ParseError(setting.column, describe_unknown_setting(setting.text, known))
+        name = setting.text[:40]  # the list of settings would not fit in a dashboard's message
+        hint = f"{did_you_mean(name, known)}; to write a key, use 'put {name} {value.text[:40]}'"
+        raise ParseError(setting.column, f"unknown setting {name!r}{hint}")
     parsed = _parse_value(field, value.text)
     if parsed is None:
         raise invalid_word(value, _describe_valid_values(field))

@@ -206,7 +206,7 @@ def _parse_partition(line: Line) -> Partition | ShapedPartition:
             f"{line.dialect.target_noun_in_list}, 'ring' or 'bridge'",
             (*line.dialect.suggested_targets, *PARTITION_SHAPES),
         )
-    sides, separator = _take_sides(line, ("|", ">"), "'|' (two sides) or '>' (one way)")
+    sides, separator = _take_sides(line, ("|", ">"), "'|' (two sides) or '>' (one way), as in 'partition n1 | n2'")
     selection = take_selection(line)
     return line.end_with(Partition(sides=sides, one_way=separator == ">", for_us=line.for_us, selection=selection))
 

@@ -9,7 +9,6 @@ from hypothesis import strategies as st
 from cluster.commands import model as m
 from cluster.commands.dialect import incident_dialect
 from cluster.commands.grammar import parse
-from cluster.commands.settings import setting_sections
 from cluster.commands.verbs import VERBS
 from cluster.core.errors import UsageError
 
@@ -132,7 +131,7 @@ WRONG = [
     ("Paus n1", "column 1: unknown command 'Paus' (did you mean 'pause'?)"),
     ("zzz", "column 1: unknown command 'zzz'"),
     ("cut", "column 4: incomplete command: expected a node or a role"),
-    ("cut n1", "column 7: incomplete command: expected '|' (two sides) or '>' (one way)"),
+    ("cut n1", "column 7: incomplete command: expected '|' (two sides) or '>' (one way), as in 'partition n1 | n2'"),
     ("cut n1 |", "column 9: incomplete command: expected a node or a role"),
     ("cut n1 | n2 > n3", "column 13: invalid argument '>': expected '|' or the end of the line"),
     ("cut n1 > n2 > n3", "column 13: unexpected argument '>' (only a duration such as 'for 3s' can follow)"),
@@ -141,7 +140,10 @@ WRONG = [
         "cut rings",
         "column 5: invalid argument 'rings': expected a node, a role, 'ring' or 'bridge' (did you mean 'ring'?)",
     ),
-    ("cut n1 n2 5", "column 11: invalid argument '5': expected '|' (two sides) or '>' (one way)"),
+    (
+        "cut n1 n2 5",
+        "column 11: invalid argument '5': expected '|' (two sides) or '>' (one way), as in 'partition n1 | n2'",
+    ),
     (
         "isolate leadr",
         "column 9: invalid argument 'leadr': expected a node (n1, n2 …) or a role (leader, followers, rest …) "
@@ -424,7 +426,8 @@ def test_incident_run_error_lists_the_valid_choices(text: str, said: str) -> Non
     assert str(caught.value) == said
 
 
-def test_unknown_setting_error_lists_the_settings() -> None:
-    with pytest.raises(UsageError, match=r"column 5: unknown setting 'prevote' \(did you mean 'pre_vote'") as refused:
+def test_unknown_setting_error_suggests_a_setting_or_a_write() -> None:
+    with pytest.raises(UsageError, match=r"column 5: unknown setting 'prevote' \(did you mean 'pre_vote'"):
         parse("set prevote off")
-    assert all(name in str(refused.value) for name in setting_sections())
+    with pytest.raises(UsageError, match=r"unknown setting 'x'; to write a key, use 'put x 1'$"):
+        parse("set x=1")

@@ -359,9 +359,9 @@ class TalkController(Controller):
     async def _improvise(self, scene: Scene, step: int, action: StagedAction | str | None, text: str) -> None:
         try:
             result = await self._simulated.simulate(partial(improvise, scene, step, action))
-        except UsageError:
-            if isinstance(action, str) and self._view.improvised and self._view.picture.progress < 1:
-                self._players["talk"].run_action("play-clip")  # the error may say to wait for an election
+        except UsageError as error:
+            if self._view.improvised and self._view.picture.progress < 1:  # the error may say to wait for an election
+                raise UsageError(f"{error} (paused: press space to play)") from None
             raise
         view = self._view
         self._scripted_view = self._scripted_view or view
