@@ -37,7 +37,10 @@ def test_entries_start_return_to_the_menu_and_end_with_sigkill(runtime: Path) ->
         terminal.wait_for(lambda: all(map(has_ended, first_lab)))
 
         terminal.press("q")
-        terminal.until("▸debugger")
+        terminal.until("▸debugger", r"ctrl\+c quit")
+        terminal.press("Escape")
+        terminal.press("Home")
+        terminal.until("▸live cluster")
         terminal.type_line("damaged.flt")
         terminal.until("faultline: damaged.flt", "Press enter to return to the menu")
         terminal.press("Enter")

@@ -40,6 +40,8 @@ class Keyboard:
         action = self._modes.for_key(key, self._store.ui)
         if action is None and self._context.current.dismiss_dialog():
             action = self._modes.for_key(key, self._store.ui)
+        if action is None and key == "o":  # the footer's "O Menu" is easily read as lowercase
+            action = self._modes.for_key("O", self._store.ui)
         if action is not None:
             self.run_action(action.name, key)
             if action.name != "present":

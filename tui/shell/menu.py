@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Callable, Iterator, Sequence
+from difflib import get_close_matches
 from typing import NamedTuple
 
 from textual import events
@@ -50,10 +52,19 @@ def filter_entries(entries: Sequence[MenuEntry], query: str) -> list[MenuEntry]:
     def describe_command(entry: MenuEntry) -> str:
         return " ".join(word for word in entry.command.split()[1:] if "/" not in word)  # a path would match too much
 
-    found = [entry for entry in entries if matches(entry.group, entry.name, entry.summary, describe_command(entry))]
+    texts = [f"{entry.group} {entry.name} {entry.summary} {describe_command(entry)}".lower() for entry in entries]
+    words = [_correct_typo(word, " ".join(texts)) for word in words]
+    found = [entry for entry, text in zip(entries, texts, strict=True) if matches(text)]
     found.sort(key=lambda entry: not matches(entry.group, entry.name))
     groups = [entry.group for entry in found]
     return sorted(found, key=lambda entry: groups.index(entry.group))
+
+
+def _correct_typo(word: str, text: str) -> str:
+    if word in text:
+        return word
+    close = get_close_matches(word, set(re.findall(r"\w+", text)), n=1, cutoff=0.75)  # two swapped letters of four
+    return close[0] if close else word
 
 
 class MenuScreen(Overlay, PrivateScreen):
@@ -63,7 +74,7 @@ class MenuScreen(Overlay, PrivateScreen):
         source: Yields the entries. It runs in a thread.
         start: Called with the command line of the chosen entry.
         selected: The command line of the entry to select first.
-        is_standalone: Whether there is no screen to go back to, so that closing the menu quits.
+        is_standalone: Whether there is no screen to go back to, so that esc only clears the filter.
     """
 
     def __init__(
@@ -117,8 +128,9 @@ class MenuScreen(Overlay, PrivateScreen):
 
     def render_footer(self, rows_below: int) -> Row:
         found, index = self._list_matches()
-        leave = "quit" if self._is_standalone else "back"
-        escape: Row = (("esc ", "key"), ("clear" if self._query else leave, "dim"))
+        escape: Row = (("esc ", "key"), ("clear" if self._query else "back", "dim"))
+        if self._is_standalone and not self._query:
+            escape = (("ctrl+c ", "key"), ("quit", "dim"))
         if not found:
             return escape
         start: Row = () if found[index].obstacle else (("enter ", "key"), ("start  ", "dim"))
@@ -177,9 +189,7 @@ class MenuScreen(Overlay, PrivateScreen):
     def _clear_or_close(self) -> None:
         if self._query:
             self._query = ""
-        elif self._is_standalone:
-            self.app.exit()
-        elif self.is_active:
+        elif self.is_active and not self._is_standalone:
             self.dismiss()
 
     def _move_selection(self, by: int) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+import sys
 from pathlib import Path
 
 import click
@@ -12,7 +13,8 @@ import pytest
 from cluster.talks.loading import SHIPPED_TALKS
 from scenarios.catalog import load_specs
 from tui.cli import faultline
-from tui.cli.menu import entries
+from tui.cli.drill.choice import choose_incident
+from tui.cli.menu import entries, recordings
 from tui.cli.own.examples import SERVER_NAMES
 
 pytestmark = pytest.mark.exhaustive
@@ -48,7 +50,29 @@ def test_recent_files_are_newest_first_even_if_damaged(monkeypatch: pytest.Monke
     Path("dangling.flt").symlink_to("nowhere")
     Path("drill-batch-broken-changed").mkdir()
     Path("drill-batch-broken-changed/verdict.json").touch()
-    damaged, *recordings = (entry for entry in entries.list_menu_entries() if entry.group.startswith("Recent"))
+    damaged, *recorded = (entry for entry in entries.list_menu_entries() if entry.group.startswith("History"))
     assert "damaged.json" in damaged.obstacle
-    files = [shlex.split(entry.command)[2] for entry in recordings]
+    files = [shlex.split(entry.command)[2] for entry in recorded]
     assert files == ["./-it's new.flt", "a.flt", "b.flt", "c.flt", "d.flt"]
+
+
+def test_missing_packages_are_flagged_and_the_next_drill_avoids_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    for package in ("psycopg", "redis"):
+        monkeypatch.setitem(sys.modules, package, None)
+    obstacles = {entry.name: entry.check() for entry in entries.list_menu_entries() if entry.check}
+    assert "needs psycopg" in obstacles["postgres"]
+    assert "needs psycopg" in obstacles["patroni"]
+    assert "needs redis" in obstacles["demo"]
+    for seed in range(5):
+        assert not obstacles[choose_incident("", "", None, seed, any_incident=True, lab=False).slug]
+
+
+def test_server_recordings_are_listed_and_bounded(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setattr(recordings, "state_home", lambda: tmp_path)
+    (tmp_path / "menu").mkdir()
+    for number in range(6):
+        (tmp_path / f"menu/0{number}-redis.flt").touch()
+    os.truncate(tmp_path / "menu/04-redis.flt", recordings.EARLIER_BYTES_MAX + 1)
+    Path(recordings.prepare_recording("etcd")).touch()
+    assert [path.stem for path in recordings.list_recordings()[1:]] == ["05-redis", "03-redis", "02-redis"]
+    assert "etcd run" in [entry.name for entry in entries.list_menu_entries()]

@@ -51,7 +51,14 @@ async def after_keys(keys: str) -> AsyncIterator[FaultlineApp]:
 
 @pytest.mark.parametrize(
     ("query", "names"),
-    [("RAFT", ["raft", "live"]), ("log talk", ["raft"]), ("/drills", ["etcd"]), ("faultline", []), ("(", [])],
+    [
+        ("RAFT", ["raft", "live"]),
+        ("log talk", ["raft"]),
+        ("/drills", ["etcd"]),
+        ("faultline", []),
+        ("(", []),
+        ("dirll", ["etcd"]),
+    ],
 )
 def test_filter_needs_every_word_and_prefers_names(query: str, names: list[str]) -> None:
     assert [entry.name for entry in filter_entries(ENTRIES, query)] == names
@@ -98,6 +105,20 @@ async def test_ctrl_c_asks_to_quit_under_every_dialog(key: str) -> None:
     async with after_keys(f"{key} ctrl+c") as app:
         assert app.screen_stack[-2].is_modal
         assert isinstance(app.screen, QuitScreen)
+
+
+@pytest.mark.exhaustive
+async def test_lowercase_o_names_the_menu_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    toasts = []
+    monkeypatch.setattr(FaultlineApp, "show_toast", lambda self, text: toasts.append(text))
+    async with after_keys("o"):
+        assert toasts == ["nodes sorted by id; for the menu, press shift+o"]
+
+
+@pytest.mark.exhaustive
+async def test_lowercase_o_opens_the_menu_where_it_is_unbound() -> None:
+    async with after_keys("5 o") as app:
+        assert isinstance(app.screen, MenuScreen)
 
 
 def test_drill_has_no_menu() -> None:

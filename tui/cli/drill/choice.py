@@ -9,7 +9,7 @@ import os
 import time
 from typing import TYPE_CHECKING
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import FaultlineError, UsageError
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
@@ -60,10 +60,29 @@ def choose_incident(
     is_first = seed is None and not (any_incident or family or any(drill.is_own_practice for drill in history))
     if is_first:
         candidates = [spec for spec in candidates if spec.slug in _FIRST_SLUGS] or candidates
+    if seed is None:  # if none can run, the drill's error says what to install
+        candidates = [spec for spec in candidates if not find_missing_backend(spec)] or candidates
     spec = pick_incident(candidates, effective_seed, history, time.time())
     if seed is None:
         return spec_for_cause(spec, pick_cause(spec, effective_seed, history))
     return load_drill_spec(spec.slug, seed, cause)
+
+
+def find_missing_backend(spec: IncidentSpec) -> str:
+    """Return what to install before the incident can run, or ""."""
+    from cluster.backends.redis.embedded import find_server_program
+    from scenarios.run.backend_overrides import check_packages
+    from scenarios.spec.backends import needed_backends
+    from tui.modes.incidents.state import BROKEN
+
+    try:
+        backends = needed_backends(spec.backends, spec.variant_settings(BROKEN))
+        check_packages(backends, {})
+        if any(backend.kind == "redis" for backend in backends.values()):
+            find_server_program()
+    except (FaultlineError, OSError) as error:
+        return str(error)
+    return ""
 
 
 def is_server_system(slug: str) -> bool:

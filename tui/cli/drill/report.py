@@ -9,6 +9,7 @@ incident.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from functools import cache
 from typing import Any
@@ -69,6 +70,8 @@ def format_drill_report(drill: SavedDrill) -> str:
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
         *(wrap_words(mask_controls(text), output_width()) for text in explanations if text),
     ]
+    if sys.stdout.isatty():  # the first line scrolls off a small terminal
+        paragraphs.append([_wrap(_format_headline(drill))])
     return "\n\n".join("\n".join(lines) for lines in paragraphs)
 
 

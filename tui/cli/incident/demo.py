@@ -18,6 +18,7 @@ from cluster.text.durations import format_minutes
 from tui.cli.completers import THEME_OPTION, complete, list_incidents, list_talks
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
 from tui.cli.incident.options import RUNS_OPTION, complete_incident, ensure_runs_dir, print_progress
+from tui.cli.incident.playlist import PLAYLIST as PLAYLIST
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import mirror_modes, reject_share, share_options
@@ -28,20 +29,6 @@ if TYPE_CHECKING:
     from tui.web.settings import ShareSettings
 
 MINUTES_PER_INCIDENT = 4  # default presentation time per incident
-# In presentation order, from the simplest incident to the one with fifty processes.
-# True marks the incidents that are kept when time is short.
-PLAYLIST = {
-    "stale-lock-holder": True,
-    "gc-false-positive": True,
-    "split-brain-scheduler": False,
-    "election-storm": True,
-    "2pc-in-doubt": False,
-    "stale-config-read": False,
-    "rate-limit-bypass": True,
-    "pn-counter-oversell": False,
-    "ot-divergence": True,
-    "gossip-storm": True,
-}
 _OPTION_GROUPS = {
     "Content": "--talk --only --minutes --at --list",
     "Preparation": "--rehearse --recorded --export --runs",

@@ -7,28 +7,28 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 
-from cluster.backends.redis.embedded import find_server_program
 from cluster.core.errors import FaultlineError
 from cluster.external.server_spec import build_server_spec
+from cluster.runtime.extras import install_command
 from cluster.talks.loading import SHIPPED_TALKS, load_talk
 from cluster.text.escaping import quote_path
-from scenarios.catalog import CatalogEntry, command_argument, list_entries
+from scenarios.catalog import CatalogEntry, command_argument, list_entries, load_incident
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.resumable import is_active_checkpoint
 from scenarios.drill.report.saved_drill import read as read_drill
 from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
 from scenarios.records.outcome import variant_name
-from scenarios.run.backend_overrides import check_packages
-from scenarios.spec.backends import needed_backends
-from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
-from tui.cli.drill.choice import DEFAULT_LEVEL
+from tui.cli.drill.choice import DEFAULT_LEVEL, find_missing_backend
+from tui.cli.incident.playlist import PLAYLIST
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.menu.recordings import list_recordings
 from tui.cli.own.examples import EXAMPLES_DIR, SERVERS
 from tui.cli.user_paths import drills_home, runs_home
-from tui.modes.incidents.state import BROKEN, VARIANTS
+from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import RUN_OVERHEAD_S
 from tui.shell.menu import MenuEntry
 
@@ -83,12 +83,27 @@ def _list_talks() -> Iterator[MenuEntry]:
     for name in SHIPPED_TALKS:
         talk = load_talk(name)
         yield MenuEntry(group, name, talk.title, f"~{_format_minutes(len(talk.steps) * TALK_STEP_S)}", f"talk {name}")
-    yield MenuEntry(group, "demo", "Present famous failures and their fixes", "~20 min", "demo --minutes 20")
+    summary = "Present famous failures and their fixes"
+    yield MenuEntry(group, "demo", summary, "~20 min", "demo --minutes 20", check=_check_demo)
+
+
+def _check_demo() -> str:
+    for slug, is_in_short_demo in PLAYLIST.items():
+        if is_in_short_demo and (obstacle := find_missing_backend(load_incident(slug).spec)):
+            return f"{slug}: {obstacle}"
+    return ""
+
+
+def _check_server(name: str) -> str:
+    obstacles = [_find_obstacle(build_server_spec, str(EXAMPLES_DIR / f"{name}.toml"))]
+    if name in ("postgres", "patroni") and find_spec("psycopg") is None:  # for postgres_adapter.py
+        obstacles.append(f"the workload needs psycopg: {install_command('postgres', 'psycopg')}")
+    return "; ".join(filter(None, obstacles))
 
 
 def _list_servers() -> Iterator[MenuEntry]:
     for name, servers, _ in SERVERS:
-        check = partial(_find_obstacle, build_server_spec, str(EXAMPLES_DIR / f"{name}.toml"))
+        check = partial(_check_server, name)
         yield MenuEntry(
             "Real servers to partition or crash", name, f"Run {servers}", UNTIMED, f"own {name}", check=check
         )
@@ -106,19 +121,12 @@ def _describe_incident(incident: CatalogEntry) -> MenuEntry:
     broken_s = incident.spec.scenario.typical_durations_s[0]
     return entry._replace(
         duration=f"~{broken_s + RUN_OVERHEAD_S:.0f} s" if broken_s else "",
-        check=partial(_find_obstacle, _require_backends, incident.spec),
+        check=partial(find_missing_backend, incident.spec),
     )
 
 
-def _require_backends(spec: IncidentSpec) -> None:
-    backends = needed_backends(spec.backends, spec.variant_settings(BROKEN))
-    check_packages(backends, {})
-    if any(backend.kind == "redis" for backend in backends.values()):
-        find_server_program()
-
-
 def _list_recent() -> list[MenuEntry]:
-    """List the saved drills and incident runs, and the recordings and repros in the current directory."""
+    """List the saved drills, incident runs and server runs, and the recordings and repros in the current directory."""
     folder = drills_home()
     drills = [path for path in folder.glob("*.json") if not is_active_checkpoint(path)] if folder else []
     # As in the catalog, omit the runs with changed settings. They include a drill's batches, which name its incident.
@@ -126,6 +134,7 @@ def _list_recent() -> list[MenuEntry]:
     dated = [
         *_list_newest(drills, "drills --score", _summarize_drill),
         *_list_newest(runs, "replay", _summarize_run),
+        *_list_newest(list_recordings(), "replay", lambda path: (f"{path.stem.partition('-')[2]} run", "Recording")),
         *_list_newest(Path().glob("*.flt"), "replay", lambda path: (path.name, "Recording")),
         *_list_newest(Path().glob("repro-*.json"), "debug", lambda path: (path.name, "Simulated failure")),
     ]
@@ -148,13 +157,13 @@ def _list_newest(
             name, summary, obstacle = path.name, "Unreadable", str(error)
         summary += time.strftime(", %b %d %H:%M", time.localtime(at_s))
         line = f"{command} {quote_path(path)}"
-        yield at_s, MenuEntry("Recent recordings and past results", name, summary, UNTIMED, line, obstacle)
+        yield at_s, MenuEntry("History: recent recordings and past results", name, summary, UNTIMED, line, obstacle)
 
 
 def _summarize_drill(path: Path) -> tuple[str, str]:
     drill = read_drill(path)
-    score = f"score {drill.score.total}" if drill.has_final_score else "unscored"
-    return drill.log.plan.slug, f"Drill report: {score}"
+    score = "not scored" if drill.score.unscored_reason else f"{drill.score.total} of 100"
+    return drill.log.plan.slug, f"Drill {'report' if drill.ended else drill.stop_label}: {score}"
 
 
 def _summarize_run(run_dir: Path) -> tuple[str, str]:

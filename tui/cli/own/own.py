@@ -20,6 +20,7 @@ from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
 from tui.cli.completers import THEME_OPTION, complete
 from tui.cli.exits import GOOD, VIOLATION, print_error
+from tui.cli.handover import HANDOVER
 from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.option_groups import SHARE_FLAGS
 from tui.cli.own import options as own_options
@@ -282,7 +283,10 @@ def command(**options: Any) -> int:
         return run_own_headless(replace(spec, user_nodes=own), steps, for_us, runs, output)
 
     from tui.cli.lab.dashboard import start_and_show_lab
+    from tui.cli.menu.recordings import prepare_recording
 
+    if HANDOVER.previous_entry:  # the menu runs `own SERVER`
+        spec = replace(spec, record=prepare_recording(HANDOVER.previous_entry.split()[-1]))
     own = replace(own, duration_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
     code = start_and_show_lab(
         replace(spec, user_nodes=own),

@@ -101,7 +101,7 @@ class LabController(Controller):
             "mark": lambda: store.dispatch(NodeMarkToggled()),
             "filter": FilterLine(store).open,
             "inspect": self._open_inspector,
-            "order": lambda: store.dispatch(OptionCycled("order")),
+            "order": self._cycle_order,
             "layout": lambda: store.dispatch(OptionCycled("layout")),
             "older-rumour": lambda: store.dispatch(RumourSelected(1, len(store.view.rumours))),
             "newer-rumour": lambda: store.dispatch(RumourSelected(-1, len(store.view.rumours))),
@@ -257,6 +257,12 @@ class LabController(Controller):
     def _selected_fault_id(self) -> int:
         fault_ids = self._fault_ids_in_order()
         return self._state.selected_fault_id if self._state.selected_fault_id in fault_ids else fault_ids[0]
+
+    def _cycle_order(self) -> None:
+        self._store.dispatch(OptionCycled("order"))
+        # A healthy cluster looks the same in every order, and the user may have meant the footer's `O`.
+        hint = "; for the menu, press shift+o" if self._context.modes.for_key("O", self._store.ui) else ""
+        self._dashboard.show_toast(f"nodes sorted by {self._state.order}{hint}")
 
     def _nodes_in_order(self) -> tuple[NodeId, ...]:
         return tuple(nodes_in_display_order(self._store.view, self._store.ui))

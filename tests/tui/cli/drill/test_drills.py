@@ -23,6 +23,7 @@ from tests.scenarios.drill.scoring.test_scoring import log
 from tui.cli import run
 from tui.cli.drill.report import build_drill_json, format_drill_report
 from tui.cli.exits import GOOD, USAGE
+from tui.cli.menu import entries
 from tui.cli.user_paths import drills_home
 
 
@@ -158,6 +159,16 @@ def test_invalid_arguments_are_a_one_line_error(
     said = capsys.readouterr().err
     assert why in said
     assert said.count("\n") == 1
+
+
+def test_unfinished_drill_has_one_score_at_the_end_of_its_report_and_in_the_menu(monkeypatch, tmp_path) -> None:
+    played = log("..✖✖✖✖")
+    score = score_drill(played, load_incident("stale-lock-holder").spec.drill)
+    drill = SavedDrill(FORMAT, 0.0, False, played, score, ended=False)
+    monkeypatch.setattr("sys.stdout.isatty", lambda: True)
+    monkeypatch.setattr(entries, "read_drill", lambda path: drill)
+    assert format_drill_report(drill).endswith(f"(interrupted): {drill.score.total} of 100")
+    assert entries._summarize_drill(tmp_path)[1] == f"Drill interrupted: {drill.score.total} of 100"
 
 
 def test_report_shows_each_change_with_its_isolated_effect() -> None:
