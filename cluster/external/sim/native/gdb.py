@@ -21,6 +21,7 @@ _NESTED_PROMPT: Final = re.compile(rb"(?:\A|\n) *>\Z")  # inside `commands` or `
 _SETUP: Final = (
     f"set prompt {_PROMPT}",
     "set confirm off",
+    "maintenance set internal-error corefile no",  # without confirmation, a bug in gdb would leave one behind
     "set width 0",
     "set height 0",
     "set debuginfod enabled off",
