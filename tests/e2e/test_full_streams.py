@@ -68,6 +68,7 @@ CASES = {
     "completion": Case("bash"),
     "demo": Case("--list"),
     "talk": Case(""),
+    "menu": Case("--no-such", USAGE, has_output=False),
     "drill": Case("no-such", USAGE, has_output=False),
     "drills": Case(""),
     "config": Case(""),
