@@ -33,6 +33,11 @@ def test_entries_start_return_to_the_menu_and_end_with_sigkill(runtime: Path) ->
         terminal.type_line("debugger")
         terminal.until(r"Start faultline debug 4 --calm\?")
         terminal.press("y")
+        # A lab this short may have had no successful cas. That warning must stay on the screen until enter.
+        screen = terminal.until("c Cause|Press enter to continue")
+        if "Press enter" in screen:
+            assert "warning" in screen
+            terminal.press("Enter")
         terminal.until("c Cause")
         terminal.wait_for(lambda: all(map(has_ended, first_lab)))
 
