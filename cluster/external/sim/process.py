@@ -196,7 +196,7 @@ class NodeProcess:
 
     Args:
         seed: The run's seed. The node's own seed also depends on its name and on `now_us`.
-        stall_threads: Suspend Python threads briefly at random calls, to expose races.
+        stall_threads: Suspend threads briefly at random calls, to expose races.
         fresh: Do not use a fork server. Its children share their memory addresses, which can hide nondeterminism.
         simulates_disk: Have the shim report the file operations in `data_dir`.
         machine: Follows those operations while the node waits, and can end a turn early. The caller must then `close`.
@@ -313,8 +313,7 @@ class NodeProcess:
             elif not self._open_outputs:  # the first run will report the exit
                 return False
             elif is_x86_64_linux():  # the guess is useless elsewhere, and macOS shows no count at a pipe's write end
-                has_read = count_unread_bytes(self._stdin) == 0
-                is_waiting = has_read and not measure_activity(list_tree(self.pid)).is_running
+                is_waiting = count_unread_bytes(self._stdin) == 0 and not _may_be_starting(list_tree(self.pid))
                 quiet_polls = quiet_polls + 1 if is_waiting else 0
         return True
 
@@ -629,6 +628,14 @@ def list_tree(pid: int) -> list[psutil.Process]:
         return [process, *process.children(recursive=True)]
     except psutil.Error:
         return []
+
+
+def _may_be_starting(processes: list[psutil.Process]) -> bool:
+    """Return whether a program computes, or its wrapper script sleeps before the next command."""
+    try:
+        return measure_activity(processes).is_running or any(each.name() == "sleep" for each in processes)
+    except psutil.NoSuchProcess:  # a command has just ended
+        return True
 
 
 def _launch(

@@ -45,7 +45,7 @@ int main(int count, char **words) {
     ("script", "name"),
     [
         (f"{IDLE}; cat", "protocol"),
-        (f"sleep 0.8; {IDLE}; cat", "protocol"),
+        (f"cat | (sleep 1; {IDLE}; cat)", "protocol"),
         (f"cat | {sys.executable} -c 'input()'", "protocol"),
         (f"{sys.executable} -c pass; cat", "native"),
         ("cat", "native"),
