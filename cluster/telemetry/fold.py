@@ -1,7 +1,8 @@
 """The reducer that builds a `ClusterView`, the lab state behind every screen, from events: `fold(view, event) -> view`.
 
 Each `_on_*` function returns the view after one type of event: `_on_fault_began` handles `FaultBegan`. To ignore
-an event, it returns the same object. `cluster.telemetry.event_log` then adds the event's log line, if any.
+an event, it returns the same object. `cluster.telemetry.event_log` then adds the event's log line, if any, and
+`cluster.telemetry.story` places the event under its cause.
 
 Invariants:
 - `fold` is pure. Every event type has one entry in `HANDLERS`. An event about an unknown node changes no node's state.
@@ -31,6 +32,7 @@ from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.roster import current_members
 from cluster.telemetry.series import with_new_sample
 from cluster.telemetry.spreads import fold_spreads
+from cluster.telemetry.story.builder import with_story
 from cluster.telemetry.suspicions import classify_suspicion
 from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.view import (
@@ -73,7 +75,7 @@ def fold_all(view: ClusterView, batch: Iterable[events.Event]) -> ClusterView:
 
 
 def _apply(view: ClusterView, event: events.Event) -> ClusterView:
-    return with_log_line(event, view, HANDLERS[type(event)](view, event))
+    return with_story(event, view, with_log_line(event, view, HANDLERS[type(event)](view, event)))
 
 
 def _keep_state(view: ClusterView, event: events.Event) -> ClusterView:

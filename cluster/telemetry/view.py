@@ -39,6 +39,7 @@ from cluster.telemetry.events import (
 )
 from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.servers import ServerInfo, build_server_dialect
+from cluster.telemetry.story.model import Story
 from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.telemetry.traffic_view import TrafficView
 
@@ -355,6 +356,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     scheduling_delays: tuple[SchedulingDelay, ...] = ()  # only those that are long enough to disturb the nodes
     unexplained_elections: tuple[UnexplainedElection, ...] = ()
     write_failures: dict[CommandOutcome, CommandDone] = {}  # why the recording or the history file stopped early
+    story: Story = Story()
 
     @property
     def has_user_nodes(self) -> bool:

@@ -1,0 +1,111 @@
+"""Describes the story's actions and effects in short phrases, with the names of servers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+from cluster.commands import display_command
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry
+from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_duration
+from cluster.text.phrases import format_count, pluralize
+
+_NAMES_MAX = 4  # a longer list is harder to read than its count
+_NODE_LIST = re.compile(r"\bn\d+(?:,n\d+)+\b")
+# `{s}` is the ending of a verb whose subject is `{nodes}`.
+_EFFECT_TEXTS = {
+    EffectKind.ELECTED: "{nodes} elected in term {term}",
+    EffectKind.STEPPED_DOWN: "{nodes} steps down",
+    EffectKind.LEADER_CUT_OFF: "{nodes} loses its quorum",
+    EffectKind.QUORUM_LOST: "no quorum: writes stop",
+    EffectKind.QUORUM_BACK: "a quorum is back",
+    EffectKind.WRITES_BACK: "writes commit again",
+    EffectKind.REQUESTS_STALLED: "no request succeeds",
+    EffectKind.REQUESTS_BACK: "requests succeed",
+    EffectKind.SUSPECTED: "{nodes} suspect{s} {subjects}",
+    EffectKind.MARKED_FAILED: "{nodes} mark{s} {subjects} failed",
+    EffectKind.CLEARED: "{nodes} trust{s} {subjects} again",
+    EffectKind.RUMOUR_ARRIVED: "“{text}” reached {nodes}",
+    EffectKind.AUDIT_PASSED: "audit: no write lost",
+    EffectKind.VIOLATED: "VIOLATION {text}",
+    EffectKind.EXITED: "{nodes} is down: {text}",
+    EffectKind.WARNED: "{nodes} warning: {text}",
+}
+
+
+def list_nodes(view: ClusterView, nodes: Collection[NodeId], names_max: int = _NAMES_MAX) -> str:
+    """Return `n2 n10`, or `7 nodes`."""
+    if len(nodes) > names_max:
+        return format_count(len(nodes), "server" if view.servers else "node")
+    return " ".join(map(view.name_of, sorted(nodes, key=lambda node: (len(node), node))))
+
+
+def describe_delay(view: ClusterView, entry: Entry, at_us: Micros) -> str:
+    """Return the lab time since an action: `+212 ms`, or `after 1.2 s` where only the order is known."""
+    duration_us = lab_duration_us(view, entry.at_us, at_us)
+    return f"after {duration_us / 1e6:.1f} s" if view.servers else f"+{format_duration(duration_us)}"
+
+
+def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX) -> str:
+    nodes = list_nodes(view, entry.nodes, names_max)
+    match entry.kind:
+        case ActionKind.START:
+            return f"{entry.text} {list_nodes(view, entry.nodes, names_max=0)}"
+        case ActionKind.RUMOUR:
+            return f"rumor “{entry.text}” from {nodes}"
+        case ActionKind.EXIT:
+            return f"{nodes} is down: {entry.text}"
+        case ActionKind.FAULT:
+            return _describe_fault(view, entry, names_max)
+        case ActionKind.REPAIR if len(entry.faults) <= 1 and entry.nodes:
+            verb = "resume" if entry.verb == "pause" else "restart"
+            return f"{nodes} {pluralize(len(entry.nodes), f'{verb}s', verb)}"
+        case ActionKind.REPAIR if len(entry.faults) > 1:
+            return (
+                f"{len(entry.faults)} faults end" if entry.detail == "expired" else f"heal {len(entry.faults)} faults"
+            )
+        case ActionKind.REPAIR:
+            words = _describe_fault(view, entry, names_max).split()
+            has_duration = words[-2:-1] == ["for"] and entry.verb != "every"
+            fault = " ".join(words[:-2] if has_duration else words)
+            return f"end of {fault}" if entry.detail == "expired" else f"heal {fault}"
+        case ActionKind.FAILED_COMMAND:
+            return name_servers(view, f"{display_command(entry.text)} failed: {entry.detail}")
+    return name_servers(view, display_command(entry.text)) + (f" → {entry.detail}" if entry.detail else "")
+
+
+def _describe_fault(view: ClusterView, entry: Entry, names_max: int) -> str:
+    """Return the fault's command, with `rest` for the last side of a partition and counts for long lists."""
+    command = display_command(entry.text)
+    names_all_nodes = set(re.findall(r"n\d+", command)) == view.nodes.keys()
+
+    def shorten(found: re.Match[str]) -> str:
+        nodes = found[0].split(",")
+        if names_all_nodes and found.start() == command.rfind("|") + 2:
+            return "rest"
+        return found[0] if len(nodes) <= names_max else list_nodes(view, nodes, names_max)
+
+    return name_servers(view, _NODE_LIST.sub(shorten, command))
+
+
+def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_MAX) -> str:
+    """Describe one result of `list_effects`. Lists of more than `names_max` nodes become counts."""
+    template = _EFFECT_TEXTS[effect.kind]
+    if effect.kind is EffectKind.ELECTED and not effect.term:
+        template = "{nodes} becomes leader"
+    elif effect.kind is EffectKind.ELECTED and view.servers:  # a probe sees the result, and not the election
+        template = "{nodes} leads term {term}"
+    elif effect.kind is EffectKind.RUMOUR_ARRIVED and not effect.text:
+        is_complete = len(effect.nodes) + 1 == len(view.nodes)
+        template = f"reached all {len(view.nodes)} nodes" if is_complete else "reached {nodes}"
+    return template.format(
+        nodes=list_nodes(view, effect.nodes, names_max),
+        subjects=list_nodes(view, effect.subjects, max(2, names_max)),
+        s="s" if len(effect.nodes) == 1 else "",
+        term=effect.term,
+        text=name_servers(view, effect.text),
+    ).strip()
