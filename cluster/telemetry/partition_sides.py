@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, NodeView
 
 
@@ -37,6 +38,7 @@ def _assign_sides(nodes: dict[NodeId, NodeView], sides: Sequence[Sequence[NodeId
     }
 
 
+@memoize_last
 def dropped_between_sides(view: ClusterView) -> dict[tuple[int, int], int]:
     """Return the nonzero drop counts by `(sender's side, receiver's side)`. A side is an index into `view.sides`."""
     totals: dict[tuple[int, int], int] = {}

@@ -27,6 +27,7 @@ from tui.shell.mode import View
 from tui.shell.painter import Painter, Pane
 from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
+from tui.widgets.borders import fill_to_width
 from tui.widgets.drawing.spans import width_of
 from tui.widgets.replay_bar import render_chapter_summary, render_timeline
 from tui.widgets.rows import RowPane
@@ -55,6 +56,7 @@ class ModeScreen(CompleteFrames):
     TITLE_BAR_ID = ""
     SUMMARY_BAR_ID = ""
     NARRATION_BAR_ID = ""
+    SHADES_NARRATION = False  # sets it apart from a pane without a border
     # The type of the data that the panes receive, or None for `ClusterView`.
     VIEW: ClassVar[type[ModeView] | None] = None
     # The names of the panes that are shown only in a terminal of at least `WIDE_SIZE`.
@@ -151,6 +153,9 @@ class ModeScreen(CompleteFrames):
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Size the panes to hold `item_count` items, such as nodes. `stacked` is true if secondary panes are shown."""
 
+    def place_panes(self, view: View, ui: UiState) -> None:
+        """Position the panes before a frame, on a screen whose layout a stylesheet cannot express."""
+
     # ---- painting ---------------------------------------------------------------------------------------------------
 
     def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
@@ -161,6 +166,7 @@ class ModeScreen(CompleteFrames):
         if self.has_class("-tiny"):
             return self._find_widget("card").show(_too_small_rows(*self.size))
         self._fit_preview(ui)
+        self.place_panes(view, ui)
         changed = self._paint_bars(view, ui, position)
         panes = self.shown_panes()
         for index, pane in enumerate(panes):
@@ -171,10 +177,7 @@ class ModeScreen(CompleteFrames):
             head: Row = ((pane.title, "title" if lit else "heading"),)
             head += self.title_suffix(pane.name, view, widget.content_width - HEADING_MARGIN_WIDTH - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.content_width, widget.content_height)
-            hint = self._bottom_border_hint(ui, len(panes))
-            if hint and len(panes) > 1:
-                hint = ((f"pane {index + 1} of {len(panes)}  ", "dim"), *hint)
-            changed += widget.show(rows, head, hint, lit)
+            changed += widget.show(rows, head, self.border_hint(pane.name, ui), lit)
         return changed
 
     def _fit_preview(self, ui: UiState) -> None:
@@ -201,13 +204,14 @@ class ModeScreen(CompleteFrames):
         """Return the screen's own content for the status row."""
         return []
 
-    def _bottom_border_hint(self, ui: UiState, pane_count: int) -> Row:
-        """Return the key hint for the bottom border of a pane that is shown alone."""
-        if not self.single:
+    def border_hint(self, pane: str, ui: UiState) -> Row:
+        """Return the key hint for the border of a pane. By default, only a pane that is shown alone has one."""
+        names = [each.name for each in self.shown_panes()]
+        if not self.single or not (ui.zoom or len(names) > 1):
             return ()
-        if ui.zoom:
-            return (("z ", "key"), ("all panes", "dim"))
-        return (("tab ", "key"), ("next pane", "dim")) if pane_count > 1 else ()
+        key, effect = ("z ", "all panes") if ui.zoom else ("tab ", "next pane")
+        position: Row = ((f"pane {names.index(pane) + 1} of {len(names)}  ", "dim"),) if len(names) > 1 else ()
+        return (*position, (key, "key"), (effect, "dim"))
 
     def _paint_bars(self, view: View, ui: UiState, position: PlaybackProgress | None) -> int:
         """Paint the bars around the panes, and return the number of changed lines."""
@@ -222,9 +226,9 @@ class ModeScreen(CompleteFrames):
             rows += [()] * (narrator.content_height + 1 - len(rows))
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:])
         else:
-            changed += narrator.show(
-                self._painter.rows(self.NARRATION_BAR_ID, view, ui, narrator.content_width, narrator.content_height)
-            )
+            width, height = narrator.content_width, narrator.content_height
+            rows = self._painter.rows(self.NARRATION_BAR_ID, view, ui, width, height)
+            changed += narrator.show(_shade(rows, width, height) if self.SHADES_NARRATION else rows)
             changed += status.show(self._status_bar_rows(view, ui, position, status.content_width))
         keys = self._find_widget("keys")
         changed += keys.show(key_rows(self._painter.modes, ui, keys.content_width))
@@ -261,6 +265,11 @@ class ModeScreen(CompleteFrames):
 
     def on_paste(self, event: events.Paste) -> None:
         self.post_message(self.KeyPressed("paste", event.text))
+
+
+def _shade(rows: list[Row], width: int, height: int) -> list[Row]:
+    padded = [*rows, *[()] * (height - len(rows))]
+    return [tuple((text, f"{style}+shaded") for text, style in fill_to_width(row, width)) for row in padded]
 
 
 def _too_small_rows(width: int, height: int) -> list[Row]:

@@ -80,6 +80,7 @@ class RowPane(Widget):
         super().__init__(id=pane, classes=f"{'framed ' if framed else ''}{classes}".strip())
         self.pane = pane
         self.framed = framed
+        self.has_rule = False  # whether a pane without a border has a line with its title on top
         self._theme_styles = theme_styles
         self._rows: list[Row] = []
         # Whether to translate glyphs to ASCII.
@@ -88,7 +89,7 @@ class RowPane(Widget):
         self._frame_key: tuple[int, str] = (0, "")
         self._shown_size: Size | None = None  # the pane's size at the last `show`
         self._strips: dict[tuple[Row, tuple[int, int]], Strip] = {}  # by row and selected columns
-        self._escaped_rows: dict[Row, str] = {}  # framed rows, rendered with escape sequences
+        self._escaped_rows: dict[Row, str] = {}  # rendered with escape sequences, for the size at the last `show`
         self._drag_start: CellPosition | None = None  # set while the mouse button is down
         self._selection: Selection | None = None
 
@@ -98,12 +99,13 @@ class RowPane(Widget):
 
     @property
     def content_height(self) -> int:
-        return max(0, self.outer_size.height - (2 if self.framed else 0))
+        return max(0, self.outer_size.height - (2 if self.framed else int(self.has_rule)))
 
-    def set_framed(self, framed: bool) -> None:
+    def set_framed(self, framed: bool, *, has_rule: bool = False) -> None:
         """Turn the border on or off."""
-        if framed != self.framed:
+        if (framed, has_rule) != (self.framed, self.has_rule):
             self.framed = framed
+            self.has_rule = has_rule
             self._framed_rows = {}
             self.refresh()
 
@@ -126,6 +128,8 @@ class RowPane(Widget):
         """
         if self._drag_start is not None and self._selection is not None:
             return 0  # keep the content still during a mouse selection
+        if not self.is_up_to_date:
+            self._escaped_rows.clear()
         self._shown_size = self.outer_size
         kept = list(rows[: self.content_height])
         lines = (
@@ -134,6 +138,8 @@ class RowPane(Widget):
             else self._add_border(kept, title, footer, is_focused)
         )
         width = self.outer_size.width
+        if self.has_rule:
+            lines.insert(0, border_row(" ", " ", title, footer, width, "frame.lit" if is_focused else "frame"))
         old = self._rows
         self._rows = lines
         changed = [y for y, (new, previous) in enumerate(zip_longest(lines, old)) if new != previous]
@@ -202,18 +208,19 @@ class RowPane(Widget):
 
     def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
         """Render the given lines as text with terminal escape sequences."""
-        if not self.framed or self.ascii_only or self._selection is not None or self._colour_filters():
+        if self.ascii_only or self._selection is not None or self._colour_filters():
             return [strip.render(console) for strip in self.render_strips(lines)]
         texts = []
         for y in lines:
-            if not 0 < y < len(self._rows) - 1:
+            if y >= len(self._rows):
                 texts.append(self.render_strips((y,))[0].render(console))
                 continue
             row = self._rows[y]
-            # Rows inside the border are converted directly, without building a strip first.
+            # Rows are converted directly, without building a strip first.
             text = self._escaped_rows.get(row)
             if text is None:
-                text = self._escaped_rows[row] = self._theme_styles.render_escaped(row, console)
+                padded = fill_to_width(row, self.outer_size.width)
+                text = self._escaped_rows[row] = self._theme_styles.render_escaped(padded, console)
             texts.append(text)
         return texts
 

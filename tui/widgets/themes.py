@@ -179,7 +179,8 @@ class ThemeStyles:
     def is_defined(self, name: str) -> bool:
         """Return whether every part of a style name is defined."""
         return all(
-            not part or part in self._names or _parse_suspicion_levels(part) is not None for part in name.split("+")
+            part in ("", "tinted") or part in self._names or _parse_suspicion_levels(part) is not None
+            for part in name.split("+")
         )
 
     def _build_style(self, name: str) -> Style:
@@ -190,6 +191,9 @@ class ThemeStyles:
                 upper, lower = levels
                 background = self._suspicion_colours[lower] if lower >= 0 else self._background
                 style += Style.parse(f"{self._suspicion_colours[upper]} on {background}")
+            elif part == "tinted" and style.color is not None:
+                tint = Color.parse(self._background).blend(Color.from_rich_color(style.color), _TINT_SHARE)
+                style += Style.parse(f"on {tint.hex6}")
             elif part in self._names:
                 style += Style.parse(self._names[part])
         return (
@@ -256,6 +260,8 @@ def _resolve_colours(theme: Theme) -> dict[str, str]:
         for name in ("foreground", "background", "primary", "warning", "error", "success")
     }
 
+
+_TINT_SHARE = 0.16  # enough to group text, without outshining the leader's solid card
 
 # The WCAG 2.1 minimum for text. Borders, separators and disabled keys have the lower minimums in
 # `_MIN_CONTRAST_OVERRIDES`.

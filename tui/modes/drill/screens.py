@@ -147,10 +147,10 @@ class ConsoleScreen(ModeScreen):
             above.height = small if stacked and not with_changes else "1fr"
             alerts.height = small if stacked else "1fr"
 
-    def _bottom_border_hint(self, ui: UiState, pane_count: int) -> Row:
+    def border_hint(self, pane: str, ui: UiState) -> Row:
         if self._dialog:
             return (("esc ", "key"), ("back", "dim")) if self.single else ()
-        return super()._bottom_border_hint(ui, pane_count)
+        return super().border_hint(pane, ui)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, DrillView)

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import FaultBegan, NodeState
 from cluster.telemetry.freeze import lab_age_us
+from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.view import ClusterView, NodeView
 
@@ -27,6 +31,26 @@ def side_letter(side: int) -> str:
 def highest_term(view: ClusterView) -> int:
     """Return the highest Raft term that any node has reported."""
     return max((node.state.term for node in view.nodes.values() if node.state is not None), default=0)
+
+
+@memoize_last
+def with_current_leader_commit(view: ClusterView) -> ClusterView:
+    """Return the view with the leader's commit index raised to what its followers have reported since.
+
+    A follower learns the commit index from its leader. Side by side, its newer report would look like a Raft bug.
+    """
+    leader = current_leader(view)
+    if leader is None:
+        return view
+    reports = (node.state for node in view.nodes.values() if node.state is not None)
+    newer = (
+        each for each in reports if each.at_us > leader.at_us and (each.term, each.leader) == (leader.term, leader.node)
+    )
+    commit = max((each.commit for each in newer), default=0)
+    if commit <= leader.commit:
+        return view
+    state = replace(leader, commit=commit, last_index=max(commit, leader.last_index))
+    return replace(view, nodes={**view.nodes, leader.node: replace(view.nodes[leader.node], state=state)})
 
 
 def faulty_links(view: ClusterView) -> dict[Pair, LinkFault]:

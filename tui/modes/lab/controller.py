@@ -26,6 +26,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.roster import build_roster
+from cluster.telemetry.view import ClusterView
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
 from tui.modes.lab.fault_menus import MENUS, menu_choices
@@ -35,6 +36,8 @@ from tui.modes.lab.panes.detector.window import keep_episode_reports
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
 from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
+from tui.modes.lab.panes.live.scene_builder import SceneBuilder, group_by_side
+from tui.modes.lab.panes.live.topology import LabSceneBuilder
 from tui.modes.lab.panes.log_lines import filtered_groups, group_id_after_move
 from tui.modes.lab.playback import Playback, PlaybackController
 from tui.modes.lab.reducer import (
@@ -46,7 +49,7 @@ from tui.modes.lab.reducer import (
     describe_undo,
     drop_missing_nodes,
 )
-from tui.modes.lab.state import CHART_SPANS_S, LabState
+from tui.modes.lab.state import CHART_SPANS_S, LabState, is_topology_maximized
 from tui.modes.lab.summary import describe_lab_stopped_by_quit, summarize_lab
 from tui.shell import reducer as r
 from tui.shell.action import NO_DANGER, TAB_GROUP, Action
@@ -61,7 +64,7 @@ if TYPE_CHECKING:
     from tui.modes.lab.questions import Question
 
 # The panes that list the event log.
-LOG_PANES = frozenset({"events", "journal"})
+LOG_PANES = frozenset({"story", "events", "journal"})
 # The screens on which scrolling always moves the event log, whichever pane has the focus.
 LOG_SCREENS = frozenset({"live", "faults"})
 PLAYBACK_PERIOD_S = 0.25
@@ -73,6 +76,7 @@ class LabController(Controller):
     """Sends commands to the cluster, controls a replay, and moves the selection on the lab screens."""
 
     debugger_query_hint = DEBUGGER_QUERY_HINT
+    scene_builder: Callable[[ClusterView, UiState], SceneBuilder] = LabSceneBuilder
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -101,6 +105,7 @@ class LabController(Controller):
             "mark": lambda: store.dispatch(NodeMarkToggled()),
             "filter": FilterLine(store).open,
             "inspect": self._open_inspector,
+            "all-events": self._toggle_event_list,
             "order": self._cycle_order,
             "layout": lambda: store.dispatch(OptionCycled("layout")),
             "older-rumour": lambda: store.dispatch(RumourSelected(1, len(store.view.rumours))),
@@ -155,6 +160,12 @@ class LabController(Controller):
             self._store.dispatch(r.ScreenChosen(screen, self._dashboard.pane_count()))
         else:
             self._dashboard.show_toast("no lab is running: run faultline without arguments to start one", bad=True)
+
+    def _toggle_event_list(self) -> None:
+        ui = self._store.ui
+        is_listed = ui.screen == "live" and (self._dashboard.focused_pane() == "events" or not ui.follow)
+        # Pane numbers wrap around, so 0 is the last pane, whatever the terminal's size.
+        self._store.set_ui_fields(screen="live", pane=1 if is_listed else 0, zoom=False, scroll=0, follow=True)
 
     def _open_inspector(self) -> None:
         ui = self._store.ui
@@ -275,19 +286,28 @@ class LabController(Controller):
     def switch_overlay_item(self, by: int) -> None:
         """Select the next or previous node, which the inspector then shows."""
         self._node_selected_us = self._store.view.latest_event_us
-        self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
+        nodes = self._nodes_in_order()
+        if self._dashboard.focused_pane() == "topology":
+            nodes = tuple(node for side in group_by_side(self._store.view).values() for node in side if node in nodes)
+        self._store.dispatch(CursorMoved(by, nodes))
 
     def handle_escape(self) -> bool:
-        """Handle the escape key by clearing the user's multi-node selection. Return whether the key was handled."""
+        """Clear the marks, or else return to the cluster picture. Return whether the key was handled."""
+        ui = self._store.ui
         # Escape first exits zoom and clears the filter. The shell handles both.
-        if self._store.ui.zoom or self._store.ui.filter or not self._state.marked_nodes:
+        if ui.zoom or ui.filter:
             return False
-        self._store.dispatch(r.StateChanged(replace(self._state, marked_nodes=())))
+        if self._state.marked_nodes:
+            self._store.dispatch(r.StateChanged(replace(self._state, marked_nodes=())))
+        elif ui.screen == "live" and ui.pane != 1 and ui.follow and not ui.scroll:
+            self._store.set_ui_fields(pane=1)
+        else:
+            return False
         return True
 
     def click(self, click: Click) -> None:
-        """Select the φ cell or the node nearest to the click, and inspect the node after a double click."""
-        if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
+        """Select the card, the φ cell or the node nearest to the click, and inspect the node after a double click."""
+        if node := self._find_card(click) or find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._node_selected_us = self._store.view.latest_event_us
             if click.pane == "peers":
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
@@ -298,6 +318,14 @@ class LabController(Controller):
             if click.click_count == 2:
                 self._open_inspector()
 
+    def _find_card(self, click: Click) -> NodeId:
+        ui = self._store.ui
+        if click.pane != "topology" or ui.screen == "messages" or is_topology_maximized(ui):
+            return ""
+        pane = self._dashboard.visible_panes("topology")[0]
+        picture = self.scene_builder(self._store.view, ui).draw(pane.content_width, pane.content_height)
+        return picture.node_at(click.column - pane.framed, click.line - pane.framed)
+
     def _find_phi_column(self, click: Click) -> NodeId:
         """Return the node in whose column of the φ matrix a click is, or "" if it is not on a number."""
         view = self._store.view
@@ -306,7 +334,7 @@ class LabController(Controller):
         # Line 0 is the border, and line 1 the header. A row of the matrix starts with its observer's label.
         labels = {line: row[0][0].strip() for line, row in enumerate(body, 2) if row}
         is_cell = labels.get(click.line) in view.nodes and click.column > phi.LABEL_WIDTH
-        return find_nearest_node(text_of([header]), click.column - 1, view.nodes) if is_cell else ""
+        return find_nearest_node(text_of([header]), click.column - pane.framed, view.nodes) if is_cell else ""
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Return `ui` brought up to date with the cluster after a change. `before`, the previous state, is not used.
@@ -321,6 +349,11 @@ class LabController(Controller):
         ui = drop_missing_nodes(ui, view).with_mode_fields(
             LabState, undo_description=describe_undo(view, self._store.client_name)
         )
+        if ui.screen == "live" and not is_topology_maximized(ui):
+            ui = ui.with_mode_fields(LabState, shows_messages=False)
+        if ui.screen == "detector" and (pair := selected_pair(view, ui)) is not None:
+            # The chart chooses its own peer, and the fault keys must act on the node that it highlights.
+            ui = ui.with_mode_fields(LabState, selected_node=pair.peer)
         return ui.with_mode_fields(
             LabState,
             unusable_actions=find_unusable_actions(view, ui),

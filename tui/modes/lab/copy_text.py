@@ -17,7 +17,7 @@ from tui.widgets.drawing.spans import format_clock, text_of, window_around
 def format_selected_row(pane: str, view: ClusterView, ui: UiState) -> str:
     """Return the selected event, fault command or node details, or "" if nothing is selected."""
     match pane:
-        case "events" | "journal":
+        case "story" | "events" | "journal":
             lines = filtered_groups(view, ui)
             return _format_event(lines[selected_index(lines, ui)], view) if lines else ""
         case "faultlist":

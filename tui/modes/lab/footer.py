@@ -19,7 +19,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
         "disk": 8,
         "restart": 4,
         "transfer": 9,
-        "rumour": 9,
+        "rumour": 3,
     },
     {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},

@@ -207,7 +207,7 @@ ACTIONS: tuple[Action, ...] = (
         label="Rumor",
         command="rumor",
         role="operator",
-        description="Start a rumor at the selected node, if it is running. Screen 3 shows how gossip spreads it.",
+        description="Start a rumor at the selected node, if it is running. Screens 1 and 3 show how it spreads.",
         keywords="watch gossip spread a rumor",
     ),
     Action(
@@ -324,6 +324,16 @@ ACTIONS: tuple[Action, ...] = (
         order=-1,
     ),
     Action(
+        name="all-events",
+        scope="lab",
+        keys=("e",),
+        key_label="e",
+        group="look",
+        label="All events",
+        description="List every event, including votes and host stalls. Press again to return to the story.",
+        keywords="show the full event log",
+    ),
+    Action(
         name="order",
         scope="lab",
         keys=("o",),
@@ -339,7 +349,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="L",
         group="look",
         label="Layout",
-        description="Draw the topology as a ring or a grid.",
+        description="Draw the nodes as cards or as a grid.",
     ),
     Action(
         name="older-rumour",
@@ -407,7 +417,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="1",
         group="screens",
         label="Live",
-        description="Nodes, suspicion, topology, events and metrics.",
+        description="The cluster and its events. Press tab for the node table, the φ matrix and the metrics.",
         order=1,
     ),
     Action(

@@ -47,8 +47,23 @@ _CLUSTER_SYMBOLS = [
     Symbol("▸ •", "marked", "selected node, marked node", "> +"),
     Symbol("A B", "side.a", "partition sides, largest first"),
     Symbol("╳", "bad", "partition"),
-    Symbol("✓", "good", "all checks pass", "ok"),
+    Symbol("✓", "good", "all checks pass", "+"),
+    Symbol("✗ ?", "bad", "violation or no writes, safety unknown"),
+    Symbol("◉", "good", "nodes that have the rumor", "@"),
     Symbol("φ", "warn", "suspicion level: the chance of a false positive is 1 in 10^φ"),
+]
+PICTURE_SYMBOLS = [
+    Symbol("▶ ◀", "cursor", "selected node"),
+    Symbol("━━▼", "leader", "link from a leader; a thin one is from a candidate", "==v"),
+    Symbol("╌╌▼", "warn", "degraded link, or link to a paused node", "..v"),
+    Symbol("╌╌✗", "bad", "cut link, or link to a node that is down", "..X"),
+    Symbol("→ ← ↔", "warn", "on a card: a fault affects its messages to, from or with these nodes", "> < -"),
+    Symbol("╌╎", "line", "on a border: the elapsed part of a pause or an election timeout", ".:"),
+    Symbol("◉ ○", "good", "has the rumor, lacks it", "@ ."),
+    Symbol("──▲", "good", "path of the rumor", "--^"),
+    Symbol("■■···", "warn", "an observer's φ, up to the threshold", "##..."),
+    Symbol("n9?", "bad", "suspected by most of the running nodes"),
+    Symbol("▾", "text", "in EVENTS: a leader steps down", "v"),
 ]
 REPLAY_SYMBOLS = [
     Symbol("▶ ‖", "text", "playing, paused", "> ="),
@@ -60,19 +75,12 @@ LEGENDS: dict[str, Legend] = {
     "live": {
         _NODES_HEADING: _NODE_SYMBOLS,
         "Cluster": _CLUSTER_SYMBOLS,
-        "Panes": [
+        "Picture": PICTURE_SYMBOLS,
+        "Tables": [
             Symbol("░▒▓█", "warn", "rising suspicion"),
             Symbol("╲ ╱╱", "line", "same node (diagonal), no data", "\\ //"),
-            Symbol("· ~", "line", "healthy link, degraded link"),
-            Symbol("╎", "line", "boundary between partition sides", "|"),
             Symbol("━ ╍", "leader", "period with a leader, with no leader", "="),
-            Symbol("n3+2", "text", "event on n3 and 2 other nodes"),
-            Symbol(
-                "lag",
-                "text",
-                "entries behind the highest commit index. Nodes report at different times, so a follower can "
-                "appear ahead.",
-            ),
+            Symbol("lag", "text", "entries behind the highest commit index"),
         ],
     },
     "raft": {

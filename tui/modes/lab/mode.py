@@ -30,18 +30,18 @@ class LabMode(Mode["LabController"]):
     # The IDs of the panes that change on every frame.
     animated_panes = frozenset({"metrics", "leaders", "phichart"})
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
-    matrix_panes = frozenset({"phi", "lag", "beliefs", "bands"})
+    matrix_panes = frozenset({"topology", "phi", "lag", "beliefs", "bands"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
         "phinarrator": "tui.modes.lab.panes.detector.description",
         "peers": "tui.modes.lab.panes.detector.peers",
         "events": "tui.modes.lab.panes.events",
+        "story": "tui.modes.lab.panes.story",
         "faultlist": "tui.modes.lab.panes.faults.fault_list",
         "journal": "tui.modes.lab.panes.faults.journal",
         "bands": "tui.modes.lab.panes.gossip.membership",
         "beliefs": "tui.modes.lab.panes.gossip.liveness",
         "lag": "tui.modes.lab.panes.gossip.lag",
-        "spread": "tui.modes.lab.panes.gossip.spread",
         "wave": "tui.modes.lab.panes.gossip.rumour_rounds",
         "inspector": "tui.modes.lab.panes.inspector",
         "metrics": "tui.modes.lab.panes.live.metrics",

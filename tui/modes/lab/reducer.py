@@ -17,7 +17,7 @@ from tui.shell.reducer import ModeChange
 from tui.state import StatusText, UiState
 
 NODE_SORT_ORDERS = ("side", "id", "commit")  # by partition side, node number or commit index
-TOPOLOGY_LAYOUTS = ("ring", "grid")  # arrangements of the nodes in the TOPOLOGY pane
+TOPOLOGY_LAYOUTS = ("cards", "grid")  # arrangements of the nodes in the cluster picture
 
 
 class CursorMoved(ModeChange, frozen=True):

@@ -8,8 +8,6 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import HeartbeatReport
 from tui.state import ModeState, StatusText, UiState
 
-TOPOLOGY_PANE = 3  # on the Live screen, as in `UiState.pane`
-
 # The periods that the failure detector chart can show, in seconds. The first is the default.
 CHART_SPANS_S = (8, 16, 30, 4)
 # Identifies an entry (a group of similar lines) in the event log: (start time, index among the entries with that start
@@ -33,7 +31,8 @@ class LabState(ModeState, frozen=True):
             instead of `selected_node`.
         order: The sort order of the nodes: "side" (by side of a network partition), "id" (by node number) or "commit"
             (by commit index).
-        layout: The topology layout: "ring" or "grid".
+        layout: The layout of the cluster picture: "cards" or "grid".
+        shows_messages: Whether the moving picture replaces the maximized cluster picture.
         selected_group_id: The selected entry of the event log. It is ignored while the log follows new events.
         rumour_index: The selected rumour, where 0 is the newest.
         selected_fault_id: 0 selects the newest fault.
@@ -49,7 +48,8 @@ class LabState(ModeState, frozen=True):
     selected_node: NodeId = "n1"
     marked_nodes: tuple[NodeId, ...] = ()
     order: str = "side"
-    layout: str = "ring"
+    layout: str = "cards"
+    shows_messages: bool = False
     selected_group_id: GroupId = (0, 0)
     rumour_index: int = 0
     selected_fault_id: int = 0
@@ -62,4 +62,4 @@ class LabState(ModeState, frozen=True):
 
 
 def is_topology_maximized(ui: UiState) -> bool:
-    return ui.screen == "live" and ui.pane == TOPOLOGY_PANE and (ui.zoom or ui.presenting)
+    return ui.screen == "live" and ui.pane == 1 and ui.zoom and ui.mode_state(LabState).shows_messages

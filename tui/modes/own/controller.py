@@ -30,6 +30,7 @@ from tui.modes.lab.state import LabState
 from tui.modes.own.keys import NEEDS_BY_KEY, list_hidden_actions
 from tui.modes.own.node_states import with_node_states
 from tui.modes.own.panes import checker, inspector, links, spread, stderr, suspicion
+from tui.modes.own.panes.topology import UserNodeSceneBuilder
 from tui.modes.own.preceding import choose_line
 from tui.modes.own.server_names import with_server_names
 from tui.modes.own.state import ScrollState, ServerKeysState, SpreadState
@@ -48,10 +49,12 @@ _DISCONNECT_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "rej
 # The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
 _VOTERS_FOR_MINORITY = 3
 _COPY_RENDERER_BY_PANE = {"links": links.rows, "checker": checker.rows, "wave": spread.rows, "phi": suspicion.rows}
-_EVENT_PANES = ("events", "journal", "faultlist")
+_EVENT_PANES = ("story", "events", "journal", "faultlist")
 
 
 class UserNodeController(LabController):
+    scene_builder = UserNodeSceneBuilder
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         store = context.store
@@ -278,8 +281,8 @@ class ServersController(UserNodeController):
         return replace(prompt, label=name_servers(view, prompt.label), value=name_servers(view, prompt.value))
 
     def row_text(self) -> str:
-        """Return the selected row for the clipboard. In the SERVERS pane, return the servers' client addresses."""
-        if self._dashboard.focused_pane() != "nodes":
+        """Return the selected row for the clipboard. For servers, that is their client addresses."""
+        if self._dashboard.focused_pane() not in ("topology", "nodes"):
             return super().row_text()
         view = self._store.view
         selected = target_nodes(view, self._store.ui)

@@ -25,7 +25,7 @@ from tui.state import UiState
 _SHARED_ACTION_NAMES = (
     *("create-partition", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
     *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
-    *("command", "look-command"),
+    *("all-events", "layout", "command", "look-command"),
 )
 # Help texts that replace the built-in lab's, by action name.
 _DESCRIPTIONS = {
@@ -36,7 +36,7 @@ _DESCRIPTIONS = {
     "Your program's clock keeps running, so overdue timers fire on resume.",
     "filter": "Filter events, nodes and stderr by text.",
     "inspect": "Show the state, counters and stderr of the selected node. In a replay: jump to the selected event.",
-    "live": "Nodes, links, checks, stderr and events.",
+    "live": "The cluster and its events. Press tab for the node table, links, checks and stderr.",
 }
 # Help texts that replace those for message nodes, by action name.
 _SERVER_DESCRIPTIONS = {
@@ -50,7 +50,7 @@ _SERVER_DESCRIPTIONS = {
     "The servers' clocks keep running, so overdue timers fire on resume.",
     "filter": "Filter events and server logs by text.",
     "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
-    "live": "Servers, client addresses, links, checks, logs and events.",
+    "live": "The cluster and its events. Press tab for the server table, links, checks and logs.",
 }
 # The built-in lab's actions that apply only to message nodes, with their help texts.
 _MESSAGE_NODE_DESCRIPTIONS = {
@@ -72,7 +72,6 @@ _NEEDS_BY_ACTION = {
     "apply-advice": "advice needs the built-in failure detector: change your program's own settings",
     "slow-down": "slow clocks need the built-in nodes: press m to replay messages in slow motion",
     "speed-up": "changing the clocks' speed needs the built-in nodes: your program reads the real clock",
-    "layout": "the layout key needs the built-in TOPOLOGY pane: press M to see your nodes and messages",
     "detector": "the φ chart needs the built-in failure detector: press 3 to see the suspects that your nodes report",
 }
 NEEDS_BY_KEY = {
@@ -227,7 +226,7 @@ SERVER_ACTIONS = (
 MEMBERS_ACTIONS = (
     *with_descriptions(
         (action for action in lab_keys.ACTIONS if action.name == "gossip"),
-        {"gossip": "The sides of a partition, and the peers that each server suspects. Needs a members probe."},
+        {"gossip": "The peers that each server suspects. Needs a members probe."},
     ),
     *SERVER_ACTIONS,
 )

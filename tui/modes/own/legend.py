@@ -8,7 +8,7 @@ from cluster.telemetry.view import SuspicionCause
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.modes.lab.legend import LEGENDS as LAB_LEGENDS
-from tui.modes.lab.legend import REPLAY_SYMBOLS, fault_symbols
+from tui.modes.lab.legend import PICTURE_SYMBOLS, REPLAY_SYMBOLS, fault_symbols
 from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.modes.lab.panes.live.phi import CELL_BY_CAUSE, MARK_BY_STATE
 from tui.modes.own.view import UNRESPONSIVE_GLYPH
@@ -130,17 +130,6 @@ _SERVER_SUSPICION_SYMBOLS = [
     Symbol("╱╱", "nodata", "unknown: no members probe, no response, or the peer is not listed", "//"),
     Symbol("╲", "line", "same server (diagonal)", "\\"),
 ]
-_SERVER_TOPOLOGY_SYMBOLS = [
-    *(node_symbol(state) for state in ("leader", "stale", "candidate", "follower", "paused", "dead")),
-    node_symbol("starting", "starting, or no response to the role probe"),
-    *(
-        Symbol(f"{glyph}2", style, f"two servers report it as {state}")
-        for state, (glyph, style) in MARK_BY_STATE.items()
-    ),
-    Symbol("· ~", "line", "link from a leader that no fault affects, degraded link", ". ~"),
-    Symbol("╎", "line", "boundary between partition sides", "|"),
-    Symbol("╳", "bad", "partition"),
-]
 TIMELINE_LEGEND: Legend = {
     "Messages": [
         *(symbol for symbol in LEGENDS["timeline"]["Messages"] if symbol.glyph != "┄‖"),
@@ -156,7 +145,11 @@ def legend(ui: UiState, kind: LabKind) -> Legend:
     if ui.screen == "faults":
         sections: Legend = {"Faults": fault_symbols(kind)}
     else:
-        sections = _PROTOCOL_LEGENDS.get(ui.screen) or {**_LIVE_LEGENDS[kind], "Checker": _CHECKER_SYMBOLS}
+        sections = _PROTOCOL_LEGENDS.get(ui.screen) or {
+            **_LIVE_LEGENDS[kind],
+            "Picture": PICTURE_SYMBOLS,
+            "Checker": _CHECKER_SYMBOLS,
+        }
     return {**sections, "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else sections
 
 
@@ -164,6 +157,6 @@ def members_legend(ui: UiState) -> Legend:
     """Return the legend for servers that have a members probe."""
     if ui.screen in ("faults", "raft"):
         return legend(ui, LabKind.SERVERS)
-    sections = {"Topology": _SERVER_TOPOLOGY_SYMBOLS} if ui.screen == "gossip" else legend(ui, LabKind.SERVERS)
+    sections = {} if ui.screen == "gossip" else legend(ui, LabKind.SERVERS)
     replay = {"Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else {}
     return {"Suspicion": _SERVER_SUSPICION_SYMBOLS, **sections, **replay}

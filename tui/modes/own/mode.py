@@ -41,9 +41,9 @@ class UserNodeMode(LabMode):
         "faults": LabMode.screens["faults"],
     }
     animated_panes = frozenset({"leaders"})
-    matrix_panes = frozenset({"links", "phi"})
+    matrix_panes = frozenset({"topology", "links", "phi"})
     panes = {
-        **{name: LabMode.panes[name] for name in ("title", "events", "faultlist", "journal", "leaders")},
+        **{name: LabMode.panes[name] for name in ("title", "story", "events", "faultlist", "journal", "leaders")},
         "checker": "tui.modes.own.panes.checker",
         "inspector": "tui.modes.own.panes.inspector",
         "links": "tui.modes.own.panes.links",
@@ -53,7 +53,7 @@ class UserNodeMode(LabMode):
         "pulse": "tui.modes.own.panes.pulse",
         "raft_logs": "tui.modes.own.panes.raft_logs",
         "stderr": "tui.modes.own.panes.stderr",
-        "topology": "tui.modes.own.panes.links",  # until the moving picture replaces it
+        "topology": "tui.modes.own.panes.topology",
         "wave": "tui.modes.own.panes.spread",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
@@ -103,7 +103,6 @@ class MembersMode(ServersMode):
         "live": "tui.modes.own.screens.servers:MembersLiveScreen",
         "gossip": "tui.modes.own.screens.servers:ServersGossipScreen",
     }
-    panes = {**ServersMode.panes, "topology": "tui.modes.own.panes.topology"}
     actions = keys.MEMBERS_ACTIONS
 
     def help(self, ui: UiState) -> ModeHelp:

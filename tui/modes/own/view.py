@@ -91,16 +91,21 @@ def names_in_state(view: ClusterView, *states: str) -> list[str]:
     return [view.name_of(node) for node in view.nodes if display_state(view, node) in states]
 
 
-def describe_state(view: ClusterView, node: NodeId) -> str:
-    """Name a node's state, with its term if that is known: `leader t3`."""
+def name_state(view: ClusterView, node: NodeId) -> str:
+    """Name a node's state, in its own words if it reports a role."""
     state = display_state(view, node)
     traffic = traffic_of(view, node)
-    if state not in ("leader", "stale", "candidate", "follower"):
-        return "down" if state == "dead" else state
     if state in ("candidate", "follower") and not traffic.role:
-        state = _reported_role(view, node) or ("throttled" if traffic.is_throttled else "up")
-    term = (traffic.term or None) if view.servers else term_of(view, node)
-    return state if term is None else f"{state} t{term}"
+        return _reported_role(view, node) or ("throttled" if traffic.is_throttled else "up")
+    return "down" if state == "dead" else state
+
+
+def describe_state(view: ClusterView, node: NodeId) -> str:
+    """Name a node's state, with its term if that is known: `leader t3`."""
+    term = (traffic_of(view, node).term or None) if view.servers else term_of(view, node)
+    if term is None or display_state(view, node) not in ("leader", "stale", "candidate", "follower"):
+        return name_state(view, node)
+    return f"{name_state(view, node)} t{term}"
 
 
 def term_of(view: ClusterView, node: NodeId) -> int | None:

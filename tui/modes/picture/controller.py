@@ -7,6 +7,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.causes.lab.breakpoints import parse_breakpoints
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.picture.clip import Clip, Footage
@@ -18,13 +20,14 @@ from tui.modes.debugger.panes.selection import selected_step
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question, list_notable_questions
-from tui.modes.lab.state import TOPOLOGY_PANE, is_topology_maximized
+from tui.modes.lab.state import LabState, is_topology_maximized
 from tui.modes.picture.live_topology import LiveTopology
 from tui.modes.picture.player import Player
 from tui.modes.picture.traces import LabTraces
 from tui.modes.picture.view import PictureView
 from tui.shell.action import Action
 from tui.shell.controller import Context, Controller
+from tui.shell.reducer import StateChanged
 from tui.state import UiState
 
 FRAMES_PER_S: Final = 21  # slightly above 20, so that a late frame does not take the rate below that
@@ -111,7 +114,8 @@ class PictureController(Controller):
         if self._is_topology_shown:
             self._topology.cycle_protocol()
         else:
-            self._store.set_ui_fields(screen="live", pane=TOPOLOGY_PANE, zoom=True, scroll=0, follow=True)
+            self._store.set_ui_fields(screen="live", pane=1, zoom=True, scroll=0, follow=True)
+            self._store.dispatch(StateChanged(replace(self._store.ui.mode_state(LabState), shows_messages=True)))
 
     # ---- instant replay ---------------------------------------------------------------------------------------------
 

@@ -21,7 +21,7 @@ def _split_into_cells(text: str) -> list[str]:
 
 
 class Canvas:
-    """A grid of styled characters. `put` overwrites cells, and `draw_line` draws only on empty ones."""
+    """A grid of styled characters. `put` overwrites cells."""
 
     def __init__(self, width: int, height: int) -> None:
         self.width = width
@@ -49,15 +49,6 @@ class Canvas:
         for column in range(max(0, x), min(self.width, x + length)):
             character, old_style = cells.get(column, (" ", ""))
             cells[column] = (character, f"{old_style}+{style}" if old_style else style)
-
-    def draw_line(self, start: Point, end: Point, character: str, style: str) -> None:
-        """Draw a dotted line between two points, leaving a gap at both ends."""
-        steps = max(abs(end[0] - start[0]), abs(end[1] - start[1]))
-        for step in range(2, steps - 1, 2):
-            x = round(start[0] + (end[0] - start[0]) * step / steps)
-            y = round(start[1] + (end[1] - start[1]) * step / steps)
-            if 0 <= y < self.height and x not in self._cells[y]:
-                self.put(x, y, character, style)
 
     def to_rows(self) -> list[Row]:
         """Convert the grid to rows, merging adjacent cells of the same style."""

@@ -38,6 +38,7 @@ STYLES: dict[str, str] = {
     "bad": "an actual or imminent violation",
     "cut": "a partition boundary",
     "inverse": "text inside a filled bar, layered over the bar's style",
+    "tinted": "a faint background in the text's own color, layered over the text's style",
     "shaded": "the background of a highlighted period in a chart",
     "badge": "a status badge",
     "badge.warn": "a warning badge",

@@ -34,7 +34,7 @@ from cluster.telemetry.quorum import (
 from cluster.telemetry.roster import current_members
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.telemetry.violation_text import describe_check
-from tui.modes.lab.connectivity import is_partitioned, side_letter
+from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes import hints
 from tui.modes.lab.panes.detector.advice import advise
@@ -285,9 +285,8 @@ def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
     node = view.nodes[stale[0]]
     assert node.state is not None
     reachable = len(reachable_voters(view, blocked_links(view), node.node))
-    where = f" (side {side_letter(node.side)})" if is_partitioned(view) else ""
     return (
-        f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {reachable} of "
+        f"{node.node} is a stale leader from term {node.state.term}. It reaches {reachable} of "
         f"{len(voters_of(view))} voters and needs {quorum_size(view)}, so writes sent to it cannot commit.",
         "warn",
     )

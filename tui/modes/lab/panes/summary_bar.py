@@ -1,120 +1,119 @@
-"""The cluster summary below the title bar: a glyph per node, each partition side's quorum status, and key metrics.
+"""The summary bar, which answers four questions: who leads, who is suspected, who has the rumor, and is the data safe.
 
-Only voters count towards a quorum. Fifty nodes fit in 80 columns; the metrics are dropped first.
+Invariants:
+- From 80 columns, all four answers are shown. A narrow bar uses shorter wordings.
+- The data is called safe only if every check passes, and a check has seen a client's operation succeed.
 """
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Sequence
 
-from cluster.core.types import NodeId
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, quorum_statuses, voters_of
+from rich.cells import cell_len
+
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter
-from tui.modes.lab.panes.suspicion import current_reports, most_suspected_peer
+from tui.modes.lab.overview import Overview, build_overview
+from tui.modes.lab.panes.reporters import shorten_name
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import display_states, node_glyph
-from tui.widgets.drawing.spans import fit, width_of
+from tui.widgets.cluster_picture.scene import Label
+from tui.widgets.drawing.spans import count, fit
 
-# The style of each quorum status.
-QUORUM_STYLES = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
-SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
+_ANSWER_SPACING = 3  # a cell of padding on each end, and one between two answers
+_NAMES_MAX = 4  # a longer list cannot be read at a glance
+_NAME_WIDTH_MAX = 10  # in the shortest wording, so that a server's name cannot push out another answer
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the summary row: the status and nodes of each partition side, then the metrics that fit."""
-    states = display_states(view)
-    spans: list[Span] = [(" ", "")]
-    for number, (side, quorum) in enumerate(
-        zip(view.sides or (tuple(view.nodes),), quorum_statuses(view), strict=True)
-    ):
-        if number:
-            spans.append((" ╳╳ " if not ui.ascii else " XX ", "bad"))
-        spans += _render_side(view, ui, states, number, side, quorum)
-    for forms in _render_metric_variants(view, ui):
-        part = next((form for form in forms if width_of(spans) + 3 + width_of(form) <= width), None)
-        if part:
-            spans += [(" · " if not ui.ascii else " - ", "faint"), *part]
-    return fit([spans], width, height)
+    is_checked = "linearizable" in view.checks and view.checks["linearizable"].checked_count > 0
+    safe = Label(("✓ data safe: all checks pass", "✓ data safe"), "good")
+    safety = describe_doubt(view, is_checked=is_checked) or safe
+    return render_answers([*describe_cluster(view, build_overview(view, ui)), safety], ui, width, height)
 
 
-def _render_side(
-    view: ClusterView,
-    ui: UiState,
-    states: dict[NodeId, str],
-    side_index: int,
-    side: tuple[NodeId, ...],
-    quorum: QuorumStatus,
-) -> list[Span]:
-    voters = voters_of(view)
+def describe_cluster(view: ClusterView, overview: Overview) -> list[Label]:
+    return [_describe_leader(view, overview), _describe_suspects(view, overview), _describe_spread(overview)]
+
+
+def render_answers(answers: Sequence[Label], ui: UiState, width: int, height: int) -> list[Row]:
+    """Give each answer in turn the longest wording that leaves room for the others, and share the spare width."""
+    answers = [answer.spelled_out() if ui.ascii else answer for answer in answers]
+    texts = [answer.wordings[-1] for answer in answers]
+    spare = width + 1 - sum(cell_len(text) + _ANSWER_SPACING for text in texts)
+    for index, answer in sorted(enumerate(answers), key=lambda item: item[1].style == "dim"):
+        text = answer.fitted(cell_len(texts[index]) + max(0, spare))
+        spare -= cell_len(text) - cell_len(texts[index])
+        texts[index] = text
     spans: list[Span] = []
-    if is_partitioned(view):
-        spans.append((f"{side_letter(side_index)} ", f"{side_style(side_index)}+bold"))
-    spans += [(f"{quorum.usable_voter_count}/{len(voters)} ", "dim"), (quorum.status, QUORUM_STYLES[quorum.status])]
-    spans += (
-        [(f", {quorum.reason}", QUORUM_STYLES[quorum.status])] if quorum.reason and not is_partitioned(view) else []
+    for index, (answer, text) in enumerate(zip(answers, texts, strict=True)):
+        padding = max(0, 2 + (spare + index) // len(answers))
+        style = answer.style if answer.style.startswith("badge") else f"{answer.style}+bold+tinted"
+        spans += [(" ", ""), (" " * (padding // 2) + text + " " * (padding - padding // 2), style)]
+    return fit([spans[1:]], width, height, ascii=ui.ascii)
+
+
+def _describe_leader(view: ClusterView, overview: Overview) -> Label:
+    leaders = overview.nodes_in_state("leader")
+    problem = overview.write_problem
+    if not view.leader_terms and (not view.nodes or overview.nodes_in_state("starting")) and not view.faults:
+        return Label(("◌ starting",), "dim")
+    if not overview.has_roles:
+        return Label((f"✗ {problem}", "✗ no writes"), "bad") if problem else Label(("no leader known",), "dim")
+    if not leaders:
+        if problem:
+            return Label((f"✗ no leader, no writes: {problem}", "✗ no leader, no writes"), "bad")
+        return Label(("▲ no leader",), "warn")
+    names = " ".join(map(view.name_of, leaders))
+    if len(leaders) > 1:
+        full, short = f"★ {names} lead", f"★ {len(leaders)} leaders"
+    elif term := overview.terms.get(leaders[0]):
+        full, short = f"★ {names} leads term {term}", f"★ {shorten_name(names, _NAME_WIDTH_MAX)} t{term}"
+    else:
+        full, short = f"★ {names} leads", f"★ {shorten_name(names, _NAME_WIDTH_MAX)}"
+    if problem:
+        return Label((f"{full}, no writes: {problem}", f"{full}, no writes", f"{short}, no writes"), "bad")
+    if stale := " ".join(map(view.name_of, overview.nodes_in_state("stale"))):
+        return Label((f"{full}, ◆ {stale} stale", full, short), "leader")
+    return Label((full, short), "leader")
+
+
+def _describe_suspects(view: ClusterView, overview: Overview) -> Label:
+    if overview.suspicions is None:
+        return Label(("φ suspects not reported", "φ not reported"), "dim")
+    if suspects := [view.name_of(node) for node, each in overview.suspicions.items() if each.is_majority]:
+        wordings = (f"φ {_list_nodes(suspects)} suspected", f"φ {count(len(suspects), 'suspect')}")
+        return Label(wordings, "bad")
+    if not overview.suspicions:
+        return Label(("φ no suspects",), "dim")
+    peers = _list_nodes([view.name_of(node) for node in overview.suspicions])
+    observers = {observer for each in overview.suspicions.values() for observer in each.observers}
+    who = view.name_of(observers.pop()) if len(observers) == 1 else "a minority"
+    number = len(overview.suspicions)
+    return Label((f"φ {who} suspects {peers}", f"φ {who} suspects {number}", f"φ {number} in doubt"), "warn")
+
+
+def _list_nodes(names: Sequence[str]) -> str:
+    return " ".join(names) if len(names) <= _NAMES_MAX else count(len(names), "node")
+
+
+def _describe_spread(overview: Overview) -> Label:
+    spread = overview.spread
+    if spread is None:
+        return Label(("○ no rumor yet" if overview.has_gossip else "○ no rumor to trace", "○ no rumor"), "dim")
+    reached = len(spread.receipts)
+    total = reached + len(spread.waiting)
+    named = f"◉ {spread.noun} {spread.name}".rstrip()
+    wordings = (
+        f"{named} at {reached} of {total}",
+        f"◉ {spread.noun} at {reached} of {total}",
+        f"◉ {spread.noun} {reached}/{total}",
     )
-    spans.append((" [", "faint"))
-    order = [n for n in side if n in voters] + [n for n in side if n not in voters]
-    spans += [(node_glyph(states[node], ui.ascii), states[node]) for node in order if node in states]
-    return [*spans, ("]", "faint")]
+    return Label(wordings, "warn" if spread.waiting else "good")
 
 
-def side_style(side: int) -> str:
-    return SIDE_STYLES[min(side, len(SIDE_STYLES) - 1)]
-
-
-class Suspicion(NamedTuple):
-    """The suspicion level φ that the failure detector of `observer` reports for `subject`."""
-
-    phi_tenths: int
-    observer: NodeId
-    subject: NodeId
-
-
-def find_highest_suspicion(view: ClusterView) -> Suspicion:
-    """Return the highest suspicion by any running node. If there is none, the result has φ = 0 and names no nodes."""
-    highest = Suspicion(0, "", "")
-    for state in current_reports(view):
-        tenths, subject = most_suspected_peer(state)
-        if tenths > highest.phi_tenths:
-            highest = Suspicion(tenths, state.node, subject)
-    return highest
-
-
-def format_phi(phi_tenths: int) -> str:
-    """Format φ as `0.3`, `12` or `99+`, or as a dash if there is no evidence."""
-    if phi_tenths < 0:
-        return "-"
-    return f"{phi_tenths / 10:.1f}" if phi_tenths < 100 else f"{phi_tenths // 10}" if phi_tenths < 990 else "99+"
-
-
-def _render_metric_variants(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
-    """Render the metrics in order of importance, each as a list of alternative texts from longest to shortest."""
-    commit = max((n.state.commit for n in view.nodes.values() if n.state is not None), default=0)
-    rate = view.series[-1].commit_per_s if view.series else 0.0
-    tenths, observer, subject = find_highest_suspicion(view)
-    threshold = view.lab.threshold if view.lab else 8.0
-    arrow = "→" if not ui.ascii else ">"
-    phi = f"{'φ' if not ui.ascii else 'phi'} {format_phi(tenths)}"
-    phi_style = "warn" if tenths >= 10 * threshold else "dim"
-    return [
-        [render_check_summary(view, ui)],
-        [[(f"term {highest_term(view)}", "")]],
-        [[(f"commit {commit} ", ""), (f"+{rate:.0f}/s", "dim")]],
-        [[(f"{phi} {observer}{arrow}{subject}" if tenths >= 10 else phi, phi_style)], [(phi, phi_style)]],
-    ]
-
-
-def render_check_summary(view: ClusterView, ui: UiState) -> list[Span]:
-    """Return the summary of the invariant checks, which shows their worst status: violated, unknown or passing."""
-    states = [check.state for check in view.checks.values()]
-    violated = states.count("violated")
-    unknown = states.count("unknown")
-    if violated:
-        return [(f"{'✖' if not ui.ascii else 'x'} {violated} VIOLATED", "badge.bad")]
-    if unknown:
-        return [(f"? {unknown}/{len(states)} checks unknown", "warn")]
-    if not states:
-        return [("not checked yet", "dim")]
-    return [(f"{'✓' if not ui.ascii else 'ok'} {len(states)}/{len(states)} checks", "good")]
+def describe_doubt(view: ClusterView, *, is_checked: bool) -> Label | None:
+    """Say why the data cannot be called safe, if so. `is_checked` is whether a check has seen an operation succeed."""
+    for state, short, style in (("violated", "✗ VIOLATION", "badge.bad"), ("unknown", "? safety unknown", "warn")):
+        if names := [display_check(name) for name, check in view.checks.items() if check.state == state]:
+            return Label((f"{short}: {', '.join(names)}", f"{short}: {names[0]}", short), style)
+    return None if is_checked else Label(("? data not checked yet", "? not checked"), "dim")

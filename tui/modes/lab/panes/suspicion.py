@@ -28,16 +28,6 @@ def reported_phi_tenths(state: NodeState, subjects: tuple[NodeId, ...]) -> tuple
 
 
 @memoize_last_per_node
-def most_suspected_peer(state: NodeState) -> tuple[int, NodeId]:
-    """Return the highest φ in tenths and the first peer that has it, or (0, "")."""
-    highest = (0, "")
-    for belief in state.peer_statuses:
-        if belief.phi_tenths > highest[0]:
-            highest = (belief.phi_tenths, belief.node)
-    return highest
-
-
-@memoize_last_per_node
 def convicted_peers(state: NodeState) -> tuple[NodeId, ...]:
     """Return the peers that the node has marked down."""
     return tuple([belief.node for belief in state.peer_statuses if belief.phi_tenths >= 0 and not belief.countdown_us])
@@ -53,3 +43,10 @@ def peers_near_conviction(state: NodeState) -> tuple[PeerStatus, ...]:
             if belief.phi_tenths >= NOTABLE_PHI_TENTHS and belief.countdown_us > 0
         ]
     )
+
+
+def format_phi(phi_tenths: int) -> str:
+    """Format φ as `0.3`, `12` or `99+`, or as a dash if there is no evidence."""
+    if phi_tenths < 0:
+        return "-"
+    return f"{phi_tenths / 10:.1f}" if phi_tenths < 100 else f"{phi_tenths // 10}" if phi_tenths < 990 else "99+"

@@ -102,8 +102,8 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
         parts.append(TitlePart(3, 2, [[("● REC" if not ui.ascii else "REC", "bad")], [("REC", "bad")]]))
     if ui.observer and ui.mode == "LIVE":
         parts.append(TitlePart(2, 3, [[("OBSERVER", "dim")]]))
-    elif ui.mode == "LIVE":
-        parts.append(TitlePart(5, 3, [[("ARMED", "warn")]]) if ui.armed else TitlePart(2, 3, [[("disarmed", "good")]]))
+    elif ui.mode == "LIVE" and not ui.armed:
+        parts.append(TitlePart(2, 3, [[("disarmed", "warn")]]))
     return parts
 
 

@@ -1,126 +1,145 @@
-"""The Live screen: nodes, suspicion, topology, events and metrics."""
+"""The Live screen: the cluster picture and the story of its events, and the tables with the details.
+
+The screen has two pages, and shows the one with the focused pane. The first has the picture and the story, and gives
+its spare room to tables. The second has only tables.
+"""
 
 from __future__ import annotations
 
-from textual.app import ComposeResult
-from textual.containers import Horizontal, Vertical
+from collections.abc import Mapping, Sequence
+from typing import ClassVar
 
-from cluster.telemetry.outline import PlaybackProgress
+from textual.app import ComposeResult
+from textual.geometry import Region
+
 from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes import story
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import MULTI_PANE_SIZE
-from tui.state import UiState
+from tui.state import Row, UiState
+from tui.widgets.cluster_picture.layout import CARD_WIDTH_FULL
 
-BARS_HEIGHT = 6  # the rows above and below the panes: title, summary, narration, status and keys
-EVENTS_HEIGHT_MIN = 6
-PHI_WIDTH_MIN = 38  # fits `n12 suspected n11: paused (alive)`
-# The minimum height of the gossip summary (the pane with the ID "spread"), including its border.
-GOSSIP_SUMMARY_HEIGHT_MIN = 6
-# The minimum that applies instead while a partition with more than two sides makes the node table taller.
-GOSSIP_SUMMARY_HEIGHT_REDUCED = 4
-GOSSIP_SUMMARY_TERMINAL_WIDTH_MIN = 112  # a narrower terminal omits the gossip summary
+PICTURE_PANE = Pane("topology", "CLUSTER")
+EVENT_PANES = (Pane("story", story.TITLE), Pane("events", "ALL EVENTS"))
+_PICTURE_WIDTH_MIN = 80  # five full cards and a wall
+_PICTURE_HEIGHT_MIN = 13  # has every part of the picture, and leaves the story five rows at 80x24
+_STORY_WIDTH_MIN = 40  # fits "+531 ms φ n3 n4 n5 suspect n1 n2"
+_STORY_HEIGHT_MIN = 4
+_STORY_HEIGHT = 16  # three actions with their effects
+_TABLE_HEIGHT_MIN = 8  # five nodes, a heading and the borders
+_TABLE_HEIGHT = 16  # the φ matrix of five nodes, with its notes
+_TABLE_WIDTH_MIN = 50  # the node table spells out the roles
+_RULE_ENDS_WIDTH = 2  # a rule has no borders, but its title has no more room
+_CARDS_BESIDE_STORY_MAX = 9  # with more nodes, most have chips instead of cards
 
 
 class LiveScreen(LabScreen):
-    PANES = (
+    PANES: ClassVar[tuple[Pane, ...]] = (
+        PICTURE_PANE,
         Pane("nodes", "NODES"),
         Pane("phi", "PHI SUSPICION  rows: observers"),
-        Pane("topology", "TOPOLOGY"),
-        Pane("events", "EVENTS"),
-        Pane("why", "WHY"),
         Pane("metrics", "METRICS"),
-        Pane("spread", "GOSSIP"),
+        Pane("why", "WHY"),
+        *EVENT_PANES,
     )
-    # The panes that are shown only on a wide terminal.
     WIDE_ONLY = frozenset({"why"})
-    _node_count = 0
-    _extra_sides = 0  # partition sides beyond the second; each adds a heading to the node table
-    _node_table_lines = 0  # 0: the table fills its column
+    SHADES_NARRATION = True
+    # The table that goes below the story.
+    CHECKS_PANE = "metrics"
+    # The height from which the picture gains little.
+    PICTURE_HEIGHT = 24
+    _regions: Mapping[str, Region] = {}
+    _is_zoomed = False
 
     def body(self) -> ComposeResult:
-        with Horizontal(id="above"):
-            with Vertical(id="left"):
-                yield self.framed("nodes")
-                yield self.framed("spread")
-            yield self.framed("phi")
-            yield self.framed("topology")
-        with Horizontal(id="below"):
-            yield self.framed("events")
-            yield self.framed("why")
-            yield self.framed("metrics")
+        for pane in self.PANES:
+            yield self.framed(pane.name)
 
-    def shown_panes(self) -> tuple[Pane, ...]:
-        """Return the visible panes. They include the gossip summary only if it fits below the node table."""
-        return tuple(
-            pane for pane in super().shown_panes() if pane.name != "spread" or self._has_room_for_gossip_summary()
-        )
-
-    def _has_room_for_gossip_summary(self) -> bool:
-        width, height = self.size
-        free_lines = self._upper_panes_height() - _node_table_height(self._node_count)
-        return (
-            width >= GOSSIP_SUMMARY_TERMINAL_WIDTH_MIN
-            and height >= MULTI_PANE_SIZE[1]
-            and free_lines >= GOSSIP_SUMMARY_HEIGHT_MIN
-        )
-
-    def _upper_panes_height(self) -> int:
-        """Return the height of the upper row of panes, which styles.tcss sets to three fifths of the body."""
-        return (self.size.height - BARS_HEIGHT) * 3 // 5
-
-    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
-        """Repaint, and give the node table one more line for each side of a partition beyond the second."""
+    def place_panes(self, view: View, ui: UiState) -> None:
         assert isinstance(view, ClusterView)
-        self._node_count = len(view.nodes)
-        self._extra_sides = max(0, len(view.sides) - 2)
-        if self.is_mounted and self.size.height:
-            self._fit_node_table()
-        return super().repaint(view, ui, position)
+        regions = self._arrange(view, ui, self.query_one("#body").size.region)
+        if (regions, ui.zoom) == (self._regions, self._is_zoomed):
+            return
+        self._regions = regions
+        self._is_zoomed = ui.zoom
+        for pane in self.PANES:
+            widget = self._find_widget(pane.name)
+            widget.display = pane.name in regions
+            if region := regions.get(pane.name):
+                widget.styles.offset = region.offset
+                widget.styles.width, widget.styles.height = region.size
+                # Frames would compete with the cards, and take their rows.
+                is_framed = ui.zoom or PICTURE_PANE.name not in regions
+                widget.set_framed(is_framed, has_rule=not is_framed and pane != PICTURE_PANE)
+        self.lay_out_now()
 
-    def _fit_node_table(self) -> None:
-        lines = 0
-        if not self.single and self._has_room_for_gossip_summary():
-            lines = min(
-                _node_table_height(self._node_count) + self._extra_sides,
-                self._upper_panes_height() - GOSSIP_SUMMARY_HEIGHT_REDUCED,
-            )
-        if lines != self._node_table_lines:
-            self._node_table_lines = lines
-            self.query_one("#nodes").styles.height = lines or "1fr"
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
+        assert isinstance(view, ClusterView)
+        return story.title_suffix(view, max_width - _RULE_ENDS_WIDTH) if pane == "story" else ()
 
-    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the `focused` pane on a small terminal.
+    def border_hint(self, pane: str, ui: UiState) -> Row:
+        if ui.zoom:
+            return super().border_hint(pane, ui)
+        if pane == "events":
+            return (("e ", "key"), ("story", "dim"))
+        if pane == self._focus(ui):
+            return (("tab ", "key"), ("next  ", "dim"), ("esc ", "key"), ("cluster", "dim"))
+        # Beside the picture, the story's title leaves no room for a hint.
+        hinted = self.CHECKS_PANE if self.CHECKS_PANE in self._regions else "story"
+        return (("tab ", "key"), ("tables", "dim")) if pane == hinted and "nodes" not in self._regions else ()
 
-        The events are shown below the node table if they fit. `item_count` is the number of nodes.
-        """
-        free_lines = self.size.height - BARS_HEIGHT - _node_table_height(item_count)
-        return ("events",) if focused == "nodes" and free_lines >= EVENTS_HEIGHT_MIN else ()
+    def _focus(self, ui: UiState) -> str:
+        panes = self.shown_panes()
+        name = panes[(ui.pane - 1) % len(panes)].name
+        return "events" if name == "story" and not ui.follow else name
 
-    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Size the φ matrix and the node table, and show the gossip summary if it fits."""
-        self.query_one("#phi").styles.width = "1fr" if self.single else _phi_pane_width(item_count, self.size.width)
-        self.set_class(self._has_room_for_gossip_summary(), "-spread", update=False)
-        self._fit_node_table()
-        above = self.query_one("#above").styles
-        if stacked:
-            above.height = _node_table_height(item_count)
-        else:
-            above.clear_rule("height")
+    def _arrange(self, view: ClusterView, ui: UiState, body: Region) -> dict[str, Region]:
+        focused = self._focus(ui)
+        is_small = self.size.width < MULTI_PANE_SIZE[0] or self.size.height < MULTI_PANE_SIZE[1]
+        if ui.zoom or ui.presenting or (is_small and focused not in (PICTURE_PANE.name, "nodes")):
+            return {focused: body}
+        tables = [pane.name for pane in self.shown_panes() if pane not in (PICTURE_PANE, *EVENT_PANES)]
+        # Only the full list can scroll, and has a selection.
+        log = "events" if focused == "events" or not ui.follow else "story"
+        regions = self.arrange_first_page(view, body, log, tables)
+        if focused in regions and (focused not in tables or regions.keys() >= set(tables[:2])):
+            return regions
+        if not is_small:
+            above, below = body.split_horizontal(body.height * 3 // 5)
+            return _side_by_side(above, tables[:2]) | _side_by_side(below, [*tables[2:], log][:3])
+        # The node table has borders, a heading, and a row for each of two sides.
+        above, below = body.split_horizontal(min(body.height, len(view.nodes) + 5))
+        return (
+            {focused: above} | _side_by_side(below, tables[1:3])
+            if below.height >= _TABLE_HEIGHT_MIN
+            else {focused: body}
+        )
+
+    def arrange_first_page(self, view: ClusterView, body: Region, log: str, tables: list[str]) -> dict[str, Region]:
+        card_count = len(view.nodes) if len(view.nodes) <= _CARDS_BESIDE_STORY_MAX else 0
+        picture_width = max(_PICTURE_WIDTH_MIN, card_count * CARD_WIDTH_FULL)
+        is_beside = log == "story" and body.width - picture_width >= _STORY_WIDTH_MIN
+        regions = {}
+        if is_beside:
+            body, story = body.split_vertical(max(picture_width, body.width * 7 // 10 - 4))
+            regions[log] = story
+            if story.height >= _STORY_HEIGHT + _TABLE_HEIGHT_MIN:
+                regions[log], regions[self.CHECKS_PANE] = story.split_horizontal(-min(_TABLE_HEIGHT, story.height // 3))
+        spare = body.height - self.PICTURE_HEIGHT - (0 if is_beside else _STORY_HEIGHT)
+        if spare >= _TABLE_HEIGHT_MIN:
+            body, strip = body.split_horizontal(-min(spare, _TABLE_HEIGHT))
+            others = [table for table in tables if table not in regions]
+            regions |= _side_by_side(strip, others[: max(1, strip.width // _TABLE_WIDTH_MIN)])
+        if not is_beside:
+            height = max(_PICTURE_HEIGHT_MIN, min(self.PICTURE_HEIGHT, body.height * 2 // 3))
+            body, regions[log] = body.split_horizontal(max(1, min(height, body.height - _STORY_HEIGHT_MIN)))
+        return regions | {PICTURE_PANE.name: body}
 
 
-def _phi_pane_width(node_count: int, screen_width: int) -> int:
-    """Return the width of the pane with the matrix of suspicion levels (φ).
-
-    If the screen is wide enough, the pane has room for numbers. Otherwise each node's column is two characters wide.
-    With more than 16 nodes, each column is always one character wide.
-    """
-    max_width = max(PHI_WIDTH_MIN, screen_width * 3 // 10)
-    widths = (6 * node_count + 8, 4 * node_count + 8, 2 * node_count + 12) if node_count <= 16 else (node_count + 10,)
-    return max(PHI_WIDTH_MIN, next((width for width in widths if width <= max_width), max_width))
-
-
-def _node_table_height(node_count: int) -> int:
-    """Return the height of the node table, including its border, its heading and two headings for partition sides."""
-    return node_count + 5
+def _side_by_side(region: Region, panes: Sequence[str]) -> dict[str, Region]:
+    regions = {}
+    for index, pane in enumerate(panes):
+        regions[pane], region = region.split_vertical(region.width // (len(panes) - index))
+    return regions

@@ -1,25 +1,78 @@
-"""The built-in lab's TOPOLOGY pane for servers. Below each server, it counts the peers that suspect it."""
+"""The cluster picture of user-supplied nodes and servers. It claims no quorum, because their protocol is unknown."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from cluster.core.types import NodeId
+from cluster.telemetry.events import PeerState
 from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.live import topology
-from tui.modes.lab.panes.live.phi import MARK_BY_STATE
-from tui.modes.own.view import display_state
-from tui.state import Row, Span, UiState
+from tui.modes.lab.connectivity import is_partitioned
+from tui.modes.lab.panes.live.scene_builder import SceneBuilder
+from tui.modes.lab.panes.suspicion import format_phi
+from tui.modes.own.overview import build_overview
+from tui.modes.own.panes.nodes import UNREAD_WARNING_US
+from tui.modes.own.view import display_state, find_server, name_state, node_noun, reported_number, traffic_of
+from tui.shell.privacy import redact_paths
+from tui.state import Row, UiState
+from tui.widgets.cluster_picture.scene import Label, Opinion
+from tui.widgets.drawing.spans import format_number
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    states = {node: display_state(view, node) for node in view.nodes}
-    states |= {node: "starting" for node, state in states.items() if state == UNRESPONSIVE}  # both are "not ready"
-    return topology.render(view, ui, width, height, states, {node: _count_marks(view, node) for node in view.nodes})
+    return UserNodeSceneBuilder(view, ui).draw(width, height).rows
 
 
-def _count_marks(view: ClusterView, subject: NodeId) -> list[Span]:
-    observers = (node for node in view.nodes.values() if node.process == "up")
-    states = [node.opinions[subject].state for node in observers if subject in node.opinions]
-    return [
-        (f"{glyph}{states.count(state)} ", style) for state, (glyph, style) in MARK_BY_STATE.items() if state in states
-    ]
+class UserNodeSceneBuilder(SceneBuilder):
+    def __init__(self, view: ClusterView, ui: UiState) -> None:
+        members = [server.node for server in view.servers if server.has_role] or list(view.nodes)
+        if any(traffic.shard for traffic in view.traffic.counts.nodes):
+            members = []  # the followers of each shard are unknown
+        super().__init__(view, ui, build_overview(view, ui), members)
+
+    def describe_side(self, index: int, nodes: list[NodeId]) -> Label:
+        view = self.view
+        if is_partitioned(view) or view.lab is None:
+            share = f"{len(nodes)} of {len(view.nodes)}"
+            full = f"{share} {node_noun(view)}s"
+            size = "MAJORITY" if 2 * len(nodes) > len(view.nodes) else "NO MAJORITY"
+            return Label((f"{size}  {full}", f"{size} {len(nodes)}/{len(view.nodes)}", full, share), "heading")
+        workload = view.lab.workload or "no workload"
+        if view.ops is not None and view.lab.workload:
+            workload += f" · {format_number(view.ops.ok)} of {format_number(view.ops.invoked)} operations ok"
+        return Label((f"{redact_paths(view.lab.program)} · {workload}", workload), "text")
+
+    def describe_detector(self) -> Label | None:
+        if self.view.has_members_probe or any(node.suspects is not None for node in self.view.nodes.values()):
+            return Label((f"as each {node_noun(self.view)} reports",), "dim")
+        return None
+
+    def find_opinion(self, observer: NodeId, peer: NodeId) -> Opinion | None:
+        node = self.view.nodes[observer]
+        name = self.view.name_of(observer)
+        if opinion := node.opinions.get(peer):
+            level = f" {format_phi(opinion.level_tenths)}" if opinion.level_tenths >= 0 else ""
+            return Opinion(name, f"says {opinion.state}{level}", suspects=opinion.state is not PeerState.ALIVE)
+        if self.view.servers or node.suspects is None:
+            return None
+        return Opinion(name, "suspects" if peer in node.suspects else "trusts", suspects=peer in node.suspects)
+
+    def name_role(self, node: NodeId) -> tuple[str, ...]:
+        state = display_state(self.view, node)
+        if state == UNRESPONSIVE:
+            return (UNRESPONSIVE, "silent")
+        if state in ("follower", "candidate") and (name := name_state(self.view, node)) != state:
+            return (name,)
+        return super().name_role(node)
+
+    def list_notes(self, node: NodeId) -> Iterator[Label]:
+        traffic = traffic_of(self.view, node)
+        if traffic.unread_age_us >= UNREAD_WARNING_US:
+            yield Label((f"{traffic.unread} unread", "unread"), "warn")
+        if (commit := reported_number(self.view, node, "commit")) is not None:
+            yield Label((f"commit {commit}", ""), "dim")
+        if (server := find_server(self.view, node)) is None:
+            yield Label((f"{format_number(traffic.sent)} sent", ""), "dim")
+        elif address := server.faultable_address:
+            yield Label((address, f":{address.rpartition(':')[2]}"), "dim")

@@ -1,45 +1,31 @@
-"""The Live screen for user-supplied nodes: nodes, links, checks, stderr and events."""
+"""The Live screen for user-supplied nodes: its tables show the nodes, links, checks and stderr."""
 
 from __future__ import annotations
 
 from typing import ClassVar
 
-from textual.app import ComposeResult
-from textual.containers import Horizontal, Vertical
-
 from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.screens.base import LabScreen
-from tui.modes.lab.screens.live import BARS_HEIGHT, EVENTS_HEIGHT_MIN
+from tui.modes.lab.screens.live import EVENT_PANES, PICTURE_PANE, LiveScreen
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import ScrollState
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
 
-TABLE_FRAME_LINES = 3  # the borders and the heading of the node table
-_LINKS_LINES_MIN = 6
 
-
-class UserNodeLiveScreen(LabScreen):
+class UserNodeLiveScreen(LiveScreen):
     PANES: ClassVar[tuple[Pane, ...]] = (
+        PICTURE_PANE,
         Pane("nodes", "NODES"),
         Pane("links", "LINKS"),
         Pane("checker", "CHECKER"),
         Pane("stderr", "STDERR"),
-        Pane("events", "EVENTS"),
+        *EVENT_PANES,
     )
+    CHECKS_PANE = "checker"
+    PICTURE_HEIGHT = 19
     _ui = UiState()
-
-    def body(self) -> ComposeResult:
-        with Horizontal(id="above"):
-            with Vertical(id="left"):
-                yield self.framed("nodes")
-                yield self.framed("links")
-            yield self.framed("checker")
-        with Horizontal(id="below"):
-            yield self.framed("stderr")
-            yield self.framed("events")
 
     def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
         self._ui = ui
@@ -49,27 +35,7 @@ class UserNodeLiveScreen(LabScreen):
         if pane == "links":
             return (("  messages per second, from row to column", "dim"),)
         if pane != "stderr":
-            return ()
+            return super().title_suffix(pane, view, max_width)
         scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.mode_state(ScrollState).stderr_scroll else ()
         assert isinstance(view, ClusterView)
         return ((f"  {view.name_of(self._ui.mode_state(LabState).selected_node)}", "accent"), *scrolled)
-
-    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the focused pane on a small terminal.
-
-        The events are shown below the node table if they fit. `item_count` is the number of nodes.
-        """
-        free_lines = self.size.height - BARS_HEIGHT - item_count - TABLE_FRAME_LINES
-        return ("events",) if focused == "nodes" and free_lines >= EVENTS_HEIGHT_MIN else ()
-
-    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Give the node table one line per node, but leave room for the LINKS pane below it."""
-        table_lines = item_count + TABLE_FRAME_LINES
-        upper_lines = (self.size.height - BARS_HEIGHT) * 3 // 5
-        table = self.query_one("#nodes").styles
-        table.height = "1fr" if self.single else min(table_lines, upper_lines - _LINKS_LINES_MIN)
-        above = self.query_one("#above").styles
-        if stacked:
-            above.height = table_lines
-        else:
-            above.clear_rule("height")

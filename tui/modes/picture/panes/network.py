@@ -16,9 +16,9 @@ from cluster.causes.picture.contents import CLIENT
 from cluster.causes.picture.focus import Label, Weight
 from cluster.causes.picture.frames import Frame, Sides
 from cluster.core.types import NodeId
-from tui.modes.lab.panes.live.topology import left_edge, place_on_grid, place_on_ring
 from tui.modes.picture.panes.cards import CARD_HEIGHT, CARD_WIDTH, render_card, render_label
 from tui.modes.picture.panes.details import render_client
+from tui.modes.picture.panes.placement import left_edge, place_on_grid, place_on_ring
 from tui.state import Row
 from tui.widgets.drawing.canvas import Canvas, Point
 from tui.widgets.drawing.spans import width_of

@@ -27,7 +27,7 @@ from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history
 from tui.modes.lab.panes.detector.window import select_window
-from tui.modes.lab.panes.summary_bar import format_phi
+from tui.modes.lab.panes.suspicion import format_phi
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas

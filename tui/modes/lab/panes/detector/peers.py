@@ -11,7 +11,7 @@ from cluster.telemetry.events import PeerStatus
 from cluster.telemetry.heartbeat_reports import latest_sample
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
-from tui.modes.lab.panes.summary_bar import format_phi
+from tui.modes.lab.panes.suspicion import format_phi
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around

@@ -17,15 +17,15 @@ from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us
-from tui.modes.lab.panes.summary_bar import format_phi
+from tui.modes.lab.panes.suspicion import format_phi
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
-from tui.widgets.drawing.spans import clip, count, duration, fit, pack_into_lines, wrap_to_rows
+from tui.widgets.drawing.spans import clip, duration, fit, pack_into_lines, wrap_to_rows
 
 LABEL_WIDTH = 9
 VALUE_WIDTH = 7
 # Sparklines are dropped from the bottom to make room for faults and checks, but this many always remain.
-SPARKLINES_MIN = 4
+SPARKLINES_MIN = 3
 # A fault that expires within this time is highlighted.
 EXPIRES_SOON_US = 3_000_000
 # The checks whose violation a client can notice: no acknowledged write is lost, and the history is linearizable.
@@ -121,7 +121,8 @@ def _render_fault_rows(view: ClusterView, ui: UiState, width: int, max_rows: int
     shown = active[-max(1, max_rows - 1) :]
     lines = [clip(_render_fault_row(view, fault, width), width) for fault in shown]
     if len(shown) < len(active):
-        lines[0] = ((f" and {len(active) - len(shown) + 1} more (press 6 to list)", "dim"),)
+        hidden = f"and {len(active) - len(shown) + 1} more" if len(shown) > 1 else f"{len(active)} active"
+        lines[0] = ((f" {hidden} (press 6 to list)", "dim"),)
     return [head, *lines]
 
 
@@ -180,17 +181,17 @@ def _sort_client_visible_first(checks: Iterable[CheckStatusChanged]) -> list[Che
 
 
 def _render_passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
-    """Return the number of passing checks, with a breakdown if it fits in `max_rows` rows."""
+    """Return a summary of the passing checks, with a breakdown if it fits in `max_rows` rows."""
     passing = {check.check_name for check in view.checks.values() if check.state == "ok"}
     if not passing or max_rows < 1:
         return []
-    invariants = len(passing - {*_CLIENT_VISIBLE_CHECKS})
-    parts = [count(invariants, "invariant")] if invariants else []
+    parts = ["invariants"] if passing - {*_CLIENT_VISIBLE_CHECKS} else []
     parts += ["linearizable"] if "linearizable" in passing else []
     if "acked" in passing:
         parts.append(f"{view.acked.acked} writes kept" if view.acked is not None else "no lost writes")
     mark = "ok" if ui.ascii else "✓"
-    total = f"{len(passing)}/{len(view.checks)} checks pass"
+    # No total is shown, because it grows as each check meets its first case.
+    total = "all checks pass" if len(passing) == len(view.checks) else "the other checks pass"
     lines = pack_into_lines([f"{total}:", *(f"{part}," for part in parts[:-1]), parts[-1]], width - len(mark) - 2, " ")
     if len(lines) > max_rows:
         lines = [total]

@@ -8,17 +8,23 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from statistics import median_low
 from typing import NamedTuple
 
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.overload import disk_wait_us
-from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
-from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter, sorted_by_side
-from tui.modes.lab.panes.summary_bar import QUORUM_STYLES, format_phi, side_style
-from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, reported_phi_tenths
+from tui.modes.lab.connectivity import (
+    fault_remaining_us,
+    is_partitioned,
+    side_letter,
+    sorted_by_side,
+    with_current_leader_commit,
+)
+from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, format_phi, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS, display_states, node_glyph, state_name
@@ -34,6 +40,9 @@ COLUMNS = (
     ("cpu", 5, 7),
     ("side", 5, 8),
 )
+QUORUM_STYLES = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
+SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
+LAG_ENTRIES_MAX = 8  # a healthy follower trails its leader by a few entries
 NAME_WIDTH = 7
 ROLE_LETTER_WIDTH = 4  # width of the role column when roles are shown as letters
 ROLE_NAME_WIDTH = 12  # its width when roles are spelled out, such as "follower"
@@ -50,6 +59,7 @@ FAULT_LABELS = {kind: display.label for kind, display in FAULT_DISPLAYS.items() 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading and the nodes that fit, including the selected one."""
+    view = with_current_leader_commit(view)
     shown = nodes_in_display_order(view, ui)
     if not shown:
         return fit([[(" waiting for the first node …", "dim")]], width, height)
@@ -81,6 +91,10 @@ def nodes_in_display_order(view: ClusterView, ui: UiState) -> list[NodeId]:
     if state.order == "commit":
         return sorted(matching, key=lambda node: -_commit_index(view.nodes[node]))
     return sorted_by_side(view, matching) if state.order == "side" else matching
+
+
+def side_style(side: int) -> str:
+    return SIDE_STYLES[min(side, len(SIDE_STYLES) - 1)]
 
 
 def _searchable_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
@@ -120,7 +134,7 @@ class _RowInputs(NamedTuple):
     """The inputs of a node's row, other than the node itself.
 
     Attributes:
-        phi_tenths: The highest suspicion level φ that any running node reports for this node, in tenths.
+        phi_tenths: The suspicion level φ that a majority of the running nodes has reached for this node, in tenths.
         threshold_tenths: The φ at which a node is suspected, in tenths.
         commit_lag: The number of entries by which the node trails the highest commit index. It is None for the current
             leader, which would otherwise appear to lag whenever its report is older than a follower's.
@@ -150,7 +164,7 @@ def _render_node_rows(
 ) -> list[tuple[NodeId, Row]]:
     state = ui.mode_state(LabState)
     states = display_states(view)
-    suspicion = highest_phi_by_node(view)
+    suspicion = _majority_phi_by_node(view)
     highest_commit = max((_commit_index(node) for node in view.nodes.values()), default=0)
     leader = current_leader(view)
     threshold = 10 * (view.lab.threshold if view.lab else 8.0)
@@ -201,11 +215,12 @@ def _render_side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, st
     return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
 
 
-def highest_phi_by_node(view: ClusterView) -> dict[NodeId, int]:
-    """Return the highest φ, in tenths, that any running node reports for each node."""
+def _majority_phi_by_node(view: ClusterView) -> dict[NodeId, int]:
+    """Return the φ, in tenths, that a majority of each node's running observers has reached."""
     nodes = tuple(view.nodes)
     columns = zip(*(reported_phi_tenths(state, nodes) for state in current_reports(view)), strict=True)
-    return {node: highest for node, highest in zip(nodes, map(max, columns), strict=False) if highest != NO_EVIDENCE}
+    reported = ([tenths for tenths in column if tenths != NO_EVIDENCE] for column in columns)
+    return {node: median_low(values) for node, values in zip(nodes, reported, strict=False) if values}
 
 
 def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
@@ -232,7 +247,10 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
             "commit": (str(state.commit), ""),
             "lag": ("-", "faint")
             if inputs.commit_lag is None
-            else (str(inputs.commit_lag), "warn" if inputs.commit_lag > 8 else "dim" if not inputs.commit_lag else ""),
+            else (
+                str(inputs.commit_lag),
+                "warn" if inputs.commit_lag > LAG_ENTRIES_MAX else "dim" if not inputs.commit_lag else "",
+            ),
         }
         | _rtt_and_cpu_values(node)
     )

@@ -20,8 +20,7 @@ from cluster.telemetry.view import ClusterView, NodeView, SuspicionCause
 from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.live.suspects import STYLE_BY_CAUSE, render_suspects
 from tui.modes.lab.panes.reporters import shorten_name
-from tui.modes.lab.panes.summary_bar import format_phi
-from tui.modes.lab.panes.suspicion import reported_phi_tenths
+from tui.modes.lab.panes.suspicion import format_phi, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -59,7 +58,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not order or height < 3:
         return fit([[(" no nodes yet", "dim")]], width, height)
     below = min(6, max(2, height - 2 - len(order)))
-    matrix_height = height - below
+    # A row for each observer matters more than the text below the matrix.
+    matrix_height = max(height - below, len(order) + 1 if len(order) < height else 0)
     width_min, width_max = (
         (SERVER_WIDTH_MIN, SERVER_WIDTH_MAX) if view.servers else (NUMBER_WIDTH_MIN, NUMBER_WIDTH_MAX)
     )
@@ -171,7 +171,7 @@ def _format_phi_values(
             spans.append(_format_opinion(node, subject, width))
         elif node.suspects is not None:
             cause = node.suspects.get(subject)
-            spans.append((CELL_BY_CAUSE[cause], STYLE_BY_CAUSE.get(cause, "good")) if cause else ("ok", "dim"))
+            spans.append((CELL_BY_CAUSE[cause], STYLE_BY_CAUSE[cause]) if cause else ("ok", "dim"))
         elif (observer, subject) == (state.observer_node, state.selected_node):
             spans.append((format_phi(tenths).rjust(3), "cursor"))
         else:

@@ -18,7 +18,13 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.quorum import current_leader, is_running, leader_of_side, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView, NodeView
-from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter, time_in_process_state_us
+from tui.modes.lab.connectivity import (
+    highest_term,
+    is_partitioned,
+    side_letter,
+    time_in_process_state_us,
+    with_current_leader_commit,
+)
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
@@ -63,6 +69,7 @@ class _SideSeparator(NamedTuple):
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the index axis, the lanes and the legend."""
+    view = with_current_leader_commit(view)
     state = ui.mode_state(LabState)
     voters = voters_of(view)
     if not voters:

@@ -1,0 +1,114 @@
+"""`Overview`: the facts that the summary bar and the cluster picture share, in the same form for every kind of lab."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import NamedTuple
+
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.quorum import NO_LEADER, NO_WRITES, QUORUM, quorum_statuses
+from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.view import ClusterView, Rumour
+from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
+from tui.modes.lab.state import LabState
+from tui.state import UiState
+from tui.widgets.drawing.node_glyphs import display_states
+
+
+class Suspicion(NamedTuple):
+    """The nodes that suspect a peer, and the number of running nodes that have an opinion of it."""
+
+    observers: list[NodeId]
+    opinion_count: int
+
+    @property
+    def is_majority(self) -> bool:
+        """Whether the peer counts as suspected. In a partition, a minority suspects even the healthy leader."""
+        return 2 * len(self.observers) > self.opinion_count
+
+
+class Spread(NamedTuple):
+    """How far a rumor or a broadcast value has spread.
+
+    Attributes:
+        noun, name: As in "rumor" and "“deploy”". The name can be "".
+        receipts: The sender and the delay, for each node that has it. The origin's sender is "".
+        is_old: Whether it had reached every node before an active fault began.
+    """
+
+    noun: str
+    name: str
+    receipts: dict[NodeId, tuple[NodeId, Micros]]
+    waiting: tuple[NodeId, ...]
+    is_old: bool = False
+
+
+class Overview(NamedTuple):
+    """Who leads, who is suspected, and who has the rumor.
+
+    Attributes:
+        states: Each node's key in `NODE_GLYPHS`.
+        terms: The terms that are known.
+        suspicions: By suspected peer. None if no running node reports its suspects.
+        write_problem: Why the cluster cannot write, in a few words, or "".
+        has_roles, has_gossip: Whether the lab can show leaders, and a rumor.
+    """
+
+    states: dict[NodeId, str]
+    terms: dict[NodeId, int]
+    suspicions: dict[NodeId, Suspicion] | None
+    spread: Spread | None
+    write_problem: str
+    has_roles: bool = True
+    has_gossip: bool = True
+
+    def nodes_in_state(self, *states: str) -> list[NodeId]:
+        return [node for node, state in self.states.items() if state in states]
+
+
+def build_overview(view: ClusterView, ui: UiState) -> Overview:
+    """Describe a lab of built-in nodes, with the rumor that the user has selected."""
+    index = min(ui.mode_state(LabState).rumour_index, len(view.rumours) - 1)
+    return Overview(
+        states=display_states(view),
+        terms={name: node.state.term for name, node in view.nodes.items() if node.state and node.state.term},
+        suspicions=_collect_suspicions(view),
+        spread=_describe_rumour(view, view.rumours[-1 - index]) if view.rumours else None,
+        write_problem=_find_write_problem(view),
+    )
+
+
+@memoize_last
+def _collect_suspicions(view: ClusterView) -> dict[NodeId, Suspicion] | None:
+    reports = {state.node: state for state in current_reports(view)}
+    if not reports:
+        return None
+    observers: dict[NodeId, list[NodeId]] = defaultdict(list)
+    for observer, state in reports.items():
+        for peer in convicted_peers(state):
+            observers[peer].append(observer)
+    return {
+        peer: Suspicion(observers[peer], len(reports) - (peer in reports)) for peer in view.nodes if peer in observers
+    }
+
+
+def _describe_rumour(view: ClusterView, rumour: Rumour) -> Spread:
+    receipts = {
+        each.node: ("" if each.node == each.origin else each.sender, lab_duration_us(view, rumour.began_us, each.at_us))
+        for each in rumour.learned
+    }
+    name = "" if rumour.text == STARTUP_RUMOUR else f"“{rumour.text}”"
+    arrived_us = max((each.at_us for each in rumour.learned), default=0)
+    is_old = not rumour.waiting and any(active.fault.at_us > arrived_us for active in view.faults.values())
+    return Spread("rumor", name, receipts, rumour.waiting, is_old)
+
+
+def _find_write_problem(view: ClusterView) -> str:
+    sides = {side.status: side for side in quorum_statuses(view)}
+    if QUORUM in sides:
+        return ""
+    if NO_WRITES in sides:
+        return sides[NO_WRITES].reason
+    return "election needed" if NO_LEADER in sides else "no quorum"

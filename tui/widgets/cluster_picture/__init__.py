@@ -1,0 +1,20 @@
+"""The cluster picture: `picture.draw_picture` turns a `scene.Scene`, a plain description of a cluster, into rows.
+
+    ─ ✗ NO QUORUM ─ █ ────── ✓ QUORUM ──────     a heading for each side of a partition
+                    █✗━██████████━━━━━━┓         the upper *band* of links, one in each *lane* (row)
+     ╭──────────╮   █  ███ n2 ███ ╭────▼────╮
+     │ n1       │   █  █ LEADER █ │ n3      │    a *card* for each node, and a *wall* between two sides
+     ╰─── ○ ────╯   █  ███ ◉ ████ ╰─── ◉ ───╯
+                    █      │           ▲         the lower band, for the rumor's tree and faulty links
+                    █      └───────────┘
+    ─ SUSPECTED BY  █ ──────────────────────
+       n2 n3        █   only n1     only n1
+
+Nodes for which there is no room get a *chip* instead of a card: a glyph, with the name if that fits.
+
+Invariants:
+- The positions of the cards depend on the size, the nodes and the sides, never on a measured value. Only if there are
+  too many voters for cards do they also depend on who leads.
+- No link crosses a card, a wall or a label. A link without a free lane is not drawn, so cards must repeat what matters.
+- Every state has a glyph or a word, so that the picture needs no color.
+"""

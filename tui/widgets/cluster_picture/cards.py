@@ -1,0 +1,140 @@
+"""Draws a node as a card, or a group of nodes as chips."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from rich.cells import cell_len
+
+from cluster.core.types import NodeId
+from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, LARGE_NAME_HEIGHT, Box, chip_width
+from tui.widgets.cluster_picture.scene import Label, Node, Scene
+from tui.widgets.drawing.canvas import Canvas
+from tui.widgets.drawing.node_glyphs import node_glyph
+
+_LARGE_CHARACTERS = "n0123456789"
+_LARGE_FONT = (
+    "    ▄▄▄  ▄  ▄▄▄ ▄▄▄ ▄ ▄ ▄▄▄ ▄▄▄ ▄▄▄ ▄▄▄ ▄▄▄",
+    "█▀▄ █ █ ▀█  ▄▄█  ▄█ █▄█ █▄▄ █▄▄   █ █▄█ █▄█",
+    "█ █ █▄█ ▄█▄ █▄▄ ▄▄█   █ ▄▄█ █▄█   █ █▄█ ▄▄█",
+)
+_QUIET_STATES = ("follower", "learner", "observer")
+
+
+def put_centred(canvas: Canvas, columns: range, y: int, text: str, style: str) -> None:
+    canvas.put(columns.start + (len(columns) - cell_len(text)) // 2, y, text, style)
+
+
+def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: bool) -> None:
+    """Draw a card without its rumor tag. The rows of `box` above `text_rows` show the name in large letters."""
+    solid = f"{node.state}+inverse" if node.claims_to_lead else ""
+    if solid:
+        for y in box.rows:
+            canvas.put(box.columns.start, y, " " * len(box.columns), solid)
+    else:
+        _draw_border(canvas, node, box)
+    inside = box.columns[1:-1]
+    large_rows = range(text_rows.start - LARGE_NAME_HEIGHT, text_rows.start)
+    if large_rows.start in box.rows and not ascii:  # ASCII has no half blocks
+        for y, text in zip(large_rows, _enlarge(node.name, len(inside)), strict=False):
+            put_centred(canvas, inside, y, text, solid or node.state)
+    for y, label in zip(text_rows, (_name_label(node, len(inside)), node.role, *node.notes), strict=False):
+        put_centred(canvas, inside, y, label.fitted(len(inside)), solid or label.style)
+    if node.is_selected:
+        canvas.put(box.columns[0], text_rows.start, "▶", "cursor")
+        canvas.put(box.columns[-1], text_rows.start, "◀", "cursor")
+    if node.is_marked:
+        for x in (box.columns[0], box.columns[-1]):
+            canvas.put(x, text_rows.start + 1, "•", "badge")
+
+
+def find_text_rows(card_rows: range) -> range:
+    """Return the rows of the name, the role and the notes. They are the same on every card, so that they line up."""
+    has_large_name = len(card_rows) >= CARD_HEIGHT_MIN + LARGE_NAME_HEIGHT
+    return card_rows[1 + LARGE_NAME_HEIGHT : -1] if has_large_name else card_rows[1:-1]
+
+
+def _name_label(node: Node, width: int) -> Label:
+    with_term = () if node.term is None else (f"{node.name} term {node.term}", f"{node.name} t{node.term}")
+    # The instances of a server differ only at the end of their names.
+    return Label((*with_term, node.name, f"…{node.name[1 - width :]}"), "title")
+
+
+def _enlarge(name: str, width: int) -> list[str]:
+    """Return "n3", or the number of a name such as "etcd3", in large letters. Return nothing for other names."""
+    match = re.search(r"(^n)?[0-9]+$", name)
+    lefts = [4 * _LARGE_CHARACTERS.index(character) for character in match[0]] if match else []
+    rows = [" ".join(row[left : left + 3] for left in lefts) for row in _LARGE_FONT]
+    return rows if len(rows[0]) <= width else []
+
+
+def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
+    """Draw the border clockwise from its top left corner. The part that the timer has drained is dashed."""
+    left, right, top, bottom = box.columns[0], box.columns[-1], box.rows[0], box.rows[-1]
+    cells = [
+        (left, top, "╭╭"),
+        *((x, top, "─╌") for x in box.columns[1:-1]),
+        (right, top, "╮╮"),
+        *((right, y, "│╎") for y in box.rows[1:-1]),
+        (right, bottom, "╯╯"),
+        *((x, bottom, "─╌") for x in reversed(box.columns[1:-1])),
+        (left, bottom, "╰╰"),
+        *((left, y, "│╎") for y in reversed(box.rows[1:-1])),
+    ]
+    drained = 0 if node.timer is None else round(len(cells) * (1 - node.timer))
+    for index, (x, y, (whole, dashed)) in enumerate(cells):
+        if index < drained:
+            canvas.put(x, y, dashed, "line")
+        else:
+            canvas.put(x, y, dashed if node.state == "dead" else whole, node.state)
+
+
+def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_link: bool) -> None:
+    """Show in the bottom border when the rumor arrived. Without a link, name the sender instead."""
+    receipt = node.receipt
+    style = "good+tinted" if scene.is_rumor_old else "good+inverse"
+    if node.lacks_rumor:
+        tag = Label((f" ○ no {scene.rumor_noun} ", f"○ no {scene.rumor_noun}", " ○ no "), "warn")
+    elif receipt is None:
+        return
+    elif not receipt.sender:
+        tag = Label((" ◉ origin ", "◉ origin", "origin"), style)
+    elif has_link:
+        tag = Label((f" ◉ {receipt.delay} ", f"◉ {receipt.delay}", " ◉ "), style)
+    else:
+        tag = Label((f" ◉ from {receipt.sender} ", f"◉ from {receipt.sender}", f"◉ ←{receipt.sender}", " ◉ "), style)
+    put_centred(canvas, box.columns, box.rows[-1], tag.fitted(len(box.columns) - 2), tag.style)
+
+
+def draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box) -> dict[NodeId, Box]:
+    """Draw the nodes with their names if these fit, or else as single glyphs. Return the box of each drawn node."""
+    named_width = chip_width(nodes)
+    width = next((each for each in (named_width, 2) if len(area.columns) // each * len(area.rows) >= len(nodes)), 1)
+    places = [(x, y) for y in area.rows for x in area.columns[: len(area.columns) - width + 1 : width]]
+    if len(nodes) > len(places) > 0:
+        shown = max(0, len(places) - len(f" +{len(nodes)}"))
+        canvas.put(*places[shown], f" +{len(nodes) - shown}", "dim")
+        places = places[:shown]
+    boxes = {}
+    for node, (x, y) in zip(nodes, places, strict=False):
+        glyph, style = _chip_glyph(node)
+        if width == named_width:
+            canvas.put(x, y, f"{glyph}{node.name}", style)
+            canvas.put(x + 1 + cell_len(node.name), y, "?" if node.is_suspected else "", "bad")
+        elif node.is_suspected and node.state in _QUIET_STATES:
+            canvas.put(x, y, "?", "bad")
+        else:
+            canvas.put(x, y, glyph, style)
+        if node.is_selected or node.is_marked:
+            canvas.overlay_style(x, y, max(1, width - 1), "inverse+cursor" if node.is_selected else "badge")
+        boxes[node.id] = Box(range(x, x + width), range(y, y + 1))
+    return boxes
+
+
+def _chip_glyph(node: Node) -> tuple[str, str]:
+    if node.state not in _QUIET_STATES:
+        return node_glyph(node.state, ascii=False), node.state
+    if node.lacks_rumor:
+        return "○", "warn"
+    return ("◉", "good") if node.receipt else ("●", node.state)

@@ -1,0 +1,134 @@
+"""The description of a cluster from which its picture is drawn. It has no coordinates, and every value is hashable."""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import NamedTuple
+
+from rich.cells import cell_len
+
+from cluster.core.types import NodeId
+from tui.widgets.drawing.spans import ELLIPSIS, first_cells
+
+CARDS_MAX = 16  # the links of more cards could not be told apart
+
+
+class Label(NamedTuple):
+    """A text in several wordings, from the longest to the shortest."""
+
+    wordings: tuple[str, ...] = ("",)
+    style: str = ""
+
+    def spelled_out(self) -> Label:
+        """Replace the glyphs whose one-letter ASCII forms would read as stray letters."""
+        return self._replace(wordings=tuple(each.replace("φ", "phi").replace("✓", "+") for each in self.wordings))
+
+    def fitted(self, width: int) -> str:
+        """Return the first wording that fits, or else the last one, truncated."""
+        for wording in self.wordings:
+            if cell_len(wording) <= width:
+                return wording
+        return first_cells(self.wordings[-1], width - 1) + ELLIPSIS if width > 0 else ""
+
+
+class Receipt(NamedTuple):
+    """The arrival of the rumor at a node. `sender` is "" at its origin."""
+
+    sender: NodeId
+    delay: str
+
+
+class Node(NamedTuple):
+    """The content of a card or a chip.
+
+    Attributes:
+        state: A key of `NODE_GLYPHS`, which is also the node's style.
+        notes: The card's further lines, most important first.
+        timer: The share of an election timeout or a pause that remains. The border drains with it.
+        is_minor: Whether the node is among the first to lose its card, as a non-voter is.
+    """
+
+    id: NodeId
+    name: str
+    state: str
+    role: Label
+    term: int | None = None
+    notes: tuple[Label, ...] = ()
+    timer: float | None = None
+    receipt: Receipt | None = None
+    lacks_rumor: bool = False
+    is_suspected: bool = False
+    is_minor: bool = False
+    is_selected: bool = False
+    is_marked: bool = False
+
+    @property
+    def claims_to_lead(self) -> bool:
+        return self.state in ("leader", "stale")
+
+
+class Stroke(Enum):
+    """The line of a link. Where links share a lane, the later member is drawn."""
+
+    DASHED = auto()
+    LIGHT = auto()
+    HEAVY = auto()
+
+
+class Link(NamedTuple):
+    """An arrow between two cards. It ends in a cross if it is blocked, or if it meets a wall."""
+
+    source: NodeId
+    target: NodeId
+    style: str
+    stroke: Stroke = Stroke.LIGHT
+    is_blocked: bool = False
+    label: Label | None = None
+
+
+class Side(NamedTuple):
+    heading: Label
+    nodes: tuple[Node, ...]
+
+
+class Opinion(NamedTuple):
+    """What the node named `observer` reports about a peer.
+
+    Attributes:
+        text: A value of φ, or a word such as "alive".
+        level: φ as a share of the threshold, or None if the detector has no φ.
+    """
+
+    observer: str
+    text: str
+    suspects: bool = False
+    level: float | None = None
+
+
+class Scene(NamedTuple):
+    """A cluster at one moment.
+
+    Attributes:
+        links: The protocol's links, for the upper band, or None if the cluster never has any.
+        faulty_links: The other links that have a fault. They share the lower band with the rumor's tree.
+        has_gossip: Whether the cluster can have a rumor.
+        rumor_noun: What spreads, such as "rumor" or "value".
+        is_rumor_old: Whether the rumor is drawn quietly, so that it does not distract from newer events.
+        opinions: The opinions about each node, or None if the cluster has no failure detector.
+        opinions_caption: Explains the opinions' values.
+        is_grid: Whether every node is a chip.
+    """
+
+    sides: tuple[Side, ...]
+    links: tuple[Link, ...] | None = None
+    faulty_links: tuple[Link, ...] = ()
+    has_gossip: bool = False
+    rumor_noun: str = "rumor"
+    is_rumor_old: bool = False
+    opinions: tuple[tuple[NodeId, tuple[Opinion, ...]], ...] | None = None
+    opinions_caption: Label = Label()
+    is_grid: bool = False
+
+    @property
+    def nodes(self) -> list[Node]:
+        return [node for side in self.sides for node in side.nodes]
