@@ -1,41 +1,43 @@
-"""The live screen shows the gossip summary only where it takes no room from the node table."""
-
-from __future__ import annotations
+"""The pages of the Live screen, and the selection of cards."""
 
 import pytest
 
-from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
-from tests.tui.running_app import dashboard
-from tui.modes.lab.screens.live import LiveScreen
-from tui.widgets.rows import RowPane
+from tests.tui.running_app import dashboard, painted, text_of, visible
+from tui.modes.lab.panes.live import topology
+from tui.modes.lab.state import LabState
 
-FOUR_SIDES = views.build(views.ClusterSpec(leader=None, sides=(("n1", "n2"), ("n3",), ("n4",), ("n5",))))
+pytestmark = pytest.mark.exhaustive
 
 
-@pytest.mark.exhaustive(keep=2)
-@pytest.mark.parametrize(
-    ("view", "size", "shown"),
-    [
-        (views.healthy(), (120, 36), True),
-        (FOUR_SIDES, (120, 36), True),
-        (views.healthy(12), (200, 50), True),
-        (views.healthy(12), (120, 36), False),
-        (views.fifty(), (200, 50), False),
-        (views.healthy(), (100, 30), False),
-        (views.healthy(), (80, 24), False),
-    ],
-    ids=["five nodes", "four sides", "twelve nodes, wide", "twelve nodes", "fifty nodes", "small", "single pane"],
-)
-async def test_gossip_summary_is_shown_if_it_fits(view: ClusterView, size: tuple[int, int], shown: bool) -> None:
-    async with dashboard(view=view, size=size) as (app, _, _pilot):
-        screen = app.screen
-        assert isinstance(screen, LiveScreen)
-        nodes, summary = screen.query_one("#nodes", RowPane), screen.query_one("#spread", RowPane)
-        assert summary.display is shown
-        assert ("spread" in [pane.name for pane in screen.shown_panes()]) is shown
-        if shown:
-            assert nodes.content_height >= 1 + len(view.nodes) + len(view.sides)
-            assert summary.region.y == nodes.region.bottom
-        else:
-            assert nodes.region.height == screen.query_one("#above").region.height
+@pytest.mark.parametrize("size", [(80, 24), (100, 40), (120, 30), (200, 50)])
+async def test_tables_and_all_events_are_one_key_away(size):
+    async with dashboard(view=views.healthy(), size=size) as (app, _, pilot):
+        home = visible(app)
+        assert home >= {"topology", "story"}
+        for key, panes in (("tab", {"nodes", "phi", "metrics"}), ("escape", home), ("e", {"events"}), ("e", home)):
+            await pilot.press(key)
+            await painted(pilot)
+            assert visible(app) >= panes
+            areas = [app.screen.query_one(f"#{pane}").region.area for pane in visible(app)]
+            assert sum(areas) == app.screen.query_one("#body").region.area
+
+
+async def test_mouse_and_arrows_follow_the_order_of_the_cards():
+    view = views.build(views.ClusterSpec(sides=(("n1", "n5"), ("n2", "n3", "n4"))))
+    async with dashboard(view=view, size=(80, 24), selectors={"topology": topology.rows}) as (app, _, pilot):
+        y, line = next(each for each in enumerate(text_of(app, "topology").splitlines()) if "n5 term" in each[1])
+        await pilot.click("#topology", offset=(line.index("n5"), y + 1))
+        await painted(pilot)
+        assert app.store.ui.mode_state(LabState).selected_node == "n5"
+        await pilot.press("down")
+        await painted(pilot)
+        assert "▶ n2 term" in text_of(app, "topology")
+
+
+async def test_fault_keys_target_the_peer_that_the_chart_highlights():
+    view = views.build(views.ClusterSpec(paused=("n2",)))
+    async with dashboard(view=view) as (app, _, pilot):
+        await pilot.press("down", "down", "7")
+        await painted(pilot)
+        assert "target n2" in text_of(app, "status")
