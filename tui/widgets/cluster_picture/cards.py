@@ -91,19 +91,25 @@ def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
 
 
 def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_link: bool) -> None:
-    """Show in the bottom border when the rumor arrived. Without a link, name the sender instead."""
+    """Show in the bottom border whether the node has the rumor. Without a link, name its sender."""
+    noun = scene.rumor_noun
     receipt = node.receipt
-    style = "good+tinted" if scene.is_rumor_old else "good+inverse"
+    plain = (f" ◉ has {noun} ", f"◉ has {noun}", f"◉ {noun}", "◉ yes")
     if node.lacks_rumor:
-        tag = Label((f" ○ no {scene.rumor_noun} ", f"○ no {scene.rumor_noun}", " ○ no "), "warn")
+        tag = Label((f" ○ no {noun} ", f"○ no {noun}", " ○ no "), "warn")
     elif receipt is None:
-        return
+        tag = Label((" joined later ", "joined late", "late") if noun and node.state != "dead" else ("",), "dim")
+    elif scene.is_rumor_old:
+        tag = Label(plain, "good+tinted")
     elif not receipt.sender:
-        tag = Label((" ◉ origin ", "◉ origin", "origin"), style)
+        tag = Label((f" ◉ {noun} origin ", " ◉ origin ", "◉ origin", "origin"), "good+inverse")
     elif has_link:
-        tag = Label((f" ◉ {receipt.delay} ", f"◉ {receipt.delay}", " ◉ "), style)
+        tag = Label((f" ◉ {noun} {receipt.delay} ", *plain), "good+inverse")
     else:
-        tag = Label((f" ◉ from {receipt.sender} ", f"◉ from {receipt.sender}", f"◉ ←{receipt.sender}", " ◉ "), style)
+        sender = receipt.sender
+        tag = Label(
+            (f" ◉ {noun} from {sender} ", f" ◉ from {sender} ", f"◉ from {sender}", f"◉ ←{sender}"), "good+inverse"
+        )
     put_centred(canvas, box.columns, box.rows[-1], tag.fitted(len(box.columns) - 2), tag.style)
 
 

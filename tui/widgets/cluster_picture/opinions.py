@@ -38,8 +38,8 @@ def _name_suspecters(node: Node, opinions: Sequence[Opinion]) -> Label:
     listed = " ".join(names)
     counted = count(len(names), "node")
     if node.is_suspected:
-        return Label((listed, counted, str(len(names))), "bad+tinted")
-    return Label((f"only {listed}", listed, f"only {counted}", f"only {len(names)}"), "text")
+        return Label((f"by {listed}", listed, f"by {counted}", counted, str(len(names))), "bad+tinted")
+    return Label((f"only by {listed}", f"only {listed}", listed, f"only {counted}", f"only {len(names)}"), "text")
 
 
 def _summarize(node: Node, opinions: Sequence[Opinion]) -> list[Label]:

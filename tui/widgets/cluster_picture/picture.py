@@ -19,7 +19,7 @@ from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import fit
 
 _WALL_TEXT = "PARTITION"
-_OPINIONS_TITLE = Label(("SUSPECTED BY", "SUSP. BY"), "heading")
+_OPINIONS_TITLE = Label(("↑ SUSPECTED BY", "SUSPECTED BY", "SUSP. BY"), "heading")
 _CHIPS_TITLE = Label(("OTHER NODES", "OTHERS"), "heading")
 _CHIPS_CAPTION = Label(("◉ has the rumor  ○ lacks it  ? suspected", "◉ rumor  ? suspected", "? suspected"), "dim")
 
@@ -115,9 +115,9 @@ def _route_lower_band(
     if faulty and len(routes) == len(faulty):  # drawing only some would suggest that the others work
         return [], routes
     tree = [
-        Link(node.receipt.sender, node.id, "line" if scene.is_rumor_old else "good")
+        Link(node.receipt.sender, node.id, "good")
         for node in nodes
-        if node.receipt and node.receipt.sender in side.cards.keys() - {node.id}
+        if node.receipt and node.receipt.sender in side.cards.keys() - {node.id} and not scene.is_rumor_old
     ]
     return route_links(tree, side, lanes), []
 

@@ -112,8 +112,8 @@ class Scene(NamedTuple):
         links: The protocol's links, for the upper band, or None if the cluster never has any.
         faulty_links: The other links that have a fault. They share the lower band with the rumor's tree.
         has_gossip: Whether the cluster can have a rumor.
-        rumor_noun: What spreads, such as "rumor" or "value".
-        is_rumor_old: Whether the rumor is drawn quietly, so that it does not distract from newer events.
+        rumor_noun: What spreads, such as "rumor" or "value", or "" if nothing does.
+        is_rumor_old: Whether the rumor is drawn quietly and without its path, which may use links that are now cut.
         opinions: The opinions about each node, or None if the cluster has no failure detector.
         opinions_caption: Explains the opinions' values.
         is_grid: Whether every node is a chip.
@@ -123,7 +123,7 @@ class Scene(NamedTuple):
     links: tuple[Link, ...] | None = None
     faulty_links: tuple[Link, ...] = ()
     has_gossip: bool = False
-    rumor_noun: str = "rumor"
+    rumor_noun: str = ""
     is_rumor_old: bool = False
     opinions: tuple[tuple[NodeId, tuple[Opinion, ...]], ...] | None = None
     opinions_caption: Label = Label()

@@ -41,7 +41,7 @@ class LabSceneBuilder(SceneBuilder):
         status = f"{glyph} {quorum.status}"
         full = f"{status}  {usable} of {total} voters"
         wordings = (full, f"{status} {usable}/{total}", status, f"{glyph} {usable}/{total}")
-        detail = quorum.reason or self._describe_drops(index)
+        detail = "can write" if quorum.status == QUORUM else quorum.reason or self._describe_drops(index)
         return Label((f"{full}, {detail}", *wordings) if detail else wordings, f"{QUORUM_STYLES[quorum.status]}+bold")
 
     def _describe_drops(self, side: int) -> str:
@@ -53,7 +53,14 @@ class LabSceneBuilder(SceneBuilder):
         threshold = f"{self._threshold:g}"
         if self.view.lab and self.view.lab.detector == "timeout":
             return Label(("a fixed timeout decides",), "dim")
-        return Label((f"a peer is suspected at φ {threshold}", f"threshold φ {threshold}"), "dim")
+        return Label(
+            (
+                f"φ rises with silence; {threshold} means suspected",
+                f"a peer is suspected at φ {threshold}",
+                f"threshold φ {threshold}",
+            ),
+            "dim",
+        )
 
     def find_opinion(self, observer: NodeId, peer: NodeId) -> Opinion | None:
         node = self.view.nodes[observer]
@@ -74,8 +81,10 @@ class LabSceneBuilder(SceneBuilder):
     def find_election_timer(self, node: NodeId) -> float | None:
         lab = self.view.lab
         state = self.view.nodes[node].state
+        if lab is None or state is None or state.role != "follower":
+            return None
         # Each heartbeat resets the timer. Show it only once one is overdue, or every healthy border would flicker.
-        if lab and state and 0 < state.election_in_us < lab.election_min_us - 2 * lab.heartbeat_us:
+        if 0 < state.election_in_us < lab.election_min_us - 2 * lab.heartbeat_us:
             return state.election_in_us / lab.election_min_us
         return None
 

@@ -44,7 +44,7 @@ def test_card_names_its_fault(view, node, text):
 
 def test_leader_of_the_majority_looks_healthy_in_a_partition():
     view = views.build(views.ClusterSpec(sides=(("n1", "n2"), ("n3", "n4", "n5"))))
-    assert all(text in column_of(view, "n3") for text in ("writes/s", "only n1 n2", "others φ 0."))
+    assert all(text in column_of(view, "n3") for text in ("writes/s", "only by n1 n2", "others φ 0."))
     assert all(text in column_of(view, "n1") for text in ("suspected", "n3 n4 n5", "■■■■■"))
 
 
