@@ -24,8 +24,14 @@ KEY_INTERVAL_S = 0.06
 
 Latencies = dict[str, list[float | None]]  # milliseconds by action; None for a timeout
 
-_NODE_GLYPHS = re.compile(r"\[([^\] ]*)\]")
-_SELECTED_ROW = re.compile(r"▸.\s+(n\d+)\b")
+_SUMMARY_ROW = 1
+_SIDE_HEADINGS_ROW = 2
+# A narrow card shows a state only as a word, and a chip only as a glyph. Faults and events have similar texts, such as
+# "‖ pause 3 s" and "start 5 nodes".
+_PAUSED_NODE = re.compile(r"PAUSED|‖(?! \w)")
+_STARTING_OR_DOWN_NODE = re.compile(r"[◌✖]|DOWN|\bstart(ing)?\b(?! \d)")
+# A selected chip differs only in color, but the node table and the target row name it.
+_SELECTED_NODE = re.compile(r"(?:▶|▸.|^ target) *(n\d+)\b")
 
 
 class StartupTimes(msgspec.Struct, frozen=True):
@@ -40,16 +46,15 @@ class Pilot:
     """Launches `faultline live` with further `options` in a terminal of `columns` × `lines`, and operates it."""
 
     def __init__(self, node_count: int, voter_count: int, columns: int, lines: int, *options: str) -> None:
-        self._nodes = node_count
         command = [sys.executable, "-P", "-m", "tui", "live", "--nodes", str(node_count), "--voters", str(voter_count)]
         self.terminal = Terminal([*command, *options], dashboard_environment(), columns, lines)
 
     def start(self) -> StartupTimes:
         """Wait for the dashboard to be ready. On a timeout, raise `EnvironmentFailed` with the screen's text."""
         conditions: dict[str, ScreenCondition] = {
-            "its first frame": lambda screen: any("NODES" in row for row in screen.rows),
-            "a leader": lambda screen: "★" in node_glyphs(screen),
-            "all nodes": self._is_ready,
+            "its first frame": lambda screen: count_sides(screen) > 0,
+            "a leader": _shows_leader,
+            "all nodes": is_ready,
         }
         seen_s: dict[str, float] = {}
 
@@ -68,11 +73,6 @@ class Pilot:
                 f"the dashboard did not show {missing} within {START_TIMEOUT_S:.0f} s: {screen_text[:300]}"
             )
         return StartupTimes(*(1_000 * (seen_s[label] - self.terminal.began_s) for label in conditions))
-
-    def _is_ready(self, screen: Screen) -> bool:
-        """Return whether the screen shows all nodes running and a leader."""
-        strip = node_glyphs(screen)
-        return len(strip) == self._nodes and "★" in strip and not set(strip) & set("◌✖‖")
 
     def time_key_press(self, keys: str, condition: ScreenCondition) -> float | None:
         return time_key_press(self.terminal, keys, condition)
@@ -104,14 +104,30 @@ def time_key_press(terminal: Terminal, keys: str, condition: ScreenCondition) ->
     return None if at_s is None else 1_000 * (at_s - pressed_s)
 
 
-def node_glyphs(screen: Screen) -> str:
-    """Return one state glyph per node, such as ★ for the leader, from the brackets in the screen's second row."""
-    return "".join(_NODE_GLYPHS.findall(screen.row(1)))
+def _shows_leader(screen: Screen) -> bool:
+    return "★" in screen.row(_SUMMARY_ROW)
+
+
+def is_ready(screen: Screen) -> bool:
+    """Return whether the screen shows all nodes running and a leader."""
+    rows = screen.rows
+    is_drawn = count_sides(screen) > 0 and bool(rows[-1].strip())
+    is_any_stopped = shows_paused_node(screen) or any(map(_STARTING_OR_DOWN_NODE.search, rows))
+    return is_drawn and _shows_leader(screen) and not is_any_stopped
+
+
+def count_sides(screen: Screen) -> int:
+    """Count the side headings of the cluster picture. A cluster without a partition has one."""
+    return sum(glyph in "✓✗" for glyph in screen.row(_SIDE_HEADINGS_ROW))
+
+
+def shows_paused_node(screen: Screen) -> bool:
+    return any(map(_PAUSED_NODE.search, screen.rows))
 
 
 def selected_node(screen: Screen) -> str:
-    """Return the selected node in the node table, or "" if none is visible."""
-    found = next(filter(None, (_SELECTED_ROW.search(row) for row in screen.rows)), None)
+    """Return the selected node, or "" if none is visible."""
+    found = next(filter(None, (_SELECTED_NODE.search(row) for row in screen.rows)), None)
     return found.group(1) if found else ""
 
 

@@ -21,7 +21,15 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 from tui.option_types import Duration
 from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL, measure_timeline
 from tui.tools.bench.parameters import TerminalSize
-from tui.tools.bench.pilot import EFFECT_TIMEOUT_S, Latencies, Pilot, StartupTimes, node_glyphs, selected_node
+from tui.tools.bench.pilot import (
+    EFFECT_TIMEOUT_S,
+    Latencies,
+    Pilot,
+    StartupTimes,
+    count_sides,
+    selected_node,
+    shows_paused_node,
+)
 from tui.tools.bench.process_tree import ROLES, DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
 from tui.tools.bench.screen import Screen
@@ -57,8 +65,9 @@ PARAMETERS: list[click.Parameter] = [
 ]
 
 SCREEN_NAMES_BY_KEY = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
-# A heading near the bottom of each screen. Once it is visible, most of the screen has been drawn.
-SCREEN_HEADINGS_BY_KEY = {"1": "METRICS", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
+# A heading near the bottom of each screen. Once it is visible, most of the screen has been drawn. On the Live
+# screen, the size of the terminal decides which one there is.
+SCREEN_HEADINGS_BY_KEY = {"1": "METRICS|PHI SUSPICION|tab tables", "2": "REPLICATION", "3": "LIVENESS", "6": "JOURNAL"}
 _COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s", "frames_per_s": "frames/s"}
 PICTURE_LABEL = "1 moving picture"
 _PICTURE_TIME_ROW = 3
@@ -161,9 +170,9 @@ def _measure_picture(pilot: Pilot, processes: DashboardProcesses, duration_s: fl
 
 
 def _shows_screen(screen_key: str) -> ScreenCondition:
-    heading = SCREEN_HEADINGS_BY_KEY[screen_key]
+    heading = re.compile(SCREEN_HEADINGS_BY_KEY[screen_key])
     return lambda screen: (
-        f"{SCREEN_NAMES_BY_KEY[screen_key]}]" in screen.row(0) and any(heading in row for row in screen.rows)
+        f"{SCREEN_NAMES_BY_KEY[screen_key]}]" in screen.row(0) and any(map(heading.search, screen.rows))
     )
 
 
@@ -188,19 +197,19 @@ def _key_presses(selected: str, node_count: int, round_number: int) -> Iterator[
 
     `selected` is the selected node. Each press that injects a fault is followed by one that undoes it.
     """
-    down = round_number // max(1, node_count - 1) % 2 == 0  # move down the table, then back up
+    down = round_number // max(1, node_count - 1) % 2 == 0  # move to the last node, then back
     if node_count > 1:
         yield "screen: cursor", "j" if down else "J", lambda now: selected_node(now) not in ("", selected)
     yield "screen: raft", "2", _shows_screen("2")
     yield "screen: live", "1", _shows_screen("1")
     yield "screen: prompt", "g", lambda now: "for how long?" in _last_rows(now)
-    yield "cluster: pause", "9", lambda now: "‖" in node_glyphs(now)
-    yield "cluster: undo pause", "u", lambda now: "‖" not in node_glyphs(now)
+    yield "cluster: pause", "9", shows_paused_node
+    yield "cluster: undo pause", "u", lambda now: not shows_paused_node(now)
     if node_count > 1:
-        yield "cluster: isolate", "i", lambda now: "╳╳" in now.row(1)
-        yield "cluster: undo isolate", "u", lambda now: "╳╳" not in now.row(1)
+        yield "cluster: isolate", "i", lambda now: count_sides(now) == 2
+        yield "cluster: undo isolate", "u", lambda now: count_sides(now) == 1
     rumour = f"round{round_number}."
-    yield "cluster: rumour", f":rumor {rumour}\r", lambda now: any("RUMOR" in row and rumour in row for row in now.rows)
+    yield "cluster: rumour", f":rumor {rumour}\r", lambda now: any(f"“{rumour}” from" in row for row in now.rows)
 
 
 def _last_rows(screen: Screen) -> str:
