@@ -32,13 +32,14 @@ from cluster.telemetry.story.model import (
     Story,
     has_effect,
 )
+from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
 
 _STOPPING_VERBS = frozenset({"pause", "crash", "stop", "power"})
 _REPAIR_REASONS = frozenset({"expired", "undone", "healed"})
 # Other events report what these commands did, with the exact time.
-_REPORTED_VERBS = frozenset({"heal", "undo", "restart", "resume", "rumour", "wipe", "action", "transfer", "reset"})
+_REPORTED_VERBS = frozenset({"heal", "undo", "restart", "resume", "rumour", "wipe", "action", "transfer"})
 # These change only how the user watches the cluster.
 _VIEWING_VERBS = frozenset({"freeze", "thaw", "to", "pace", "step", "keep", "messages"})
 # One command ends its faults one by one, within this time.
@@ -60,15 +61,15 @@ def _newest_leader(view: ClusterView) -> NodeId:
 # ---- commands -------------------------------------------------------------------------------------------------------
 
 
-def _start(view: ClusterView, at_us: Micros, command: str) -> Story:
-    story = view.story.with_entry(Entry(ActionKind.START, at_us, command, nodes=tuple(view.nodes)))
-    return Story(entries=story.entries, last_id=story.last_id, election_cause=story.last_id)
+def _on_lab_opened(event: events.LabOpened, before: ClusterView, view: ClusterView) -> Story:
+    story = Story().with_entry(Entry(ActionKind.START, event.at_us, nodes=event.nodes))
+    return replace(story, election_cause=story.last_id)
 
 
 def _on_tuning(event: events.TuningChanged, before: ClusterView, view: ClusterView) -> Story:
-    if event.cause == "undo":
-        return view.story.with_entry(Entry(ActionKind.COMMAND, event.at_us, "undo tune"))
-    return _start(view, event.at_us, "reset") if event.cause == "reset" else view.story
+    if event.cause != "undo":
+        return view.story
+    return view.story.with_entry(Entry(ActionKind.COMMAND, event.at_us, "undo tune"))
 
 
 def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterView) -> Story:
@@ -78,7 +79,10 @@ def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterVie
         return view.story
     kind = ActionKind.COMMAND if event.ok else ActionKind.FAILED_COMMAND
     detail = (event.value or "") if event.ok else event.answer
-    return view.story.with_entry(Entry(kind, event.at_us, truncate_line(event.text), detail=truncate_line(detail)))
+    at_us = event.at_us
+    if event.ok and verb is not None and verb.verb == "reset":  # it responds only after the election that follows
+        at_us = max((change.at_us for change in view.process_changes if change.state == "down"), default=at_us)
+    return view.story.with_entry(Entry(kind, at_us, truncate_line(event.text), detail=truncate_line(detail)))
 
 
 # ---- faults and repairs ---------------------------------------------------------------------------------------------
@@ -104,7 +108,7 @@ def _on_plan(event: events.FaultPlanChanged, before: ClusterView, view: ClusterV
     is_blank = newest == Obstacle(story.last_id, newest.fault, newest.began_us)
     if not is_blank or newest.fault not in view.faults:
         return story
-    completed = causes.apply_plan(newest, view.faults[newest.fault].fault, before.plan, event.plan)
+    completed = causes.apply_plan(newest, before.plan, view)
     return _update_quorum(story.with_changed_obstacle(newest, completed), view, newest.cause, newest.began_us)
 
 
@@ -198,6 +202,8 @@ def _update_quorum(story: Story, view: ClusterView, cause: EntryId, at_us: Micro
         return story
     has_quorum = not causes.prevents_commits(view, story.active_obstacles)
     if has_quorum != story.has_quorum:
+        if has_quorum != causes.prevents_commits(view, view.story.active_obstacles):  # the membership has changed
+            cause = ALONE
         story = story.with_effect(
             cause, Effect(EffectKind.QUORUM_BACK if has_quorum else EffectKind.QUORUM_LOST, at_us)
         )
@@ -230,6 +236,11 @@ def _on_election(event: events.RoleReported, before: ClusterView, view: ClusterV
     cause = story.election_cause
     if cause is None:
         cause = causes.explain_leader_loss(view, _newest_leader(before), event.at_us, (event.node,))
+    for last in before.leader_terms[-1:]:
+        if view.has_user_nodes and last.ended_us:  # the election may have had to wait for a repair
+            cause = causes.find_repair(view, partial(causes.lacks_quorum, view, event.node), last.ended_us) or cause
+        elif not view.has_user_nodes and event.term <= last.term:  # the cluster was reset, or has a bug
+            cause = ALONE
     story = story.with_effect(cause, Effect(EffectKind.ELECTED, event.at_us, (event.node,), term=event.term))
     if before.leader_terms and not view.has_user_nodes:
         story = replace(story, outage_cause=cause or None)
@@ -272,7 +283,7 @@ def _on_operations(event: events.OpsCounted, before: ClusterView, view: ClusterV
         return story
     leader = _newest_leader(view)
     if story.outage_cause is None:
-        if event.ok > last.ok or event.unavailable_us <= last.unavailable_us:
+        if view.traffic.phase != PHASE_RUNNING or event.ok > last.ok or event.unavailable_us <= last.unavailable_us:
             return story
         cause = causes.explain_outage(view, leader, event.at_us)
         return replace(story.with_effect(cause, Effect(EffectKind.REQUESTS_STALLED, event.at_us)), outage_cause=cause)
@@ -368,7 +379,7 @@ def _on_clock_gap(event: events.ClockGap, before: ClusterView, view: ClusterView
 
 
 _HANDLERS: dict[type, Callable[[Any, ClusterView, ClusterView], Story]] = {
-    events.LabOpened: lambda event, before, view: _start(view, event.at_us, "start"),
+    events.LabOpened: _on_lab_opened,
     events.TuningChanged: _on_tuning,
     events.CommandDone: _on_command,
     events.FaultBegan: _on_fault_began,

@@ -18,8 +18,8 @@ from msgspec.structs import replace
 
 from cluster.commands.targets import without_port
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
-from cluster.telemetry.events import FaultBegan, SuspicionChanged
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, partition_sides
+from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.overload import overload_delay_us
 from cluster.telemetry.quorum import quorum_size, voters_of
@@ -37,19 +37,20 @@ _LOSS_MIN = 0.1
 _DRIFT_MIN = 0.2
 
 
-def apply_plan(obstacle: Obstacle, fault: FaultBegan, before: FaultPlan, after: FaultPlan) -> Obstacle:
+def apply_plan(obstacle: Obstacle, before: FaultPlan, view: ClusterView) -> Obstacle:
     """Return the obstacle with the links, disks and clocks that its new fault has changed in the plan."""
+    fault = view.faults[obstacle.fault].fault
     targets = frozenset(fault.targets)
     old_links = {(link.source, link.target): link for link in before.links}
     blocked: dict[NodeId, set[NodeId]] = {}
-    for link in after.links:
+    for link in view.plan.links:
         ends = (link.source, link.target)
         if link.cut and link.fault_id == fault.id:
             blocked.setdefault(without_port(link.source), set()).add(without_port(link.target))
         elif not obstacle.bad_links and _is_much_worse(link, old_links.get(ends, LinkFault(*ends))):
             obstacle = replace(obstacle, bad_links=targets)
     old_nodes = {node.node: node for node in before.nodes}
-    for node in after.nodes:
+    for node in view.plan.nodes:
         old = old_nodes.get(node.node, NodeFault(node.node))
         if node.disk != old.disk and node.disk not in ("ok", "slow"):
             obstacle = replace(obstacle, broken_disks=targets, bad_disks=targets)
@@ -57,6 +58,10 @@ def apply_plan(obstacle: Obstacle, fault: FaultBegan, before: FaultPlan, after: 
             obstacle = replace(obstacle, bad_disks=targets)
         elif abs(node.skew_us - old.skew_us) >= _DELAY_MIN_US or abs(node.drift - old.drift) >= _DRIFT_MIN:
             obstacle = replace(obstacle, bad_clocks=targets)
+    if blocked and not view.has_user_nodes:
+        own_plan = FaultPlan(links=tuple(link for link in view.plan.links if link.fault_id == fault.id))
+        sides = partition_sides(own_plan, view.nodes)
+        obstacle = replace(obstacle, sides={node: number for number, side in enumerate(sides) for node in side})
     return replace(obstacle, blocked={sender: frozenset(receivers) for sender, receivers in blocked.items()})
 
 
@@ -91,6 +96,9 @@ def _is_silenced(view: ClusterView, sender: NodeId, receiver: NodeId, obstacles:
     cuts = [obstacle for obstacle in obstacles if obstacle.blocked]
     if view.has_user_nodes or not cuts:  # a user's detector may need the direct link, in both directions
         return _are_separated(sender, receiver, cuts)
+    # A partition of 100 nodes causes thousands of suspicions, which is too many for the search below.
+    if any(cut.sides.get(sender) != cut.sides.get(receiver) for cut in cuts if len(cut.sides) == len(view.nodes)):
+        return True
     unreached = set(view.nodes).difference(*[obstacle.stopped for obstacle in obstacles]) | {receiver}
     relays = [sender]
     while relays and receiver in unreached:
@@ -129,7 +137,7 @@ def explain_suspicion(view: ClusterView, event: SuspicionChanged) -> EntryId:
         each
         for each in obstacles
         if pair & each.bad_links
-        or _are_separated(event.node, event.subject, [each])  # relayed heartbeats are rarer and later
+        or _are_separated(event.node, event.subject, [each])  # gossip is an exchange, so a one-way cut thins it
         or (view.servers and event.subject in each.bad_disks)  # a server may block on its disk
     ]
     return _find_only_cause(view, possible + _list_clock_steps(view, pair, event.at_us, event.silence_us))
@@ -138,9 +146,9 @@ def explain_suspicion(view: ClusterView, event: SuspicionChanged) -> EntryId:
 def explain_clearing(view: ClusterView, event: SuspicionChanged, suspicion_cause: EntryId) -> EntryId:
     for obstacle in reversed(view.story.obstacles):
         if obstacle.cause == suspicion_cause:
-            if not obstacle.stopped and not obstacle.blocked:  # heartbeats get through now and then
-                return obstacle.repair or obstacle.cause
-            return find_repair(view, partial(_cannot_receive, view, event.subject, event.node), obstacle.began_us)
+            repair = find_repair(view, partial(_cannot_receive, view, event.subject, event.node), obstacle.began_us)
+            # A fault that lets some heartbeats through makes the suspicion come and go.
+            return repair or obstacle.repair or (ALONE if obstacle.stopped else obstacle.cause)
     return ALONE
 
 
@@ -203,9 +211,9 @@ def _list_obstacles_during(view: ClusterView, at_us: Micros, silence_us: Micros)
     return [obstacle for _, obstacle in sorted(ranked, key=lambda item: (item[0], item[1].began_us))]
 
 
-def _list_clock_steps(view: ClusterView, nodes: set[NodeId], at_us: Micros, silence_us: Micros) -> list[Obstacle]:
+def _list_clock_steps(view: ClusterView, affected: set[NodeId], at_us: Micros, silence_us: Micros) -> list[Obstacle]:
     """Return the nodes' clock faults that touch a silence. A clock that jumps fires its timers at once."""
-    return [each for each in view.story.obstacles if each.bad_clocks & nodes and each.outlasts(at_us - silence_us)]
+    return [each for each in view.story.obstacles if each.bad_clocks & affected and each.outlasts(at_us - silence_us)]
 
 
 def _find_blocker(obstacles: Sequence[Obstacle], is_blocked: Blockage) -> EntryId:

@@ -111,6 +111,7 @@ class Obstacle(msgspec.Struct, frozen=True):
     repair: EntryId = ALONE
     stopped: frozenset[NodeId] = frozenset()
     blocked: dict[NodeId, frozenset[NodeId]] = {}  # the receivers, by sender
+    sides: dict[NodeId, int] = {}  # the side of each node, with only these links blocked
     broken_disks: frozenset[NodeId] = frozenset()
     # The remaining fields name nodes that still work, but badly enough to explain a timeout.
     bad_disks: frozenset[NodeId] = frozenset()
@@ -190,7 +191,9 @@ def list_effects(entry: Entry) -> list[Effect]:
         for observer, peers in effect.pairs.items():
             groups.setdefault(tuple(sorted(peers)), []).append(observer)
         for subjects, observers in groups.items():
-            at_us = max(max(effect.pairs[observer].values()) for observer in observers)
+            # Use the median time, because an observer that was paused or joined later decides long after the others.
+            times_us = sorted(at_us for observer in observers for at_us in effect.pairs[observer].values())
+            at_us = times_us[(len(times_us) - 1) // 2]
             effects.append(Effect(effect.kind, at_us, tuple(observers), subjects=subjects))
     return sorted(effects, key=attrgetter("at_us"))
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection
 
 from cluster.commands import display_command
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry
@@ -15,7 +15,7 @@ from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count, pluralize
 
 _NAMES_MAX = 4  # a longer list is harder to read than its count
-_NODE_LIST = re.compile(r"\bn\d+(?:,n\d+)+\b")
+_NODE_LIST = re.compile(r"\bn\d+(?:,n\d+)+\b(?!\.)")  # not a port, as in n1.peer
 # `{s}` is the ending of a verb whose subject is `{nodes}`.
 _EFFECT_TEXTS = {
     EffectKind.ELECTED: "{nodes} elected in term {term}",
@@ -25,7 +25,7 @@ _EFFECT_TEXTS = {
     EffectKind.QUORUM_BACK: "a quorum is back",
     EffectKind.WRITES_BACK: "writes commit again",
     EffectKind.REQUESTS_STALLED: "no request succeeds",
-    EffectKind.REQUESTS_BACK: "requests succeed",
+    EffectKind.REQUESTS_BACK: "requests work again",
     EffectKind.SUSPECTED: "{nodes} suspect{s} {subjects}",
     EffectKind.MARKED_FAILED: "{nodes} mark{s} {subjects} failed",
     EffectKind.CLEARED: "{nodes} trust{s} {subjects} again",
@@ -54,7 +54,7 @@ def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX
     nodes = list_nodes(view, entry.nodes, names_max)
     match entry.kind:
         case ActionKind.START:
-            return f"{entry.text} {list_nodes(view, entry.nodes, names_max=0)}"
+            return f"start {list_nodes(view, entry.nodes, names_max=0)}"
         case ActionKind.RUMOUR:
             return f"rumor “{entry.text}” from {nodes}"
         case ActionKind.EXIT:
@@ -87,7 +87,7 @@ def _describe_fault(view: ClusterView, entry: Entry, names_max: int) -> str:
         nodes = found[0].split(",")
         if names_all_nodes and found.start() == command.rfind("|") + 2:
             return "rest"
-        return found[0] if len(nodes) <= names_max else list_nodes(view, nodes, names_max)
+        return ",".join(sorted_by_number(nodes)) if len(nodes) <= names_max else list_nodes(view, nodes, names_max)
 
     return name_servers(view, _NODE_LIST.sub(shorten, command))
 

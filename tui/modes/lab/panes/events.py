@@ -7,9 +7,9 @@ from functools import lru_cache
 from cluster.telemetry.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
 from cluster.text.wrapping import wrap
-from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup
+from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
-from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, server_label_width
+from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, measure_label_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 
@@ -38,7 +38,7 @@ KIND_STYLES = {
     "UP": "good",
     "READY": "good",
     "START": "dim",
-    "GAP": "paused",
+    "GAP": "dim",
     "STALL": "bad",
     "TRUNC": "stale",
     "GROUP": "accent",
@@ -62,7 +62,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = filtered_groups(view, ui)
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
-    node_width = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_label_width(view) + 1)
+    node_width = measure_label_width(view) + 1
     selected = selected_index(lines, ui)
     entries = {
         index: _render_event(view, lines[index], width, node_width, is_selected=index == selected and not ui.follow)
@@ -102,7 +102,7 @@ def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: i
         ]
     hanging_indent = indent if width - indent >= ALIGNED_WIDTH_MIN else NARROW_INDENT
     text = group.text
-    names = list_unnamed_reporters(view, group) if view.servers else ""
+    names = list_unnamed_reporters(view, group)
     if indent + len(text) + len(names) + len(group.repeat_suffix) <= width:  # the names never take an extra row
         text += names
     first, *rest = _wrap_text(text, group.repeat_suffix, indent, hanging_indent, width)

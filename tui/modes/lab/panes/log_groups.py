@@ -22,7 +22,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.log_lines import KEY_EVENT_KINDS, KIND_FAILED, LogLine
 from tui.widgets.drawing.spans import duration
 
-# A group closes after this long without a similar line.
+# A group closes after this long without a similar line. GAP lines are exempt: a busy machine logs them all the time.
 GROUP_GAP_MAX_US: Micros = 1_000_000
 # A group that arrived out of order is moved ahead of another group only if their times differ by less than this.
 REORDER_MAX_US: Micros = 100_000
@@ -66,9 +66,8 @@ class LineGroup(NamedTuple):
 
     @property
     def reporters_label(self) -> str:
-        """A short label for `nodes`: `n2`, `n2+3` for n2 and three others, or "" if the lab itself logged the lines."""
-        others = len(self.nodes) - 1
-        return f"{self.nodes[0]}+{others}" if others else self.nodes[0]
+        """A short label for `nodes`: `n2`, `4 nodes`, or "" if the lab itself logged the lines."""
+        return f"{len(self.nodes)} nodes" if len(self.nodes) > 1 else self.nodes[0]
 
     @property
     def repeat_suffix(self) -> str:
@@ -143,7 +142,7 @@ def _group_cached(lines: tuple[LogLine, ...], is_large_cluster: bool) -> tuple[L
         # An operator action, a new leader or a check result closes every group.
         if line.kind in KEY_EVENT_KINDS:
             open_groups.clear()
-        elif open_group is not None and line.at_us - open_group.last.at_us <= GROUP_GAP_MAX_US:
+        elif open_group is not None and (line.kind == "GAP" or line.at_us - open_group.last.at_us <= GROUP_GAP_MAX_US):
             open_group.add(line, subject, measures)
             continue
         _close_opposite_groups(open_groups, line)

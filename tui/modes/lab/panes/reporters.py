@@ -1,9 +1,6 @@
 """Labels the nodes that reported an event, for the EVENTS and JOURNAL panes.
 
-If several nodes reported the same event, the label is the first node and a count of the others, as in `n2+3`.
-
-A cluster can also consist of third-party servers, such as etcd or Redis. The short form would be cryptic with their
-names, so the label is then only a count, as in `4 servers`.
+If several nodes reported the same event, the label counts them, as in `4 nodes` or `4 servers`.
 """
 
 from __future__ import annotations
@@ -21,19 +18,14 @@ def label_reporters(view: ClusterView, group: LineGroup) -> str:
 
 
 def list_unnamed_reporters(view: ClusterView, group: LineGroup) -> str:
-    """Return the names that the label omits, as a suffix for the event's text: ` (also n3 and n4)`, or ""."""
-    if len(group.nodes) == 1:
-        return ""
-    if view.servers:
-        return f" ({join_names(group.nodes, _NAMES_MAX)})"
-    return f" (also {join_names(group.nodes[1:], _NAMES_MAX)})"
+    """Return the names that the label omits, as a suffix for the event's text: ` (n3 and n4)`, or ""."""
+    return f" ({join_names(group.nodes, _NAMES_MAX)})" if len(group.nodes) > 1 else ""
 
 
-def server_label_width(view: ClusterView) -> int:
-    """Return the width of the longest possible label in a cluster of third-party servers, or 0 in any other."""
-    if not view.servers:
-        return 0
-    return max(len(count(len(view.servers), "server")), *(len(server.name) for server in view.servers))
+def measure_label_width(view: ClusterView) -> int:
+    """Return the width of the longest possible label."""
+    everyone = count(len(view.nodes), "server" if view.servers else "node")
+    return max([len(everyone), *(len(server.name) for server in view.servers)])
 
 
 def shorten_name(name: str, width: int) -> str:

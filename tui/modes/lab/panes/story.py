@@ -6,6 +6,7 @@ that explain the present get their shortest form first, and then grow in turn. O
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
@@ -13,9 +14,10 @@ from typing import NamedTuple
 from rich.cells import cell_len
 
 from cluster.core.types import Micros
+from cluster.telemetry.events import LabOpened
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.overload import RECENT_US
-from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry, has_effect, list_effects
+from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
 from cluster.telemetry.story.wording import describe_action, describe_delay, describe_effect, list_nodes
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import pluralize
@@ -27,8 +29,11 @@ TITLE = "EVENTS"
 HINT = "e shows all"
 _SHARED_ROW_WIDTH_MIN = 64  # fits an action and an effect, or two effects
 _RECENT_BLOCKS = 3  # a fault, its repair and whatever the user did in between
-_GROUPS_MAX = 3  # more groups of observers than this are counted instead
+_GROUPS_MAX = 3  # the lines for one action's suspicions; the last one counts the remaining groups of observers
 _NAME_LIMITS = (4, 2, 1)  # the longest list of nodes in each wording of a line
+_SPACE_BEFORE_NUMBER = re.compile(r" (?=\d\S*$)")  # "term 11" and "for 5s" stay on one row
+_DELAY_WIDTH = len("+212 ms")
+_ACTIVE = " active"
 
 # The ranks of lines. The highest is dropped first.
 _ESSENTIAL, _MAJOR, _USEFUL, _MINOR = range(4)
@@ -50,11 +55,6 @@ _LOOKS = {
     EffectKind.AUDIT_PASSED: ("✓", "good", _USEFUL),
     EffectKind.QUORUM_BACK: ("✓", "good", _MINOR),
     EffectKind.LEADER_CUT_OFF: ("✗", "", _MINOR),
-}
-_COUNTED_TEXTS = {
-    EffectKind.SUSPECTED: "suspected",
-    EffectKind.MARKED_FAILED: "marked failed",
-    EffectKind.CLEARED: "trusted again",
 }
 _ACTION_STYLES = {
     ActionKind.FAULT: "bad",
@@ -82,6 +82,7 @@ class _Line(NamedTuple):
 class _Block(NamedTuple):
     heading: _Line
     lines: tuple[_Line, ...] = ()
+    is_action: bool = True  # otherwise the heading is an effect that stands alone
     is_active: bool = False
     is_pinned: bool = False  # it has a violation, or explains the current leader
 
@@ -113,22 +114,35 @@ def _get_cache(entries: tuple[Entry, ...]) -> list[tuple[object, list[Row]]]:
     return []
 
 
+@memoize_last
+def _get_lines_by_entry(lab: LabOpened | None) -> dict[EntryId, tuple[Entry, list[_Line]]]:
+    """Return the cache of each entry's lines. An entry can hold thousands of suspicions, and an event changes one."""
+    return {}
+
+
 # ---- content --------------------------------------------------------------------------------------------------------
 
 
 def _build_blocks(view: ClusterView) -> Iterator[_Block]:
     entries = view.story.entries
     elected_us = view.leader_terms[-1].began_us if view.leader_terms else None
+    known = _get_lines_by_entry(view.lab)
+    for evicted in sorted(known.keys() - {entry.id for entry in entries}):
+        del known[evicted]
     for entry in entries:
-        lines = _build_lines(view, entry)
+        if entry.id not in known or known[entry.id][0] is not entry:
+            known[entry.id] = (entry, _build_lines(view, entry))
+        lines = known[entry.id][1]
+        has_election = any(each.kind is EffectKind.ELECTED and each.at_us == elected_us for each in entry.effects)
         if entry.kind is ActionKind.NONE:
-            is_violation = has_effect(entry, EffectKind.VIOLATED)
-            yield from (_Block(line, is_pinned=is_violation and line.rank == _ESSENTIAL) for line in lines)
+            is_important = has_election or has_effect(entry, EffectKind.VIOLATED)
+            yield from (
+                _Block(line, is_action=False, is_pinned=is_important and line.rank == _ESSENTIAL) for line in lines
+            )
             continue
         is_fault = entry.kind is ActionKind.FAULT
         style = "paused+bold" if is_fault and entry.verb == "pause" else _ACTION_STYLES.get(entry.kind, "heading")
         wordings = tuple(describe_action(view, entry, limit) for limit in _NAME_LIMITS[:2])
-        has_election = any(each.kind is EffectKind.ELECTED and each.at_us == elected_us for each in entry.effects)
         keywords = " ".join([entry.kind, *(f"#{fault}" for fault in entry.faults)])
         yield _Block(
             _Line(_format_time(view, entry.at_us), wordings, "", style, keywords=keywords),
@@ -144,25 +158,17 @@ def _format_time(view: ClusterView, at_us: Micros) -> str:
 
 def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
     effects = list_effects(entry)
+    by_kind = {kind: [each for each in effects if each.kind is kind] for kind in EffectKind}
+    counted = {
+        kind: _select_counted(similar) if similar[0].subjects else () for kind, similar in by_kind.items() if similar
+    }
     lines = []
     for effect in effects:
-        glyph, style, rank = _LOOKS[effect.kind]
-        similar = [other for other in effects if other.kind is effect.kind]
-        if effect.subjects and (len(similar) > _GROUPS_MAX or effect.kind is EffectKind.CLEARED):
-            if effect is not similar[-1]:
-                continue
-            wordings = _summarize_decisions(view, similar)
-        else:
-            wordings = tuple(describe_effect(view, effect, limit) for limit in _NAME_LIMITS)
-            if effect.subjects and any(len(other.nodes) > len(effect.nodes) for other in similar):
-                style, rank = "dim", _MINOR  # a minority's view of a partition
-            elif not effect.subjects and not effect.text and effect is not similar[-1]:
-                rank = _MINOR  # superseded, as by a later election
-        is_alone = entry.kind is ActionKind.NONE
-        time = _format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us)
-        topic = "leader" if effect.kind is EffectKind.ELECTED else effect.kind
-        keywords = " ".join([topic, *map(view.name_of, effect.nodes + effect.subjects)])
-        lines.append(_Line(time, wordings, f"{glyph} ", style, rank, keywords))
+        if effect not in counted[effect.kind]:
+            lines.append(_build_line(view, entry, effect, by_kind[effect.kind]))
+        elif effect is counted[effect.kind][-1]:
+            line = _build_line(view, entry, effect, by_kind[effect.kind])
+            lines.append(line._replace(wordings=(_count_decisions(counted[effect.kind]),)))
     if entry.waiting:
         verb = pluralize(len(entry.waiting), "lacks", "lack")
         lines.append(_Line("now", (f"{list_nodes(view, entry.waiting)} {verb} it",), "○ ", ""))
@@ -171,9 +177,41 @@ def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
     return lines
 
 
-def _summarize_decisions(view: ClusterView, effects: Sequence[Effect]) -> tuple[str, ...]:
-    subjects = {subject for effect in effects for subject in effect.subjects}
-    return tuple(f"{list_nodes(view, subjects, limit)} {_COUNTED_TEXTS[effects[0].kind]}" for limit in _NAME_LIMITS)
+def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequence[Effect]) -> _Line:
+    glyph, style, rank = _LOOKS[effect.kind]
+    is_suspicion = effect.subjects and effect.kind is not EffectKind.CLEARED
+    if is_suspicion and any(len(other.nodes) > len(effect.nodes) for other in similar):
+        style = "dim"  # a minority's view of a partition
+        rank = _MINOR
+    elif not effect.subjects and not effect.text and effect is not similar[-1]:
+        rank = _MINOR  # superseded, as by a later election
+    is_alone = entry.kind is ActionKind.NONE
+    topic = "leader" if effect.kind is EffectKind.ELECTED else effect.kind
+    return _Line(
+        time=_format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us),
+        wordings=tuple(describe_effect(view, effect, limit) for limit in _NAME_LIMITS),
+        glyph=f"{glyph} ",
+        style=style,
+        rank=rank,
+        keywords=" ".join([topic, *map(view.name_of, effect.nodes + effect.subjects)]),
+    )
+
+
+def _count_decisions(effects: Sequence[Effect]) -> str:
+    total = sum(len(effect.nodes) * len(effect.subjects) for effect in effects)
+    return (
+        f"{count(total, 'suspicion')} cleared"
+        if effects[0].kind is EffectKind.CLEARED
+        else count(total, "other suspicion")
+    )
+
+
+def _select_counted(groups: Sequence[Effect]) -> Sequence[Effect]:
+    """Return the groups of observers that share one line, the newest last."""
+    if groups[0].kind is EffectKind.CLEARED:
+        return groups if len(groups) > 1 else ()
+    largest = sorted(groups, key=lambda group: len(group.nodes))[1 - _GROUPS_MAX :]
+    return [group for group in groups if group not in largest] if len(groups) > _GROUPS_MAX else ()
 
 
 def _filter_blocks(blocks: Iterator[_Block], words: Sequence[str]) -> Iterator[_Block]:
@@ -197,16 +235,15 @@ def _lay_out(blocks: Sequence[_Block], width: int, height: int) -> list[Row]:
     newest_first = range(len(blocks) - 1, -1, -1)
     pinned = [index for index in newest_first if blocks[index].is_pinned]
     active = [index for index in newest_first if blocks[index].is_active]
-    recent = [index for index in newest_first if not blocks[index].heading.glyph][:_RECENT_BLOCKS]
+    recent = [index for index in newest_first if blocks[index].is_action][:_RECENT_BLOCKS]
     featured = dict.fromkeys([*pinned[:1], newest_first[0], *recent[:1], *pinned[:_RECENT_BLOCKS], *active, *recent])
     shown: dict[int, Sequence[Row]] = {}
-    gap = 0
+    has_gaps = False
 
     def show(index: int, form: int) -> bool:
         """Give a block one of its forms, if that fits."""
         drawn = _draw_forms(blocks[index], width)[form]
-        used = sum(len(each) + gap for other, each in shown.items() if other != index)
-        if used + len(drawn) > height:
+        if len(_join(blocks, {**shown, index: drawn}, has_gaps=has_gaps)) > height:
             return False
         shown[index] = drawn
         return True
@@ -217,7 +254,7 @@ def _lay_out(blocks: Sequence[_Block], width: int, height: int) -> list[Row]:
     if width < _SHARED_ROW_WIDTH_MIN:
         for index in featured:
             show(index, _MINOR)
-        gap = 1 if sum(len(each) + 1 for each in shown.values()) - 1 <= height else 0
+        has_gaps = len(_join(blocks, shown, has_gaps=True)) <= height
     for index in newest_first:
         if index not in shown and not any(show(index, form) for form in (_USEFUL, _MAJOR, _ESSENTIAL)):
             break
@@ -225,7 +262,19 @@ def _lay_out(blocks: Sequence[_Block], width: int, height: int) -> list[Row]:
         show(index, _MINOR)
     if not shown:
         return list(_draw_forms(blocks[-1], width)[_ESSENTIAL])
-    return [row for index in sorted(shown) for row in (*[()] * gap, *shown[index])][gap:]
+    return _join(blocks, shown, has_gaps=has_gaps)
+
+
+def _join(blocks: Sequence[_Block], shown: dict[int, Sequence[Row]], *, has_gaps: bool) -> list[Row]:
+    """Return the shown blocks in time order. `has_gaps` puts blank rows around each action."""
+    joined: list[Row] = []
+    follows_action = False
+    for index in sorted(shown):
+        if joined and has_gaps and (follows_action or blocks[index].is_action):
+            joined.append(())
+        joined += shown[index]
+        follows_action = blocks[index].is_action
+    return joined
 
 
 @lru_cache(maxsize=128)
@@ -233,7 +282,8 @@ def _draw_forms(block: _Block, width: int) -> list[list[Row]]:
     """Return a form for each rank. The last has a row for every effect."""
     heading = _draw_heading(block, width)
     if width >= _SHARED_ROW_WIDTH_MIN:
-        shared = [_share_rows(block.lines, width - 4, row_count) for row_count in (1, 2)]
+        aligned = [line._replace(time=line.time.rjust(_DELAY_WIDTH)) for line in block.lines]
+        shared = [_share_rows(aligned, width - 4, row_count) for row_count in (1, 2)]
         forms = [
             [_draw_in_one_row(block, width)],
             *(heading + _add_branches([[row] for row in each]) for each in shared),
@@ -248,31 +298,37 @@ def _draw_forms(block: _Block, width: int) -> list[list[Row]]:
 
 def _draw_line(line: _Line, time: str, width: int) -> list[Row]:
     prefix = f"{time} {line.glyph}"
-    first, *others = wrap_to_rows(line.choose_text(width - len(prefix)), width, line.style, prefix)
+    text = _SPACE_BEFORE_NUMBER.sub("\N{NO-BREAK SPACE}", line.choose_text(width - len(prefix)))
+    first, *others = wrap_to_rows(text, width, line.style, prefix)
     return [((f"{time} ", "dim"), (line.glyph, line.style), first[1]), *others]
 
 
 def _draw_heading(block: _Block, width: int) -> list[Row]:
-    *others, last = _draw_line(block.heading, f" {block.heading.time}", width)
-    return [*others, _add_status(last, block, width)]
+    text_width = width - len(_ACTIVE) if block.is_active else width
+    first, *others = _draw_line(block.heading, f" {block.heading.time}", text_width)
+    return [_add_status(first, block, width), *others]
 
 
 def _add_status(row: Row, block: _Block, width: int) -> Row:
     room = width - width_of(row)
-    return (*row, ("active ".rjust(room), "dim")) if block.is_active and room > len("active ") else row
+    return (*row, (_ACTIVE.rjust(room), "dim")) if block.is_active and room >= len(_ACTIVE) else row
 
 
 def _draw_in_one_row(block: _Block, width: int) -> Row:
     line = block.heading
-    row: Row = ((f" {line.time} ", "dim"), (line.glyph + line.choose_text(width // 2), line.style))
+    row: Row = (
+        (f" {line.time} ", "dim"),
+        (line.glyph + line.choose_text(width // 2 if block.lines else width - 8), line.style),
+    )
     if block.lines:
-        row = (*clip(row, width // 2 + 4), ("  ", ""))
-        row += _share_rows(block.lines, width - width_of(row), 1)[0]
+        row = (*clip(row, width // 2 + 4), (" → ", "line"))
+        text_width = width - len(_ACTIVE) if block.is_active else width
+        row += _share_rows(block.lines, text_width - width_of(row), 1)[0]
     return _add_status(row, block, width)
 
 
 def _draw_tree(lines: Sequence[_Line], width: int) -> list[Row]:
-    time_width = max([len("+212 ms"), *(len(line.time) for line in lines)])
+    time_width = max([_DELAY_WIDTH, *(len(line.time) for line in lines)])
     return _add_branches([_draw_line(line, line.time.rjust(time_width), width - 4) for line in lines])
 
 
@@ -299,8 +355,9 @@ def _pack(lines: Sequence[_Line], width: int) -> list[Row]:
     for line in lines:
         text = line.choose_text(width - len(f"{line.time} {line.glyph}"))
         spans: Row = ((f"{line.time} ", "dim"), (line.glyph + text, line.style))
-        if packed and width_of(packed[-1]) + 2 + width_of(spans) <= width:
-            packed[-1] += (("  ", ""), *spans)
+        following: Row = ((f"{line.time.lstrip()} ", "dim"), spans[1])  # only a row's first delay is aligned
+        if packed and width_of(packed[-1]) + 2 + width_of(following) <= width:
+            packed[-1] += (("  ", ""), *following)
         else:
             packed.append(spans)
     return packed

@@ -33,7 +33,7 @@ def test_repeated_vote_requests_fold_into_two_lines() -> None:
 
 def test_same_event_from_several_nodes_is_one_line() -> None:
     log = [line(at, f"n{at}", "START", "started") for at in range(1, 51)]
-    assert read(group_lines(log)) == ["n1+49 START started"]
+    assert read(group_lines(log)) == ["50 nodes START started"]
     assert group_lines(log)[0].nodes == tuple(f"n{number}" for number in range(1, 51))
 
 
@@ -43,7 +43,7 @@ def test_measurements_fold_into_a_range() -> None:
         line(9, "n2", "SUSPECT", "n1, silent for 1000 ms, φ 8.1 (true)"),
         line(9, "n5", "SUSPECT", "n1, silent for 98 ms, φ 8.1 (true)"),
     ]
-    assert read(group_lines(log)) == ["n4+2 SUSPECT n1, silent for 98–1000 ms, φ 8.1 (true)"]
+    assert read(group_lines(log)) == ["3 nodes SUSPECT n1, silent for 98–1000 ms, φ 8.1 (true)"]
 
 
 def test_other_numbers_keep_lines_apart() -> None:
@@ -96,7 +96,7 @@ def test_large_cluster_folds_subjects() -> None:
         for at in range(40, 50)
     ]
     assert read(group_lines(log, is_large_cluster=True)) == [
-        "n1+2 SUSPECT n40 and 9 more, silent for 440–449 ms, φ 8.0 (true) ×10"
+        "3 nodes SUSPECT n40 and 9 more, silent for 440–449 ms, φ 8.0 (true) ×10"
     ]
     assert len(group_lines(log)) == 10
     heard = [line(at, "n1", "CLEAR", f"n{at} no longer suspected", subject=f"n{at}") for at in (2, 3)]
@@ -171,3 +171,8 @@ def test_lines_are_ordered_by_event_time() -> None:
         line(20, "", "LIGHT", "told later"),
     ]
     assert [fold.first_us // MS for fold in group_lines(log)] == [0, 155, 160, 173, 20]
+
+
+def test_host_stalls_share_one_row_however_far_apart():
+    log = [line(at * 5_000, "n1", "GAP", f"detected a local pause of {100 + at} ms") for at in range(9)]
+    assert [group.line_count for group in group_lines(log)] == [9]

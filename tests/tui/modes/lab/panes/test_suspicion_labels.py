@@ -29,6 +29,9 @@ def test_suspicion_is_labelled_with_its_cause(label):
     view = view_of([report(1000, 0, [0]), *OUTAGES[label], conviction(1406), *reports])
     assert view.log[-1].text == f"n2: {label}, silent for 406 ms, φ 8.0"
     assert lines(render_suspects(view, ui_state(), 36))[-1].startswith(f" n1 suspects n2: {label}")
+    verdict = dict(render_suspects(view, ui_state(), 80)[-1])
+    assert verdict[label] != "good"
+    assert (", detected in 406 ms" in verdict) == (label != "false")
     assert f"suspects n2: {label}" in plain_text.describe_node(view, "n1")
     sentence = "False suspicion: n2 is running" if label == "false" else f"n2 is {label}"
     assert plain_text.describe_phi_chart(view)[3].startswith(sentence)

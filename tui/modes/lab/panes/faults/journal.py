@@ -10,7 +10,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
-from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, server_label_width
+from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, measure_label_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, width_of, wrap_to_rows
 
@@ -38,7 +38,7 @@ def _render_around_selection(
     groups: Sequence[LineGroup], selected_index: int, view: ClusterView, ui: UiState, width: int, height: int
 ) -> tuple[int, list[Row]]:
     """Return the number of entries hidden below, and the rows centred on entry `selected_index`."""
-    node_width = max(6, server_label_width(view))
+    node_width = measure_label_width(view)
     entry = _render_entry(view, groups[selected_index], width, node_width)
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []

@@ -11,13 +11,17 @@ from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from cluster.text.durations import format_duration
 from tui.modes.lab.connectivity import report_age_us
-from tui.modes.lab.panes.summary_bar import format_phi
-from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, peers_near_conviction
+from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, format_phi, peers_near_conviction
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, duration, width_of
 
-# The causes for which the suspected node is alive and reachable.
-STYLE_BY_CAUSE: dict[SuspicionCause | None, str] = {SuspicionCause.PAUSED: "warn", SuspicionCause.FALSE: "bad"}
+STYLE_BY_CAUSE: dict[SuspicionCause | None, str] = {
+    SuspicionCause.CRASHED: "dead",
+    SuspicionCause.PARTITIONED: "warn",
+    SuspicionCause.PAUSED: "paused",
+    SuspicionCause.DISK: "warn",
+    SuspicionCause.FALSE: "bad",
+}
 
 
 def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
@@ -89,7 +93,7 @@ def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
 
 
 def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion, width: int) -> Row:
-    """Describe a verdict, such as `n1 suspects n2: crashed, 410 ms`. A narrow pane omits the time, not the cause."""
+    """Describe a verdict, such as `n1 suspects n2: crashed, detected in 410 ms`. A narrow pane omits the time."""
     ago = f"{duration(lab_us(view, view.now_us) - lab_us(view, verdict.at_us))} ago"
     observer = view.name_of(verdict.observer)
     subject = view.name_of(verdict.subject)
@@ -102,8 +106,8 @@ def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion, width: in
         row = ((f" {observer}: {subject} {verdict.state}", "dim"), (f", {cause}", "dim"), (latency, "dim"))
         return row if width_of(row) <= width else (row[0], row[2])
     if _is_still_suspected(view, verdict):
-        style = STYLE_BY_CAUSE.get(verdict.cause, "good")
-        latency = f", {duration(verdict.detection_us)}" if verdict.detection_us else ""
+        style = STYLE_BY_CAUSE.get(verdict.cause, "")
+        latency = f", detected in {duration(verdict.detection_us)}" if verdict.detection_us else ""
         row = ((f" {observer} suspects {subject}: ", ""), (cause, style), (latency, "dim"))
     else:
         row = ((f" {observer} suspected {subject}: {cause}", "dim"), (f", {ago}", "dim"))
