@@ -429,8 +429,7 @@ class FaultlineApp(App[None]):
 
     def focused_pane(self) -> str:
         screen = self._screens.get(self.store.ui.screen)
-        panes = screen.shown_panes() if screen is not None else ()
-        return panes[(self.store.ui.pane - 1) % len(panes)].name if panes else ""
+        return screen.focused_pane(self.store.ui) if screen is not None else ""
 
     def copy(self, what: str) -> None:
         """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""

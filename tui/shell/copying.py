@@ -77,7 +77,7 @@ class CopyHandler:
 
 def pane_text(pane: RowPane) -> str:
     """Return the text of a pane, without its frame."""
-    rows = pane.text_rows()
+    rows = pane.text_rows()[int(pane.has_rule) :]
     lines = [row[1:-1].rstrip() for row in rows[1:-1]] if pane.framed else [row.rstrip() for row in rows]
     return "\n".join(lines).strip("\n")
 

@@ -115,13 +115,16 @@ class ModeScreen(CompleteFrames):
         wide = self.size.width >= WIDE_SIZE[0] and self.size.height >= WIDE_SIZE[1]
         return self.PANES if wide else tuple(pane for pane in self.PANES if pane.name not in self.WIDE_ONLY)
 
+    def focused_pane(self, ui: UiState) -> str:
+        panes = self.shown_panes()
+        return panes[(ui.pane - 1) % len(panes)].name
+
     # ---- layout -----------------------------------------------------------------------------------------------------
 
     def update_layout(self, ui: UiState, item_count: int) -> None:
         """Set the CSS classes for the current size and focus. Do nothing if the layout is unchanged."""
         width, height = self.size
-        panes = self.shown_panes()
-        focused = panes[(ui.pane - 1) % len(panes)].name
+        focused = self.focused_pane(ui)
         single = ui.zoom or ui.presenting or width < MULTI_PANE_SIZE[0] or height < MULTI_PANE_SIZE[1]
         key = (width, height, single, ui.zoom, ui.presenting, focused if single else "", item_count, ui.mode)
         if key == self._layout_key:
@@ -168,12 +171,12 @@ class ModeScreen(CompleteFrames):
         self._fit_preview(ui)
         self.place_panes(view, ui)
         changed = self._paint_bars(view, ui, position)
-        panes = self.shown_panes()
-        for index, pane in enumerate(panes):
+        focused = self.focused_pane(ui)
+        for pane in self.shown_panes():
             widget = self._find_widget(pane.name)
             if not widget.display or not widget.size.width:
                 continue
-            lit = (ui.pane - 1) % len(panes) == index
+            lit = pane.name == focused
             head: Row = ((pane.title, "title" if lit else "heading"),)
             head += self.title_suffix(pane.name, view, widget.content_width - HEADING_MARGIN_WIDTH - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.content_width, widget.content_height)
