@@ -8,7 +8,7 @@ from typing import NamedTuple
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import NO_LEADER, NO_WRITES, QUORUM, quorum_statuses
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, quorum_statuses
 from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
@@ -106,9 +106,7 @@ def _describe_rumour(view: ClusterView, rumour: Rumour) -> Spread:
 
 
 def _find_write_problem(view: ClusterView) -> str:
-    sides = {side.status: side for side in quorum_statuses(view)}
-    if QUORUM in sides:
-        return ""
-    if NO_WRITES in sides:
-        return sides[NO_WRITES].reason
-    return "election needed" if NO_LEADER in sides else "no quorum"
+    for side in quorum_statuses(view):
+        if side.status != NO_QUORUM:  # only one side can have a majority
+            return "election needed" if side.status == NO_LEADER else side.reason
+    return "no quorum"

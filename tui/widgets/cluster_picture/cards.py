@@ -83,7 +83,8 @@ def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
         *((left, y, "│╎") for y in reversed(box.rows[1:-1])),
     ]
     drained = 0 if node.timer is None else round(len(cells) * (1 - node.timer))
-    for index, (x, y, (whole, dashed)) in enumerate(cells):
+    for index, (x, y, forms) in enumerate(cells):
+        whole, dashed = forms[0], forms[1]
         if index < drained:
             canvas.put(x, y, dashed, "line")
         else:

@@ -335,7 +335,7 @@ def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:
 
 
 def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_link_count: int) -> Sentence:
-    blocked_text = f"{blocked_link_count} one-way links are blocked"
+    blocked_text = f"messages are dropped on {count(len(set(map(frozenset, blocked_links(view)))), 'link')}"
     if blocked_link_count == 1:
         ((source, target),) = blocked_links(view)
         blocked_text = f"messages from {source} to {target} are dropped"
