@@ -25,7 +25,7 @@ def test_entries_start_return_to_the_menu_and_end_with_sigkill(runtime: Path) ->
     with closing(Terminal(runtime, 80, 24)) as terminal:
         terminal.type_line(f"cd {runtime}")
         terminal.start("-n", "3")
-        terminal.until("O Menu", "★ leader")
+        terminal.until("O Menu", "★ LEADER")
         (faultline,) = psutil.Process(terminal.shell).children()
         first_lab = faultline.children(recursive=True)
         terminal.press("O")
@@ -52,7 +52,7 @@ def test_entries_start_return_to_the_menu_and_end_with_sigkill(runtime: Path) ->
         terminal.until("▸damaged.flt")
 
         terminal.type_line("live cluster")
-        terminal.until("O Menu", "★ leader")
+        terminal.until("O Menu", "★ LEADER")
         second_lab = faultline.children(recursive=True)
         assert len(second_lab) > 5
         faultline.kill()

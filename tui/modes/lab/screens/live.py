@@ -84,19 +84,18 @@ class LiveScreen(LabScreen):
             return super().border_hint(pane, ui)
         if pane == "events":
             return (("e ", "key"), ("story", "dim"))
-        if pane == self._focus(ui):
+        if pane == self.focused_pane(ui):
             return (("tab ", "key"), ("next  ", "dim"), ("esc ", "key"), ("cluster", "dim"))
         # Beside the picture, the story's title leaves no room for a hint.
         hinted = self.CHECKS_PANE if self.CHECKS_PANE in self._regions else "story"
         return (("tab ", "key"), ("tables", "dim")) if pane == hinted and "nodes" not in self._regions else ()
 
-    def _focus(self, ui: UiState) -> str:
-        panes = self.shown_panes()
-        name = panes[(ui.pane - 1) % len(panes)].name
+    def focused_pane(self, ui: UiState) -> str:
+        name = super().focused_pane(ui)
         return "events" if name == "story" and not ui.follow else name
 
     def _arrange(self, view: ClusterView, ui: UiState, body: Region) -> dict[str, Region]:
-        focused = self._focus(ui)
+        focused = self.focused_pane(ui)
         is_small = self.size.width < MULTI_PANE_SIZE[0] or self.size.height < MULTI_PANE_SIZE[1]
         if ui.zoom or ui.presenting or (is_small and focused not in (PICTURE_PANE.name, "nodes")):
             return {focused: body}

@@ -80,7 +80,7 @@ class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         if pane == "links":
             return (("  bytes per second, from row to column", "dim"),)
-        if pane == "nodes" and self._focus(self._ui) in (PICTURE_PANE.name, "nodes"):
+        if pane == "nodes" and self.focused_pane(self._ui) in (PICTURE_PANE.name, "nodes"):
             return (("  y ", "key"), ("copy address", "dim"))
         return super().title_suffix(pane, view, max_width)
 
