@@ -19,6 +19,7 @@ from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.view import ClusterView, NodeView
+from tui.widgets.log_cells import NOT_REPORTED
 
 SIDE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -40,7 +41,7 @@ def with_current_leader_commit(view: ClusterView) -> ClusterView:
     A follower learns the commit index from its leader. Side by side, its newer report would look like a Raft bug.
     """
     leader = current_leader(view)
-    if leader is None:
+    if leader is None or NOT_REPORTED in (leader.commit, leader.last_index):
         return view
     reports = (node.state for node in view.nodes.values() if node.state is not None)
     newer = (
