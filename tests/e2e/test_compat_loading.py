@@ -78,7 +78,7 @@ def test_dashboard_does_not_load_the_table(runtime, search_path, tmp_path):
     terminal = Terminal(runtime, 120, 36)
     try:
         terminal.start("live", "-n", "3", PYTHONPATH=search_path)
-        terminal.until("3/3", r"n\d +★ ?(L|leader)")
+        terminal.until("3 of 3 voters", r"★ n\d leads")
         terminal.press("q", "q")  # a killed lab could still be using its directory while the fixture removes it
         terminal.wait_for_exit()
     finally:

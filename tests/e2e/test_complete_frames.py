@@ -82,23 +82,25 @@ def _ends_at_edge(screen: Screen) -> bool:
 def test_every_frame_has_closed_borders(tmp_path: Path, columns: int, lines: int) -> None:
     terminal = FrameRecorder(tmp_path, columns, lines)
     try:
-        terminal.wait_for("NODES")
+        terminal.wait_for("SUSPECTED BY")
         for key, word, gone in (
-            ("2", "RAFT", "NODES"),
+            ("2", "RAFT", "SUSPECTED BY"),
             ("3", "GOSSIP", "RAFT"),
             ("6", "FAULTS", "GOSSIP"),
-            ("1", "NODES", "FAULTS "),
+            ("1", "SUSPECTED BY", "JOURNAL"),
         ):
             terminal.type(key)
             terminal.wait_for(word, gone)
         terminal.type("z")
         terminal.wait_for("all panes")
         terminal.type("z")
-        terminal.wait_for("NODES", "all panes")
+        terminal.wait_for("SUSPECTED BY", "all panes")
         terminal.resize(columns + 10, lines + 4)
-        terminal.wait_for("NODES")
+        terminal.wait_for("SUSPECTED BY")
         terminal.resize(100, 30)
-        terminal.wait_for("TOPOLOGY")
+        terminal.wait_for("SUSPECTED BY")
+        terminal.type("\t")
+        terminal.wait_for("PHI SUSPICION", "SUSPECTED BY")
         terminal.type("q")
     finally:
         terminal.close()

@@ -7,6 +7,7 @@ import re
 import signal
 import sys
 from collections.abc import Callable, Iterator
+from itertools import zip_longest
 from pathlib import Path
 
 import pytest
@@ -23,7 +24,10 @@ pytestmark = [
 ]
 
 OpenTerminal = Callable[[int, int], Terminal]
-HEALTHY = (r"5/5 QUORUM \[[●★]+\]", r"n\d +★ ?(L|leader)", r"Healthy: n\d is the leader in term \d+")
+QUORUM_OF_THREE = "✓ QUORUM +3 of 3 voters"
+# The role is below the name, on the second of three cards.
+N2_DOWN = r"n1\b.*n2\b.*n3\b.*\n.*[●★▲].*✖ DOWN.*[●★▲]"
+HEALTHY = ("✓ QUORUM +5 of 5 voters", "★ LEADER", r"Healthy: n\d is the leader in term \d+")
 
 
 @pytest.fixture
@@ -55,16 +59,26 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.start("live", "--seed", "3")
     t.until(*HEALTHY, "no faults")
     t.press("p")
-    t.until(r"partition n\d,n\d \| rest +enter apply", r"3 of 5 voters: quorum", r"2 of 5 voters: no quorum")
+    preview = r"partition (n\d),(n\d) \| rest +enter apply"
+    screen = t.until(preview, r"3 of 5 voters: quorum", r"2 of 5 voters: no quorum")
+    minority = " ".join(sorted(re.findall(preview, screen)[0]))
     t.press("Enter")
     t.until(r"partition n\d,n\d \| rest +\(u to undo\)")  # for a few seconds only
-    t.until(r"A 3/5 QUORUM \[[★●]{3}\] ╳╳ B 2/5 NO QUORUM \[[●▲◆]{2}\]", r"1 fault\b", r"Network partition\.")
+    t.until("✓ QUORUM +3 of 5", "✗ NO QUORUM +2 of 5", r"1 fault\b", r"Network partition\.")
+    t.press("n")
+    reached = 2 if "n1" in minority else 3  # the rumor starts at the selected node
+    screen = t.until(
+        rf"★ n\d leads term \d+ +φ {minority} suspected +◉ rumor .*at {reached} of 5 +✓ data safe",
+        f"(○ no rumor.*){{{5 - reached}}}",
+        r"\d\d partition n\d,n\d \| rest.*\n(.*├.*\n)*.*[├└] .*s ★ n\d elected in term \d",
+    )
+    assert any("PARTITION" in "".join(column) for column in zip_longest(*screen.splitlines(), fillvalue=" ")), screen
     t.press("H")
     t.until(*HEALTHY, "no faults", r"last heal")
     t.press("g", "8")
-    t.until(r"n\d +‖ ?(Z|paused)", r"1 fault\b", r"paused, which peers|is paused\. Without", r"pause n\d 8s")
+    t.until("‖ PAUSED", r"1 fault\b", r"paused, which peers|is paused\. Without", r"pause n\d 8s")
     t.press("u")
-    t.until(*HEALTHY[:2], "no faults", r"last undo", gone=r"‖ ?(Z|paused)")
+    t.until(*HEALTHY[:2], "no faults", r"last undo", gone="PAUSED")
     t.press("?")
     t.until("HELP: KEYS", r"▸p +Partition", r"tab legend")
     t.press("Tab")
@@ -75,7 +89,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.press(*"isolat")
     t.until(r":isolat", r"isolate")
     t.press(*"e", "Space", *"n2", "Enter")
-    t.until(r"last isolate n2", r"1 fault\b", r"B 1/5 NO QUORUM")
+    t.until(r"last isolate n2", r"1 fault\b", "✗ NO QUORUM", "✓ QUORUM +4 of 5")
     t.press("q", "q")
     assert "over 0" in t.wait_for_exit()
 
@@ -107,13 +121,13 @@ def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTer
 def test_layout_follows_terminal_resizes(terminal: OpenTerminal) -> None:
     t = terminal(120, 36)
     t.start("live", COLUMNS="80", LINES="24")  # stale values, as exported by a shell
-    t.until(*HEALTHY, "TOPOLOGY")
+    t.until(*HEALTHY, "METRICS")
     t.resize(50, 12)
     t.until("terminal too small: 50x12", "minimum size: 60x18", "still running; q to quit")
     t.resize(80, 24)
-    t.until(*HEALTHY, gone="TOPOLOGY")
+    t.until(*HEALTHY, gone="METRICS")
     t.resize(120, 36)
-    t.until(*HEALTHY, "TOPOLOGY")
+    t.until(*HEALTHY, "METRICS")
     t.press("q", "q")
     assert "over 0" in t.wait_for_exit()
 
@@ -149,7 +163,7 @@ def test_killed_supervisor_is_reported_once_and_terminal_is_restored(terminal: O
 def test_signal_restores_the_terminal(terminal: OpenTerminal, signum: signal.Signals) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
-    t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
+    t.until(QUORUM_OF_THREE, "Healthy: ")
     os.kill(parent_of(t.supervisor()), signum)
     assert "over 130" in t.wait_for_exit()
 
@@ -161,7 +175,7 @@ def test_closed_terminal_stops_the_lab(terminal: OpenTerminal, how: str) -> None
     if how == "SIGHUP ignored":  # as under nohup: only the terminal itself shows the hangup
         t.type_line("trap '' HUP")
     t.start("live", "-n", "3", alone=how == "without a shell")  # the session leader also receives SIGCONT
-    t.until(r"3/3 QUORUM \[[●★]+\]")
+    t.until(QUORUM_OF_THREE)
     supervisor = t.supervisor()
     (zygote,) = children_of(supervisor)
     family = ProcessWatcher([parent_of(supervisor), supervisor, zygote, *children_of(zygote)])
@@ -194,20 +208,20 @@ def test_spurious_sigcont_leaves_one_input_thread(terminal: OpenTerminal) -> Non
 def test_observer_sees_faults_but_cannot_send_commands(terminal: OpenTerminal, runtime: Path) -> None:
     operator, observer = terminal(80, 24), terminal(120, 36)
     operator.start("live", "-n", "3")
-    operator.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
+    operator.until(QUORUM_OF_THREE, "Healthy: ")
     # Attach by name, because other labs may be running on this machine.
     (lab,) = (socket.parent.name for socket in runtime.rglob("control.sock"))
     observer.start("attach", lab, "--observe", XDG_RUNTIME_DIR=str(runtime))
-    observer.until(r"3/3 QUORUM \[[●★]+\]", "OBSERVE")
+    observer.until(QUORUM_OF_THREE, "OBSERVE")
     operator.press(":", *"crash", "Space", *"n2", "Enter")
-    observer.until(r"n2 +✖ ?(X|down)", "1 fault")
+    observer.until(N2_DOWN, "1 fault")
     observer.press("H")
     observer.press("u")
     operator.press(":", *"put", "Space", "a", "Space", "b", "Enter")  # ordered after the observer's keys
-    operator.until("last put a b", r"n2 +✖ ?(X|down)")
+    operator.until("last put a b", N2_DOWN)
     observer.press("q")
     assert "over 0" in observer.wait_for_exit()
-    operator.until(r"n2 +✖ ?(X|down)")  # the lab keeps running without the observer
+    operator.until(N2_DOWN)  # the lab keeps running without the observer
     operator.press("q", "q")
     assert "over 0" in operator.wait_for_exit()
 
@@ -215,7 +229,7 @@ def test_observer_sees_faults_but_cannot_send_commands(terminal: OpenTerminal, r
 def test_stderr_can_be_redirected(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3", redirected=f"2>{runtime}/errors")
-    t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
+    t.until(QUORUM_OF_THREE, "Healthy: ")
     t.press("q", "q")
     assert "over 0" in t.wait_for_exit()
     # A run that ends before its first operation succeeds has warnings above the summary.
@@ -262,7 +276,7 @@ def test_demo_rejects_dumb_terminal(terminal: OpenTerminal) -> None:
 def test_kept_lab_can_be_reattached(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3")
-    t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
+    t.until(QUORUM_OF_THREE, "Healthy: ")
     t.press(":", *"isolate", "Space", *"n2", "Enter")
     t.until("1 fault")
     t.press("q")
@@ -283,7 +297,7 @@ def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t = terminal(80, 24)
     t.type_line("set -m")
     t.start("live", "-n", "3")
-    t.until(r"3/3 QUORUM \[[●★]+\]", "Healthy: ")
+    t.until(QUORUM_OF_THREE, "Healthy: ")
     t.press(":", *"isolate", "Space", *"n2", "Space", *"for", "Space", *"1s", "Enter")
     t.until("last isolate n2")  # the fault may end before a frame shows it
     t.press("C-z")
@@ -291,7 +305,9 @@ def test_dashboard_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t.type_line("sleep 2; echo by  then")
     t.until(r"by then")
     t.type_line("fg")
-    t.until(r"3/3 QUORUM \[[●★]+\]", "no faults", "HEAL +isolate n2")
+    t.until(QUORUM_OF_THREE, "no faults")
+    t.press("e")
+    t.until("HEAL +isolate n2")
     t.press("q", "q")
     t.wait_for_exit()
 
@@ -301,10 +317,12 @@ def test_why_explains_a_pause_that_has_ended(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.start("live", "--seed", "3")
     t.until(*HEALTHY, "W Why")
-    t.press("g", "3")
+    t.press("e", "g", "3")
     t.until(r"SUSPECT +n1")
     t.until(r"CLEAR +n1")
+    t.press("e")
+    t.until("SUSPECTED BY")
     t.press("W")
     t.until(r"n\d suspected n1 because", "This happened at")
     t.press("Escape")
-    t.until("NODES", "EVENTS")
+    t.until("SUSPECTED BY", "EVENTS")

@@ -104,9 +104,9 @@ def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
     ]
     with closing(Terminal(runtime, 120, 36)) as terminal:
         terminal.type_line(f"cd {runtime}; clear; {shlex.join(command)}; echo over $?")
-        terminal.until(r"5/5 QUORUM", r"n\d +★ ?(L|leader)")
+        terminal.until("✓ QUORUM +5 of 5", r"★ n\d leads")
         terminal.type_line(":crash n2")
-        terminal.until(r"4/5 QUORUM")
+        terminal.until("✓ QUORUM +4 of 5")
         terminal.press("q", "q")
         assert "over 0" in terminal.wait_for_exit()
 

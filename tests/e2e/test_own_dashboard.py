@@ -45,7 +45,9 @@ def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(termina
         recording,
         XDG_STATE_HOME=str(runtime / "state"),
     )
-    terminal.until("No active faults", "n0 started", r"\d\d of \d+ operations ok")
+    terminal.until("No active faults", r"\d\d of [\d\s]+ operations ok")
+    terminal.press("Tab")
+    terminal.until("n0 started")
     terminal.press("i")
     terminal.until(r"Messages dropped: \d+")
     terminal.press("4")

@@ -78,11 +78,11 @@ async def test_lab_and_its_replay_are_mirrored_and_store_no_token(terminal: Term
     recording = str(runtime / "run.flt")
     url = start_shared(terminal, runtime, "live", "-n", "1", "--record", recording)
     token = urlsplit(url).fragment
-    terminal.until("1/1 QUORUM")
+    terminal.until("✓ QUORUM  1 of 1")
     terminal.press("y")
     for process in psutil.Process(terminal.shell).children(recursive=True):
         assert token not in repr((process.cmdline(), process.environ()))
-    await watch_until_quit(terminal, url, "1/1 QUORUM")
+    await watch_until_quit(terminal, url, "✓ QUORUM  1 of 1")
     assert files_containing(runtime, token) == []
     await watch_until_quit(terminal, start_shared(terminal, runtime, "replay", recording), "REPLAY")
 
@@ -91,7 +91,7 @@ async def test_kill_leaves_no_listener_or_child(terminal: Terminal, runtime: Pat
     url = start_shared(terminal, runtime, "live", "-n", "1")
     port = urlsplit(url).port
     async with connect(url) as client:
-        await client.wait_for_text("1/1 QUORUM")
+        await client.wait_for_text("✓ QUORUM  1 of 1")
         (dashboard,) = psutil.Process(terminal.shell).children()
         children = dashboard.children(recursive=True)
         assert children
@@ -119,7 +119,7 @@ async def test_installed_wheel_serves_the_page(shared_path: Path, terminal: Term
     terminal.type_line(f"cd {runtime}; clear; {shlex.join(command)} live -n 1 --share; echo over $?")
     async with open_browser() as browser:
         page = await browser.open(re.findall(LINK, terminal.until(LINK))[0])
-        await wait_for_text(page, "1/1 QUORUM")
+        await wait_for_text(page, "✓ QUORUM  1 of 1")
         terminal.press("C-q")
         await wait_for_state(page, "ended")
     assert browser.problems == []

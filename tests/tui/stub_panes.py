@@ -14,6 +14,7 @@ PANES = (
     "nodes",
     "phi",
     "topology",
+    "story",
     "events",
     "metrics",
     "why",
@@ -27,7 +28,6 @@ PANES = (
     "faultlist",
     "journal",
     "inspector",
-    "spread",
 )
 
 

@@ -55,10 +55,10 @@ async def test_screen_updates_on_the_event_rather_than_the_key_press() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("i")
         await painted(pilot)
-        assert "faults 0" in text_of(app, "nodes")
+        assert "faults 0" in text_of(app, "topology")
         session.emit(e.FaultBegan(ZERO, 1, "isolate", "isolate n1", "isolate n1", ("n1",), 0, "me"))
         await painted(pilot)
-        assert "faults 1" in text_of(app, "nodes")
+        assert "faults 1" in text_of(app, "topology")
 
 
 async def test_command_result_is_shown_with_an_undo_hint() -> None:
@@ -90,18 +90,20 @@ async def test_observer_sends_no_commands() -> None:
 
 # ---- sizes ----------------------------------------------------------------------------------------------------------
 
-LIVE_PANES = {"nodes", "phi", "topology", "events", "metrics", "spread"}
+SMALL_PANES = {"topology", "story"}
+MEDIUM_PANES = SMALL_PANES | {"metrics"}
+LARGE_PANES = MEDIUM_PANES | {"nodes", "phi"}
 
 
 @pytest.mark.parametrize(
     ("size", "panes"),
     [
-        ((200, 50), LIVE_PANES | {"why"}),
-        pytest.param((160, 45), LIVE_PANES | {"why"}, marks=pytest.mark.exhaustive),
-        ((120, 36), LIVE_PANES),
-        ((100, 30), LIVE_PANES - {"spread"}),
-        ((80, 24), {"nodes", "events"}),
-        ((60, 18), {"nodes"}),
+        ((200, 50), LARGE_PANES),
+        pytest.param((160, 45), LARGE_PANES, marks=pytest.mark.exhaustive),
+        ((120, 36), MEDIUM_PANES),
+        ((100, 30), SMALL_PANES),
+        ((80, 24), SMALL_PANES),
+        ((60, 18), SMALL_PANES),
         ((59, 18), set()),
         pytest.param((80, 17), set(), marks=pytest.mark.exhaustive),
     ],
@@ -123,15 +125,15 @@ async def test_visible_panes_depend_on_terminal_size(size: tuple[int, int], pane
 async def test_resize_preserves_ui_state() -> None:
     async with dashboard(ui_state(selected_node="n2"), size=(40, 10)) as (app, _, pilot):
         for size, panes in (
-            ((120, 36), LIVE_PANES),
-            ((80, 24), {"nodes", "events"}),
+            ((120, 36), MEDIUM_PANES),
+            ((80, 24), SMALL_PANES),
             ((40, 10), set()),
-            ((200, 50), LIVE_PANES | {"why"}),
+            ((200, 50), LARGE_PANES),
         ):
             await pilot.resize_terminal(*size)
             await painted(pilot)
             assert visible(app) == panes
-        assert "cursor n2" in text_of(app, "nodes")
+        assert "cursor n2" in text_of(app, "topology")
 
 
 async def test_tab_and_screen_digit_cycle_panes_in_a_small_terminal() -> None:
@@ -141,19 +143,23 @@ async def test_tab_and_screen_digit_cycle_panes_in_a_small_terminal() -> None:
             await pilot.press(key)
             await painted(pilot)
             seen.append(visible(app))
-        assert seen == [{"phi"}, {"topology"}, {"phi"}, {"topology"}, {"topology"}]
-        assert "pane 3 of 5" in text_of(app, "topology")
+        tables = {"nodes", "phi", "metrics"}
+        assert seen == [tables, {"phi"}, tables, {"phi"}, {"phi"}]
+        assert "pane 3 of 6" in text_of(app, "phi")
 
 
 async def test_zoom_shows_only_the_focused_pane_until_escape() -> None:
     async with dashboard() as (app, _, pilot):
-        await pilot.press("tab", "z")
+        await pilot.press("tab", "tab", "z")
         await painted(pilot)
         assert visible(app) == {"phi"}
         assert "phi 118x" in text_of(app, "phi")
         await pilot.press("escape")
         await painted(pilot)
-        assert visible(app) == LIVE_PANES
+        assert visible(app) == {"nodes", "phi", "metrics", "story"}
+        await pilot.press("escape")
+        await painted(pilot)
+        assert visible(app) == MEDIUM_PANES
 
 
 @pytest.mark.parametrize(
@@ -175,7 +181,7 @@ async def test_digit_opens_its_screen(digit: str, panes: set[str], size: tuple[i
         assert all(app.screen.query_one(f"#{pane}", RowPane).content_height >= 3 for pane in panes)
         await pilot.press("1")
         await painted(pilot)
-        assert visible(app) == (LIVE_PANES if size == (120, 36) else LIVE_PANES - {"spread"})
+        assert visible(app) == (MEDIUM_PANES if size == (120, 36) else SMALL_PANES)
 
 
 # ---- errors ---------------------------------------------------------------------------------------------------------
@@ -185,11 +191,11 @@ async def test_failing_pane_shows_an_error_and_warns_once() -> None:
     def broken(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         raise KeyError("n9")
 
-    async with dashboard(selectors={"phi": broken}) as (app, session, pilot):
+    async with dashboard(selectors={"story": broken}) as (app, session, pilot):
         session.emit(e.SupervisorTick(ZERO, 0))
         await painted(pilot)
-        assert "phi cannot be drawn: KeyError" in text_of(app, "phi")
-        assert "nodes " in text_of(app, "nodes")
+        assert "story cannot be drawn: KeyError" in text_of(app, "story")
+        assert "topology " in text_of(app, "topology")
         assert len(app.errors) == 1
         assert "KeyError" in app.errors[0]
 
@@ -202,7 +208,7 @@ async def test_dashboard_stays_usable_after_losing_the_lab() -> None:
         assert app.errors == ["the supervisor is gone"]
         await pilot.press("down")
         await painted(pilot)
-        assert "cursor n2" in text_of(app, "nodes")
+        assert "cursor n2" in text_of(app, "topology")
 
 
 async def test_lab_shutdown_shows_its_reason() -> None:
@@ -225,17 +231,17 @@ async def test_replay_has_a_timeline_and_playback_keys() -> None:
         await pilot.press("end")
         await painted(pilot)
         assert "0:07.0 / 0:07.0" in text_of(app, "timeline")
-        assert "faults 1" in text_of(app, "nodes")
+        assert "faults 1" in text_of(app, "topology")
         await pilot.press("home", "space")
         await painted(pilot)
         assert playback.playing
-        assert "faults 0" in text_of(app, "nodes")
+        assert "faults 0" in text_of(app, "topology")
         assert "Crash" not in text_of(app, "keys")
 
 
 async def test_terminal_cursor_follows_the_selected_row_and_the_command_line() -> None:
     rows: list[Row] = [((" node", ""),), (("▸", "cursor"), (" n1", ""))]
-    async with dashboard(selectors={"nodes": lambda *_: rows}) as (app, _, pilot):
+    async with dashboard(UiState(pane=2), selectors={"nodes": lambda *_: rows}) as (app, _, pilot):
         assert app.cursor_position == app.screen.query_one("#nodes").region.offset + Offset(1, 2)
         await pilot.press("colon", "x", "y")
         await painted(pilot)
@@ -249,10 +255,10 @@ async def test_theme_changes_pane_styles_but_not_text(theme: str) -> None:
     async with dashboard() as (app, _, pilot):
         app.theme = "dracula" if theme != "dracula" else "nord"
         await painted(pilot)
-        before = app.screen.query_one("#nodes", RowPane).render_line(1)
+        before = app.screen.query_one("#topology", RowPane).render_line(1)
         app.theme = theme
         await painted(pilot)
-        after = app.screen.query_one("#nodes", RowPane).render_line(1)
+        after = app.screen.query_one("#topology", RowPane).render_line(1)
         assert after.text == before.text
         assert after != before
 
@@ -285,10 +291,10 @@ def test_no_color_variable_disables_colour(monkeypatch: pytest.MonkeyPatch) -> N
 
 async def test_click_selects_pane_and_node() -> None:
     nodes: list[Row] = [((" n1  ●F", ""),), ((" n4  ★L", ""),)]
-    async with dashboard(selectors={"phi": lambda *_: nodes}) as (app, _, pilot):
+    async with dashboard(UiState(pane=2), selectors={"phi": lambda *_: nodes}) as (app, _, pilot):
         await pilot.click("#phi", offset=(4, 2))
         await painted(pilot)
-        assert (app.store.ui.pane, app.store.ui.mode_state(LabState).selected_node) == (2, "n4")
+        assert (app.store.ui.pane, app.store.ui.mode_state(LabState).selected_node) == (3, "n4")
 
 
 async def test_click_on_a_footer_key_runs_its_action() -> None:

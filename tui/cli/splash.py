@@ -27,6 +27,7 @@ LEAVE_ALT_SCREEN = "\x1b[?25h\x1b[?1049l"
 _SGR_ATTRIBUTES = {
     "title": "1",
     "heading": "1",
+    "bold": "1",
     "badge": "7",
     "badge.warn": "7",
     "badge.bad": "7;1",
@@ -98,10 +99,11 @@ class Splash:
                 self._write(text)
 
     def _render_row(self, row: Row) -> str:
-        row = make_row_printable(row)
-        return "".join(
-            [f"\x1b[{code}m{text}\x1b[m" if (code := self._styles.get(style)) else text for text, style in row]
-        )
+        return "".join(self._render_span(text, style) for text, style in make_row_printable(row))
+
+    def _render_span(self, text: str, style: str) -> str:
+        codes = ";".join(self._styles[name] for name in style.split("+") if name in self._styles)
+        return f"\x1b[{codes}m{text}\x1b[m" if codes else text
 
     def _write(self, text: str) -> None:
         with suppress(OSError):

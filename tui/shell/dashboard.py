@@ -9,12 +9,14 @@ from tui.state import Row
 
 
 class PaneSize(Protocol):
-    """The size of a pane's content area, in terminal cells."""
+    """The size of a pane's content area, in terminal cells, and whether it has a border."""
 
     @property
     def content_width(self) -> int: ...
     @property
     def content_height(self) -> int: ...
+    @property
+    def framed(self) -> bool: ...
 
 
 class Dashboard(Protocol):

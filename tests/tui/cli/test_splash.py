@@ -53,9 +53,9 @@ def test_rows_match_the_top_of_the_dashboard(terminal, ui: UiState) -> None:
 def test_rows_are_redrawn_only_when_events_change_them(terminal) -> None:
     with Splash(healthy(), UiState()) as rows:
         terminal()
-        rows.feed((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
-        assert "✖" in shown(terminal())[1]
-        rows.feed((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
+        rows.feed((ProcessChanged(healthy().now_us, "n3", "down", 0, 1, "crash"),))
+        assert "no leader" in shown(terminal())[1]
+        rows.feed((ProcessChanged(healthy().now_us, "n3", "down", 0, 1, "crash"),))
         assert terminal() == ""
 
 
@@ -76,6 +76,12 @@ def test_handover_resends_the_rows_and_does_not_restore_the_terminal(terminal) -
         rows.hand_over(sent.append)  # as after Ctrl-Z, when the dashboard has already been drawn
         assert [shown(text) for text in sent] == [drawn(UiState())]
     assert terminal() == ""
+
+
+def test_leader_has_its_color(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("NO_COLOR", raising=False)
+    with Splash(healthy(), UiState()):
+        assert re.search(r"\x1b\[33[;1]*m +★ n3", terminal())
 
 
 def test_no_color_uses_only_text_attributes(terminal, monkeypatch: pytest.MonkeyPatch) -> None:

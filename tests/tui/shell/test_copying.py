@@ -17,6 +17,8 @@ from tui.shell.config import OSC52, load_config
 from tui.state import Row, UiState
 from tui.terminal.clipboard import CLIPBOARD_BYTES_MAX, Clipboard
 
+NODES_PANE = 2
+STORY_PANE = 5
 EVENTS: list[Row] = [
     ((" 00:01 n1 LEADER term 1", ""),),
     ((" 00:02 n2 VOTE for n1 ‖ ★", ""),),
@@ -29,7 +31,7 @@ def at_home(app: FaultlineApp, home: Path) -> None:
 
 
 async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_path: Path) -> None:
-    async with dashboard(UiState(pane=4)) as (app, session, pilot):
+    async with dashboard(UiState(pane=STORY_PANE)) as (app, session, pilot):
         at_home(app, tmp_path)
         long = "isolate n1,n2,n3 " * 12
         session.emit(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
@@ -41,11 +43,14 @@ async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_pat
         assert toasts(app)[-1].startswith("sent 1 line to the terminal's clipboard (unconfirmed); saved to ")
 
 
-async def test_visible_events_are_copied_in_full() -> None:
-    async with dashboard(UiState(pane=4)) as (app, session, pilot):
+@pytest.mark.parametrize("key", ["e", "up"], ids=["listed", "scrolled"])
+async def test_visible_events_are_copied_in_full(key: str) -> None:
+    async with dashboard(UiState(pane=STORY_PANE)) as (app, session, pilot):
         long = "isolate n1,n2,n3 " * 12
         session.emit(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
         session.emit(e.FaultBegan(ZERO, 2, "isolate", "isolate n4", "isolate n4", ("n4",), 0, "you"))
+        await painted(pilot)
+        await pilot.press(key)
         await painted(pilot)
         await pilot.press("Y")
         assert long.strip() in app.clipboard.splitlines()[-2]
@@ -64,7 +69,7 @@ async def test_a_fault_is_copied_as_the_command_that_repeats_it() -> None:
 
 
 async def test_screen_copy_includes_borders_and_pane_copy_does_not() -> None:
-    async with dashboard(selectors={"nodes": lambda *_: EVENTS}) as (app, _, pilot):
+    async with dashboard(UiState(pane=NODES_PANE), selectors={"nodes": lambda *_: EVENTS}) as (app, _, pilot):
         await pilot.press("Y")
         assert app.clipboard.splitlines() == ["".join(text for text, _ in row) for row in EVENTS]
         await pilot.press(":", *"copy", "space", *"screen", "enter")
@@ -74,11 +79,18 @@ async def test_screen_copy_includes_borders_and_pane_copy_does_not() -> None:
         assert any(line.startswith("│ 00:02 n2 VOTE for n1 ‖ ★") and line.endswith("│") for line in lines)
 
 
+async def test_pane_copy_omits_the_title_of_a_pane_without_a_border() -> None:
+    ui = UiState(pane=NODES_PANE)
+    async with dashboard(ui, size=(200, 50), selectors={"nodes": lambda *_: EVENTS}) as (app, _, pilot):
+        await pilot.press("Y")
+        assert app.clipboard.splitlines() == ["".join(text for text, _ in row) for row in EVENTS]
+
+
 async def test_ctrl_c_copies_the_selection_and_then_quits() -> None:
-    async with dashboard(selectors={"events": lambda *_: EVENTS}) as (app, _, pilot):
-        await pilot.mouse_down("#events", offset=(8, 1))
-        await pilot.hover("#events", offset=(15, 2))
-        await pilot.mouse_up("#events", offset=(15, 2))
+    async with dashboard(selectors={"story": lambda *_: EVENTS}) as (app, _, pilot):
+        await pilot.mouse_down("#story", offset=(7, 1))
+        await pilot.hover("#story", offset=(14, 2))
+        await pilot.mouse_up("#story", offset=(14, 2))
         await painted(pilot)
         assert toasts(app)[-1] == "2 lines selected: press ctrl+c to copy"
         await pilot.press("ctrl+c")
@@ -91,10 +103,10 @@ async def test_ctrl_c_copies_the_selection_and_then_quits() -> None:
 
 
 async def test_other_keys_clear_the_selection() -> None:
-    async with dashboard(selectors={"events": lambda *_: EVENTS}) as (app, _, pilot):
-        await pilot.mouse_down("#events", offset=(8, 1))
-        await pilot.hover("#events", offset=(15, 2))
-        await pilot.mouse_up("#events", offset=(15, 2))
+    async with dashboard(selectors={"story": lambda *_: EVENTS}) as (app, _, pilot):
+        await pilot.mouse_down("#story", offset=(7, 1))
+        await pilot.hover("#story", offset=(14, 2))
+        await pilot.mouse_up("#story", offset=(14, 2))
         await pilot.press("tab", "ctrl+c")
         await painted(pilot)
         assert app.clipboard == ""

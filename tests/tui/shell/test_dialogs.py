@@ -88,7 +88,7 @@ async def test_screen_keeps_updating_below_a_dialog() -> None:
         session.emit(e.FaultBegan(ZERO, 1, "isolate", "isolate n5", "isolate n5", ("n5",), 0, "you"))
         await painted(pilot)
         below = app.screen_stack[-2]
-        assert "faults 1" in "\n".join(below.query_one("#nodes", RowPane).text_rows())
+        assert "faults 1" in "\n".join(below.query_one("#topology", RowPane).text_rows())
 
 
 async def test_help_and_inspector_open_scroll_and_close() -> None:

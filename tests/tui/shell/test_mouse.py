@@ -52,7 +52,7 @@ async def test_click_beside_the_tabs_or_during_a_prompt_does_nothing():
 
 
 async def test_position_of_a_pane_is_spelled_out_and_not_part_of_its_title():
-    async with dashboard(size=(80, 24)) as (app, _, _pilot):
+    async with dashboard(UiState(pane=2, zoom=True), size=(80, 24)) as (app, _, _pilot):
         top, *_, bottom = text_of(app, "nodes").splitlines()
         assert top.split()[1:3] == ["NODES", "─" * 70 + "╮"]
-        assert "pane 1 of 5" in bottom
+        assert "pane 2 of 6" in bottom

@@ -18,14 +18,14 @@ def shown(app: FaultlineApp) -> str:
 
 
 async def test_presentation_mode_shows_one_pane_framed_narration_and_recent_keys() -> None:
-    real = {name: MODES.load_renderer(name) for name in ("narrator", "nodes")}
+    real = {name: MODES.load_renderer(name) for name in ("narrator", "topology")}
     async with dashboard(view=views.healthy(), selectors=real) as (app, session, pilot):
         at_work = shown(app)
         await pilot.press("B")
         await painted(pilot)
         assert [
             pane.pane for pane in app.screen.query(".framed").results(RowPane) if pane.display and pane.region.area
-        ] == ["nodes"]
+        ] == ["topology"]
         sentence = text_of(app, "narrator").splitlines()
         assert (sentence[0][0], sentence[-1][0], len(sentence)) == ("╭", "╰", 6)
         assert "n3 is the leader in term 8" in sentence[1]

@@ -12,7 +12,7 @@ from tui.app import FaultlineApp
 from tui.terminal.changed_lines import ChangedLines
 from tui.widgets.rows import RowPane
 
-REAL = {name: MODES.load_renderer(name) for name in ("nodes", "events", "narrator", "title", "pulse")}
+REAL = {name: MODES.load_renderer(name) for name in ("topology", "story", "narrator", "title", "pulse")}
 
 
 def picture(app: FaultlineApp) -> list[Strip]:

@@ -81,7 +81,7 @@ async def test_phone_gets_the_caption_of_a_talk_as_text(browser: Browser, tmp_pa
 
 async def test_mirror_follows_screens_dialogs_and_size() -> None:
     async with shared_dashboard() as host, connect(host.link.url) as client:
-        await client.wait_for_text("NODES")
+        await client.wait_for_text("EVENTS")
         for key in ("escape", "2", "question_mark", "escape"):
             await host.press(key)
             await host.wait_until_mirrored(client)
@@ -94,15 +94,15 @@ async def test_mirror_follows_screens_dialogs_and_size() -> None:
 @pytest.mark.parametrize(("key", "top_screen"), [("y", "LinksDialog"), ("ctrl+c", "QuitScreen")])
 async def test_token_is_never_mirrored_or_saved(key: str, top_screen: str, tmp_path: Path) -> None:
     async with shared_dashboard(tmp_path) as host, connect(host.link.url) as client:
-        await client.wait_for_text("NODES")
+        await client.wait_for_text("EVENTS")
         assert host.link.url in text_of(host.app, "overlay")
         host.app.screen.query_one(RowPane).post_message(RowPane.Selected(host.link.token))
         await painted(host.pilot)
         await host.press(key)
         assert type(host.app.screen).__name__ == top_screen
         assert host.app.clipboard == (host.link.url if key == "y" else host.link.token)
-        await host.pilot.resize_terminal(110, 31)  # the mirror is sent again in full
-        await client.wait_until(lambda: len(client.lines) == 31 and "METRICS" in client.text)
+        await host.pilot.resize_terminal(120, 36)  # the mirror is sent again in full
+        await client.wait_until(lambda: len(client.lines) == 36 and "METRICS" in client.text)
         saved = await asyncio.to_thread(lambda: [path.read_text() for path in tmp_path.iterdir()])
         assert not any(host.link.token[:8] in text for text in (*client.received, *toasts(host.app), *saved))
         assert not any("Browser links" in message for message in client.received)

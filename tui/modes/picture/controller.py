@@ -1,4 +1,4 @@
-"""Opens instant replays, and drives the animation of the current film or of the maximized TOPOLOGY pane."""
+"""Opens instant replays, and drives the animation of the current film or of the maximized CLUSTER pane."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="M",
         group="look",
         label="Messages",
-        description="Maximize TOPOLOGY, which shows Raft's messages in flight. Press M again for the latest rumor, "
+        description="Show Raft's messages in flight. Press M again for the latest rumor, "
         "or for the suspicion of the selected node.",
         keywords="moving picture, animation",
     ),

@@ -1,4 +1,4 @@
-"""`LiveTopology`: the moving picture in real time, which replaces the TOPOLOGY pane while that is maximized.
+"""`LiveTopology`: the moving picture in real time, which replaces the CLUSTER pane while that is maximized.
 
 The picture of a running lab is up to a second late, because the nodes' reports must first be put in order.
 """

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class PictureMode(Mode["PictureController"]):
-    """Animates the lab's maximized TOPOLOGY pane, and shows instant replays on a screen of its own."""
+    """Animates the lab's maximized CLUSTER pane, and shows instant replays on a screen of its own."""
 
     name = "picture"
     screens = {"picture": "tui.modes.picture.screen:PictureScreen"}

@@ -90,11 +90,11 @@ RUNS = (
 # In the order of the table in docs/reading-the-screen.md.
 _PARTS = (
     r"\d faults?",
-    r"φ \S+ n\d→n\d",
-    "NODES",
-    "rows: observers",
-    "TOPOLOGY",
-    "GOSSIP",
+    r"★ n\d leads term \d+",
+    r"✓ QUORUM +\d of \d voters",
+    "★ LEADER",
+    "origin",
+    r"SUSPECTED BY|SUSP\. BY",
     "EVENTS",
     "METRICS",
     r"\S(?=\s+target n\d)",
@@ -130,7 +130,7 @@ class IncidentShot(NamedTuple):
 
 INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 
-_HAS_LEADER = r"(?s)★ leader.*q Quit"
+_HAS_LEADER = r"(?s)★ LEADER.*q Quit"
 # The texts at which the speaker presses `n`, up to the step in which n5 is rejected.
 _FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "n3 1:x=1┃2:x=2", "find out", r"\(c\) ")
 
@@ -178,7 +178,7 @@ TERMINAL_SHOTS = (
     TerminalShot(
         "consul",
         "own lab/consul.toml",
-        (Cue(_HAS_LEADER, 8, "p"), Cue("enter", 0, "\r"), Cue("(?s)(✗part.*){4}", 1)),
+        (Cue(_HAS_LEADER, 8, "p"), Cue("enter", 0, "\r"), Cue("(?s)(says failed.*){4}", 1)),
         prepare="examples lab",
     ),
 )
@@ -186,5 +186,5 @@ TERMINAL_SHOTS = (
 ANIMATION = TerminalShot(
     "live",
     "live -n 5",
-    (Cue(r"(?s)t\+00:03.*★ leader.*q Quit", 2, "p"), Cue("enter", 1, "\r"), Cue("NO QUORUM", 3, "m"), Cue("", 22)),
+    (Cue(r"(?s)t\+00:03.*★ LEADER.*q Quit", 2, "p"), Cue("enter", 1, "\r"), Cue("NO QUORUM", 3, "m"), Cue("", 22)),
 )

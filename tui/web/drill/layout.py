@@ -36,6 +36,10 @@ class PaneBox(NamedTuple):
     height: int
 
     @property
+    def framed(self) -> bool:
+        return True
+
+    @property
     def content_width(self) -> int:
         return max(0, self.width - BORDER_CELLS)
 

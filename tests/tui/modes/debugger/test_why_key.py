@@ -236,6 +236,7 @@ async def test_node_selected_after_the_latest_event_is_explained():
 async def test_clicked_phi_cell_is_explained():
     async with running_lab(selectors={"phi": phi.rows}) as lab:
         lab.play_until(9.5)
+        await lab.pilot.press("tab")
         await painted(lab.pilot)
         lines = text_of(lab.app, "phi").splitlines()
         row = next(number for number, text in enumerate(lines) if text[1:].split()[:1] == ["n4"])

@@ -104,7 +104,7 @@ async def test_scrolled_stderr_stays_in_place_while_lines_arrive():
     for number in range(30):
         lab.stderr("n0", f"line {number}.")
     async with dashboard(lab.view) as user:
-        await user.press("tab", "tab", "tab", "pageup")
+        await user.press(*["tab"] * 4, "pageup")
         before = user.text("stderr")
         assert "line 19." in before
         assert "line 20." not in before

@@ -201,15 +201,18 @@ def test_why_in_the_matrix_explains_the_selected_servers_suspicion():
 
 async def test_roles_and_suspicions_are_visible_together_at_80x24_and_w_explains_them():
     async with dashboard(isolated_leader().view, (80, 24)) as user:
-        assert "leader t3" in user.text("nodes")
-        assert "✗part" in user.text("phi")
+        for text in ("consul2 term 3", "★ LEADER", "suspected", "says failed"):
+            assert text in user.text("topology")
         await user.press("W")
         assert "consul2 reported itself as the leader" in user.text("overlay")
         await user.pilot.press("W")
         await painted(user.pilot)
         assert "consul3 reported consul1 as suspect" in user.text("overlay")
         await user.pilot.press("escape")
-        await user.press("tab", "tab", "tab", "tab", "tab", "up", "up", "W")
+        await user.press("tab")
+        assert "leader t3" in user.text("nodes")
+        assert "✗part" in user.text("phi")
+        await user.press(*["tab"] * 5, "up", "up", "W")
         assert "consul2 reported consul1 as failed" in user.text("overlay")
         await user.pilot.press("escape")
         await user.press(*["up"] * 3, "W")

@@ -192,6 +192,9 @@ async def test_partition_key_separates_the_leader_if_there_is_no_minority():
 
 async def test_addresses_are_visible_at_80x24_and_copied_for_the_marked_servers():
     async with dashboard(sample_servers(9).view, (80, 24)) as user:
+        assert all(f":1500{number}" in user.text("topology") for number in range(1, 10))
+        assert user.app.context.current.row_text() == "127.0.0.1:15001"
+        await user.press("tab")
         assert all(f"127.0.0.1:1500{number}" in user.text("nodes") for number in range(1, 10))
         controller = user.app.context.current
         controller.click(Click("nodes", "  etcd4  ● follower t2  127.0.0.1:15004  n4", 3, 5, 1))
@@ -203,6 +206,8 @@ async def test_addresses_are_visible_at_80x24_and_copied_for_the_marked_servers(
 async def test_events_and_faults_name_the_servers():
     async with dashboard(split_brain().view) as user:
         await user.press("slash", '"etcd2"', "enter")
+        assert "★ etcd2" in user.text("story")
+        await user.press("e")
         assert "etcd2 LEADER" in user.text("events")
         assert "etcd1 LEADER" not in user.text("events")
         await user.press("6")
@@ -222,7 +227,7 @@ async def test_running_server_at_80x24_shows_its_links_and_offers_only_keys_that
     lab.add(TrafficCounted(lab.tick(), (), (link(ALL_CLIENTS, "n1"),)))
     async with dashboard(lab.view, (80, 24)) as user:
         assert "clients 1.2k" in user.text("links")
-        assert "127.0.0.1:6432" in user.text("nodes")
+        assert "127.0.0.1:6432" in user.text("topology")
         footer = user.text("keys")
     assert [label for label in ("Clients", "Pause", "Crash") if label in footer] == ["Clients"]
 

@@ -8,10 +8,16 @@ import json
 import click
 import pytest
 
+from tests.tui import sample_views as views
+from tests.tui.builders import ui_state
+from tests.tui.fake_session import FakeSession
+from tests.tui.running_app import painted
+from tui.app import FaultlineApp
 from tui.cli import run
 from tui.cli.setup.bench import list_benchmarks
+from tui.shell.copying import screen_text
 from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL
-from tui.tools.bench.pilot import StartupTimes, node_glyphs, selected_node
+from tui.tools.bench.pilot import StartupTimes, count_sides, is_ready, selected_node, shows_paused_node
 from tui.tools.bench.report import Report
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.suites import dashboard
@@ -85,8 +91,22 @@ def test_report_has_json_and_text_forms() -> None:
     assert any(line.startswith("  1 live") for line in found.lines)
 
 
-def test_node_glyphs_and_cursor_are_read_from_screen() -> None:
-    screen = Screen(60, 4)
-    screen.feed("\x1b[2;1H A 3/5 QUORUM [★●●] ╳╳ B 2/5 NO QUORUM [◌‖] · ✓ 8/8 safe\x1b[4;3H▸•  n12 ●F")
-    assert node_glyphs(screen) == "★●●◌‖"
-    assert selected_node(screen) == "n12"
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("build_view", "selected", "ready", "sides", "paused"),
+    [
+        (views.fresh, "n2", False, 1, False),
+        (views.crashed_follower, "n2", False, 1, False),
+        (views.paused_leader, "n2", False, 1, True),
+        (views.isolated_leader, "n2", True, 2, False),
+        (lambda: views.healthy(50, 5), "n12", True, 1, False),
+    ],
+)
+async def test_cluster_state_and_cursor_are_read_from_screen(build_view, selected, ready, sides, paused) -> None:
+    screen = Screen(200, 50)
+    app = FaultlineApp(FakeSession(), build_view(), ui_state(selected_node=selected))
+    async with app.run_test(size=(screen.columns, screen.lines)) as pilot:
+        await painted(pilot)
+        screen.feed(screen_text(app.visible_panes()).replace("\n", "\r\n"))
+    assert (is_ready(screen), count_sides(screen), shows_paused_node(screen)) == (ready, sides, paused)
+    assert selected_node(screen) == selected

@@ -38,7 +38,8 @@ PANES = (
     "progress",
     "why",
     "wave",
-    "spread",
+    "topology",
+    "story",
     "lag",
     "beliefs",
     "bands",
@@ -106,7 +107,7 @@ def test_no_pane_is_ever_empty(name: str) -> None:
         assert any(text.strip() for row in rows for text, _ in row), (name, seen)
 
 
-@pytest.mark.parametrize("name", ["wave", "spread", "faultlist"])
+@pytest.mark.parametrize("name", ["wave", "faultlist"])
 def test_observer_sees_no_operator_keys(name: str) -> None:
     view = replace(sample.healthy(), rumours=(), faults={})
     texts = [joined_text(pane_of(name)(view, UiState(observer=observer), 118, 12)) for observer in (False, True)]

@@ -26,7 +26,7 @@ from tui.state import UiState
         (views.no_leader(), "No leader. The first voter whose election timeout expires", "warn"),
         (
             views.split_brain(),
-            "n4 (side B) is a stale leader from term 7. It reaches 3 of 12 voters and needs 7",
+            "n4 is a stale leader from term 7. It reaches 3 of 12 voters and needs 7",
             "warn",
         ),
         (views.build(views.ClusterSpec(paused=("n3",))), "Leader n3 (term 8) is paused", "warn"),

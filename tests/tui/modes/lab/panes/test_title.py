@@ -54,7 +54,7 @@ def test_title_shows_live_frozen_or_stopped() -> None:
 
 
 def test_dropped_part_is_not_replaced_by_less_important_one() -> None:
-    view, by_importance = sample.healthy(), ("LIVE", "no faults", "ARMED", "faultline", "5 nodes", "seed", "demo")
+    view, by_importance = sample.healthy(), ("LIVE", "no faults", "faultline", "5 nodes", "seed", "demo")
     for width in range(60, 201):
         row = lines(title.rows(view, ui_state(), width, 1))[0]
         there = [part in row for part in by_importance]

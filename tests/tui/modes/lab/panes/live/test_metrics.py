@@ -18,23 +18,23 @@ from tui.state import UiState
 @pytest.mark.parametrize("width", range(31, 60))
 def test_passing_checks_use_whole_words(width: int) -> None:
     assert joined_text(metrics.rows(healthy(), UiState(), width, 12)).endswith(
-        "10/10 checks pass: 8 invariants, linearizable, no lost writes"
+        "all checks pass: invariants, linearizable, no lost writes"
     )
 
 
 @pytest.mark.parametrize("height", range(6, 14))
 @pytest.mark.parametrize("width", [31, 38, 78])
-def test_check_count_agrees_with_the_pulse_line(width: int, height: int) -> None:
+def test_check_summary_agrees_with_the_summary_bar(width: int, height: int) -> None:
     view = _judged()
-    total = f"{len(view.checks)}/{len(view.checks)} checks"
+    total = "all checks pass"
     assert total in joined_text(summary_bar.rows(view, UiState(), 120, 1))
     _, found, breakdown = joined_text(metrics.rows(view, UiState(), width, height)).partition(total)
     assert found
-    assert breakdown in (" pass", f" pass: {len(view.checks) - 2} invariants, linearizable, 1541 writes kept")
+    assert breakdown in ("", ": invariants, linearizable, 1541 writes kept")
 
 
-def test_passing_count_excludes_violated_checks() -> None:
-    assert "8/10 checks pass: 7 invariants, 1541 writes kept" in joined_text(
+def test_passing_summary_excludes_violated_checks() -> None:
+    assert "the other checks pass: invariants, 1541 writes kept" in joined_text(
         metrics.rows(_judged("linearizable", "vote once"), UiState(), 78, 20)
     )
 
@@ -54,14 +54,14 @@ def _judged(*violated: str) -> ClusterView:
     )
 
 
-def _told(*violated: str, width: int = 38) -> list[str]:
-    return [line.strip() for line in lines(metrics.rows(_judged(*violated), UiState(), width, 10))]
+def _told(*violated: str, width: int = 38, height: int = 10) -> list[str]:
+    return [line.strip() for line in lines(metrics.rows(_judged(*violated), UiState(), width, height))]
 
 
 def test_lost_writes_are_the_first_violation() -> None:
     red = [
         line
-        for line in _told("leader completeness", "linearizable", "log matching", "reads are fresh", "acked")
+        for line in _told("leader completeness", "linearizable", "log matching", "reads are fresh", "acked", height=9)
         if "✖" in line
     ]
     assert red[0].startswith("✖ write durability violated")
