@@ -53,6 +53,7 @@ class LabShot(NamedTuple):
 RUNS = (
     LabRun("calm", 5, 5, 14, "at 1 workload 80"),
     LabRun("pause", 5, 5, 11, "at 6 pause followers.1 3s"),
+    LabRun("rumor", 5, 5, 14, "at 7 cut leader,followers.1 | rest\nat 9 rumor from leader deploy"),
     LabRun(
         "cut",
         7,
@@ -89,13 +90,13 @@ RUNS = (
 
 # In the order of the table in docs/reading-the-screen.md.
 _PARTS = (
-    r"\d faults?",
+    r"\d nodes",
     r"★ n\d leads term \d+",
-    r"✓ QUORUM +\d of \d voters",
+    "✓ QUORUM[^─]*(?= ─)",
     "★ LEADER",
-    "origin",
+    "◉ origin",
     r"SUSPECTED BY|SUSP\. BY",
-    "EVENTS",
+    "EVENTS[^─]*(?= ─)",
     "METRICS",
     r"\S(?=\s+target n\d)",
     r"target n\d.*\S",
@@ -104,7 +105,7 @@ _PARTS = (
 SHOTS = (
     LabShot("healthy", "calm", MEDIUM, conditions.is_healthy),
     LabShot("cut", "cut", MEDIUM, conditions.has_stale_leader),
-    LabShot("parts", "cut", MEDIUM, conditions.has_stale_leader, 3 * SECOND // 2, labels=_PARTS),
+    LabShot("parts", "rumor", MEDIUM, conditions.rumour_stopped_by_partition, SECOND, labels=_PARTS),
     LabShot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
     LabShot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
     LabShot("faults", "faults", MEDIUM, conditions.has_many_faults, SECOND, ("6",)),
