@@ -22,6 +22,12 @@ STARTUP_RUMOUR: Final = "lab started"
 _EVICTED_MAX: Final = NODES_MAX * RUMOURS_PER_NODE_MAX
 
 
+def quote_rumour(text: str) -> str:
+    """Return the name that follows the word "rumor": the quoted text, or the number of a default such as "rumor 3"."""
+    word, _, number = text.partition(" ")
+    return number if word == "rumor" and number.isdecimal() else f"“{text}”"
+
+
 def is_new_rumour(view: ClusterView, event: RumourLearned) -> bool:
     """Check whether `event` is the first report of a rumour. The origin's own report need not arrive first."""
     known = _find_rumour(view, event)

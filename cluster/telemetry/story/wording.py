@@ -8,6 +8,7 @@ from collections.abc import Collection
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.rumours import quote_rumour
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry
 from cluster.telemetry.view import ClusterView
@@ -56,7 +57,7 @@ def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX
         case ActionKind.START:
             return f"start {list_nodes(view, entry.nodes, names_max=0)}"
         case ActionKind.RUMOUR:
-            return f"rumor “{entry.text}” from {nodes}"
+            return f"rumor {quote_rumour(entry.text)} from {nodes}"
         case ActionKind.EXIT:
             return f"{nodes} is down: {entry.text}"
         case ActionKind.FAULT:

@@ -9,7 +9,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, quorum_statuses
-from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.rumours import STARTUP_RUMOUR, quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
 from tui.modes.lab.state import LabState
@@ -99,7 +99,7 @@ def _describe_rumour(view: ClusterView, rumour: Rumour) -> Spread:
         each.node: ("" if each.node == each.origin else each.sender, lab_duration_us(view, rumour.began_us, each.at_us))
         for each in rumour.learned
     }
-    name = "" if rumour.text == STARTUP_RUMOUR else f"“{rumour.text}”"
+    name = "" if rumour.text == STARTUP_RUMOUR else quote_rumour(rumour.text)
     arrived_us = max((each.at_us for each in rumour.learned), default=0)
     is_old = not rumour.waiting and any(active.fault.at_us > arrived_us for active in view.faults.values())
     return Spread("rumor", name, receipts, rumour.waiting, is_old)

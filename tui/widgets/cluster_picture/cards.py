@@ -134,7 +134,12 @@ def draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box) -> dict[NodeId,
         else:
             canvas.put(x, y, glyph, style)
         if node.is_selected or node.is_marked:
-            canvas.overlay_style(x, y, max(1, width - 1), "inverse+cursor" if node.is_selected else "badge")
+            canvas.overlay_style(
+                x,
+                y,
+                1 + cell_len(node.name) if width == named_width else 1,
+                "inverse+cursor" if node.is_selected else "badge",
+            )
         boxes[node.id] = Box(range(x, x + width), range(y, y + 1))
     return boxes
 

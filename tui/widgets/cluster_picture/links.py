@@ -53,13 +53,9 @@ def draw_links(
         else:
             canvas.put(route.end, tips_y, arrow, link.style)
     for route, y in lanes.items():
-        passing = (other for other in routes if other.lane == route.lane and _passes(other, route.end))
+        passing = (other for other in routes if other.lane == route.lane and other.passes(route.end))
         if all(other.link.label == route.link.label for other in passing):  # or it would seem to apply to them, too
             _draw_label(canvas, route, y, directions)
-
-
-def _passes(route: Route, x: int) -> bool:
-    return min(route.start, route.end) < x < max(route.start, route.end)
 
 
 def _ports(route: Route, tall: Container[NodeId]) -> list[int]:

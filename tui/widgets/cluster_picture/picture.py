@@ -13,7 +13,7 @@ from tui.widgets.cluster_picture.cards import draw_card, draw_chips, draw_rumor_
 from tui.widgets.cluster_picture.layout import Box, Layout, PlacedSide, lay_out
 from tui.widgets.cluster_picture.links import draw_links
 from tui.widgets.cluster_picture.opinions import draw_opinions
-from tui.widgets.cluster_picture.routing import LEFT_WALL, RIGHT_WALL, Route, route_links
+from tui.widgets.cluster_picture.routing import LEFT_WALL, RIGHT_WALL, Route, route_links, route_tightly
 from tui.widgets.cluster_picture.scene import Label, Link, Node, Scene
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import fit
@@ -119,7 +119,7 @@ def _route_lower_band(
         for node in nodes
         if node.receipt and node.receipt.sender in side.cards.keys() - {node.id} and not scene.is_rumor_old
     ]
-    return route_links(tree, side, lanes), []
+    return route_tightly(tree, side, lanes), []
 
 
 def _draw_rule(canvas: Canvas, layout: Layout, y: int, title: Label, caption: Label) -> None:

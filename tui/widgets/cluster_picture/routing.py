@@ -33,6 +33,9 @@ class Route(NamedTuple):
     end: int
     meets_wall: bool
 
+    def passes(self, x: int) -> bool:
+        return min(self.start, self.end) < x < max(self.start, self.end)
+
 
 def route_links(links: Sequence[Link], side: PlacedSide, lanes: int, tall: Container[NodeId] = ()) -> list[Route]:
     """Route as many links as possible, and let them share lanes only if that routes more.
@@ -59,6 +62,15 @@ def route_links(links: Sequence[Link], side: PlacedSide, lanes: int, tall: Conta
         if len(best) == len(links):
             break
     return best
+
+
+def route_tightly(links: Sequence[Link], side: PlacedSide, lanes: int) -> list[Route]:
+    """Like `route_links`, but if the lanes run out, also use the row of the arrowheads, as lane -1."""
+    routes = [route._replace(lane=route.lane - 1) for route in route_links(links, side, lanes + 1)]
+    inner = [route for route in routes if route.lane < 0]
+    # An arrowhead on another link's line would seem to belong to it.
+    clear = [route for route in routes if route in inner or not any(other.passes(route.end) for other in inner)]
+    return max(route_links(links, side, lanes), clear, key=len)
 
 
 def _assign_lanes(

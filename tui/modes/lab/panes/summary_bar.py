@@ -104,7 +104,7 @@ def _describe_spread(overview: Overview) -> Label:
     total = reached + len(spread.waiting)
     named = f"◉ {spread.noun} {spread.name}".rstrip()
     wordings = (
-        f"{named} at {reached} of {total}",
+        f"{named} reached {reached} of {total}",
         f"◉ {spread.noun} at {reached} of {total}",
         f"◉ {spread.noun} {reached}/{total}",
     )

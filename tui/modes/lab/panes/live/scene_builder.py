@@ -71,7 +71,7 @@ class SceneBuilder(ABC):
 
     def draw(self, width: int, height: int) -> Picture:
         if not self.view.nodes:
-            return Picture(fit([[(" no nodes yet", "dim")]], width, height), {})
+            return Picture(fit([[(" no nodes yet", "dim")]], width, height, ascii=self._ui.ascii), {})
         return draw_picture(self.build(), width, height, ascii=self._ui.ascii)
 
     def build(self) -> Scene:
