@@ -55,6 +55,10 @@ class ActiveFault(msgspec.Struct, frozen=True, kw_only=True):
         return self.command.verb
 
     @property
+    def is_repetition(self) -> bool:
+        return isinstance(self.command, model.Repeat)
+
+    @property
     def text(self) -> str:
         """The text of `command`, as in "pause n2 for 5s"."""
         return self.command.canonical()
@@ -92,7 +96,7 @@ class FaultTable:
     def __len__(self) -> int:
         return len(self._faults)
 
-    def __contains__(self, fault_id: int) -> bool:
+    def __contains__(self, fault_id: object) -> bool:
         return fault_id in self._faults
 
     def active(self) -> tuple[ActiveFault, ...]:
@@ -126,13 +130,15 @@ class FaultTable:
         """Return the newest active fault that `client` requested, if any."""
         return next((fault for fault in reversed(self._faults.values()) if fault.client_name == client), None)
 
-    def matching(self, heal: model.Heal) -> tuple[ActiveFault, ...]:
+    def matching(self, heal: model.Heal, *, is_repeated: bool = False) -> tuple[ActiveFault, ...]:
         """Return the faults that `heal` selects by id or node name, or all faults if it specifies neither.
+
+        A `heal` that `is_repeated` ends an `every` command only by its id. Otherwise `every 5s heal` would end itself.
 
         Raises `UsageError` for an id that is not active.
         """
         if not heal.ids and not heal.targets:
-            return self.active()
+            return tuple(fault for fault in self.active() if not (is_repeated and fault.is_repetition))
         for wanted in heal.ids:
             if wanted not in self._faults:
                 raise UsageError(f"fault #{wanted} is not active{self._describe_active_ids()}")

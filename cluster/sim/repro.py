@@ -31,15 +31,16 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 3: debugger actions (`Setup.overrides`), and runs without a violation.
 # 4: `simulator_revision`, `Setup.script_revision` and `recording`.
 # 5: the gossip rate, tuning and workload.
-# 6: `Setup.keep_going`. A run without it is still saved as version 5, which earlier releases can replay.
+# 6: `Setup.keep_going`. A run without it is still saved as version 5.
 # 7: a run of a user's program (see `cluster.external.sim.repro`). The built-in cluster never uses this version.
 # 8: more kinds of input in a program's setup, runs with an unknown verdict, and the causes of a failure.
 # 9: `ProgramSetup.simulates_directories`, the hashes of a program's arguments and imported files, ordered links, and
 #    the state that nodes report.
 # 10: a run of a server file, with its dependencies. Other programs are still saved as version 9.
-VERSION: Final = 10
-PROGRAM_VERSIONS: Final = (7, 8, 9, 10)
-_SERVER_VERSION: Final = 10
+# 11: `ProgramSetup.numbers_repetitions`, for a program or servers. Only a script with `every` needs it.
+VERSION: Final = 11
+PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11)
+_SUBJECTS: Final = {10: ("servers", "FILE.toml"), 11: ("a program or servers", "PROGRAM")}  # by version
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
@@ -120,7 +121,7 @@ def decode_repro(data: bytes, name: str) -> Repro:
     Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
     """
     if (version := read_version(data, name)) in PROGRAM_VERSIONS:
-        kind, argument = ("servers", "FILE.toml") if version == _SERVER_VERSION else ("a program", "PROGRAM")
+        kind, argument = _SUBJECTS.get(version, ("a program", "PROGRAM"))
         raise UsageError(f"{name} is the repro of {kind}: use `faultline sim --repro {quote_path(name)} {argument}`")
     try:
         repro = _decode(decode_text(data))

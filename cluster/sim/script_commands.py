@@ -18,6 +18,7 @@ from cluster.sim.commands import NOTHING_TO_UNDO, execute_command
 from cluster.sim.expectations import OpenExpectations
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.script import preconditions
+from cluster.telemetry.script.results import is_repetition
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -37,7 +38,8 @@ def execute_immediate(
     match command:
         case model.Heal():
             heal = command.resolved(roster)
-            faults = world.active_faults.matching(heal)
+            is_repeated = is_repetition(issuer) and world.setup.script_revision > 2
+            faults = world.active_faults.matching(heal, is_repeated=is_repeated)
             if heal == model.Heal():
                 expectations.cancel_all_repeated()
             else:

@@ -38,7 +38,7 @@ from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.expectation import ExpectationCheck
 from cluster.telemetry.script.leader_request import LeaderCommand
 from cluster.telemetry.script.results import ScriptResults, repetition_client_name
-from cluster.telemetry.script.schedule import default_run_length_us, executed_command
+from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us, executed_command
 from cluster.telemetry.view import EMPTY
 
 if TYPE_CHECKING:
@@ -78,7 +78,8 @@ class ScriptRun:
         self._world = world
         self._lines = parse_script_lines("\n".join(script))
         self._executions = _iter_executions(self._lines)
-        self._length_us = default_run_length_us(self._lines)
+        find_length_us = default_run_length_us if world.setup.script_revision > 2 else base_run_length_us
+        self._length_us = find_length_us(self._lines)
         self._began_us: Micros | None = None
         self._view = EMPTY
         self.expectations = OpenExpectations(world, lambda: self._view)
@@ -118,6 +119,7 @@ class ScriptRun:
     def stop(self) -> None:
         """Stop executing lines and recording results."""
         self._executions = iter(())
+        self.results.record_end(self._world.now - (self._began_us or 0), self._world.active_faults)
         self.expectations.stop()
         self._leader_requests.stop()
         self._is_stopped = True

@@ -46,7 +46,8 @@ CLIENTS_MAX = 1_000
 # under which it was saved. A run that was saved without revision numbers uses revision 1.
 # Since script revision 2, script commands have the same preconditions and retries as in a live lab (a cluster of real
 # processes). `script_revision_1.py` has the old rules.
-SCRIPT_REVISION = 2
+# Since revision 3, a run outlasts the script's faults, and a repeated `heal` does not end `every` commands.
+SCRIPT_REVISION = 3
 # Gossip revision 2 allowed `rumour`, `tune` and `undo` commands in a fault schedule. It also made any run with a
 # `rumour` or `tune` command gossip as often as a live lab does.
 GOSSIP_REVISION = 2

@@ -42,7 +42,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.roster import build_roster, current_members
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
-from cluster.telemetry.script.results import repetition_client_name
+from cluster.telemetry.script.results import is_repetition, repetition_client_name
 
 _PENDING_COMMANDS_MAX = 32
 _OPERATION_TIMEOUT_S = COMMAND_TIMEOUT_US / SECOND
@@ -107,7 +107,7 @@ class CommandExecutor:
         if self._resetting and not isinstance(resolved, model.Get | model.Keep):
             raise UsageError("a reset is in progress: wait for it to finish")
         if isinstance(command, model.Heal):
-            return self._heal(command, command.resolved(roster))
+            return self._heal(command, command.resolved(roster), issuer)
         if isinstance(command, model.Restart):
             return self._restart(command, command.resolved(roster))
         if isinstance(command, model.Resume):
@@ -168,8 +168,8 @@ class CommandExecutor:
         self._lab.injector.begin(active_fault)
         return _describe_new_fault(active_fault)
 
-    def _heal(self, unresolved: model.Heal, heal: model.Heal) -> str:
-        active_faults = self._lab.fault_table.matching(heal)
+    def _heal(self, unresolved: model.Heal, heal: model.Heal, issuer: str) -> str:
+        active_faults = self._lab.fault_table.matching(heal, is_repeated=is_repetition(issuer))
         if heal == model.Heal():
             self._expectations.cancel_all_repeated()
         else:

@@ -10,6 +10,7 @@ from cluster.sim.run_policy import build_policy, describe_implied_settings
 from cluster.sim.setup import Setup
 from cluster.sweep.totals import Failure, SweepTotals
 from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
+from cluster.telemetry.script.results import list_line_notes
 from cluster.telemetry.unchecked import explain_unchecked
 
 REJECTED_LINES_MAX = 20
@@ -42,7 +43,7 @@ def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, objec
         "unchecked": explain_unchecked(totals.cases),
         "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.script_results],
-        "notes": describe_implied_settings(totals.template),
+        "notes": describe_implied_settings(totals.template) + list_line_notes(totals.script_results),
         "warnings": msgspec.to_builtins(totals.list_warnings()),
         "totals": {"violations": totals.violating_seeds, "refused": len(totals.rejected_lines)},
         "truncated": {name: count for name, count in omitted.items() if count > 0},

@@ -95,6 +95,10 @@ class IdleFaults:
     def describe(self) -> list[str]:
         return [self._describe(fault) for fault in self._idle.values() if not _fills_disk(fault)]
 
+    def index_commands(self) -> dict[str, str]:
+        """Return the command of each fault, by its text in `describe`."""
+        return {self._describe(fault): fault.text for fault in self._idle.values()}
+
     def describe_unconfirmed(self) -> list[str]:
         """Describe each full disk without a visible effect. A server may have handled the errors silently."""
         return [
@@ -111,9 +115,9 @@ class IdleFaults:
         )
 
     def _describe(self, fault: ActiveFault) -> str:
-        if not self._has_servers:
-            return f"fault #{fault.id} ({fault.text}) affected no traffic between nodes"
         subject = f"fault #{fault.id} ({display_command(fault.text)})"
+        if not self._has_servers:
+            return f"{subject} affected no traffic between nodes"
         if isinstance(fault.command, model.Disk):
             return f"{subject} affected no I/O: no server that it names called fsync while it was active"
         if fault.kind == "loss":

@@ -7,12 +7,10 @@ from typing import Final
 
 from cluster.commands.targets import CLIENT
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.script.results import repetition_client_name
+from cluster.telemetry.script.results import is_repetition
 
 # `FaultBegan.by` names the issuer of a fault. The nemesis is the issuer that injects faults at random.
 NEMESIS: Final = "nemesis"
-# The prefix of the issuer's name if the `every` command injects the fault repeatedly.
-_REPEATED_FAULT_PREFIX = repetition_client_name(0).removesuffix("0")
 _PARTITION_KINDS = ("cut", "isolate", "reject", "blackhole")
 
 
@@ -61,7 +59,7 @@ class PartitionTracker:
         pooled = {
             fault.id
             for fault in self._partitions.values()
-            if fault.by == NEMESIS or fault.id in self._overlapped or fault.by.startswith(_REPEATED_FAULT_PREFIX)
+            if fault.by == NEMESIS or fault.id in self._overlapped or is_repetition(fault.by)
         }
         has_pool_dropped = any(drops_by_fault.get(fault_id) for fault_id in pooled)
         for fault_id in self._partitions:

@@ -1,4 +1,8 @@
-"""`CommandRunner`: runs the random faults and the user's script of a simulated run, each line at its time."""
+"""`CommandRunner`: runs the random faults and the user's script of a simulated run, each line at its time.
+
+An `every` line (a *repetition*) has an entry in the fault table, so that `heal` and `undo` can end it. It emits no
+events, because the causes of a failure are sought among the faults that it injects.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +32,7 @@ from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.sim.strikes import StrikeQueue, shorten_fault
 from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
 from cluster.faults.plan import partition_sides
+from cluster.sim.commands import NOTHING_TO_UNDO
 from cluster.sim.rng import SeededRng
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult, classify_error
@@ -35,7 +40,7 @@ from cluster.telemetry.events import ENDED_BY_CRASH, CheckStatusChanged, FaultBe
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
-from cluster.telemetry.script.results import ScriptResults, repetition_client_name
+from cluster.telemetry.script.results import ScriptResults, is_repetition, repetition_client_name
 from cluster.telemetry.script.schedule import executed_command
 
 _StrikerT = TypeVar("_StrikerT", bound=StrikeQueue)
@@ -100,6 +105,7 @@ class CommandRunner(Generic[_StrikerT]):
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
         self._injected_indexes: dict[int, int] = {}  # by fault ID
+        self._repetition_ids: dict[int, int] = {}  # by line index
         self.striker = create_striker(setup, self._inject_strike, self._end_strike)
         self.is_striking = False
         checkers.stats.write_listeners.append(self._record_write)
@@ -117,6 +123,7 @@ class CommandRunner(Generic[_StrikerT]):
         self._set_waiting_crashes([])
         self._cancel_repeated_expectations()
         self._expectations.clear()
+        self.results.record_end(self._clock.lab_us - self._began_us, self.faults)
         self.end_faults(self.faults.active(), "healed")
 
     @property
@@ -159,11 +166,13 @@ class CommandRunner(Generic[_StrikerT]):
         self.results.add(response.request_id, CommandResult(outcome, response.text, response.value))
 
     def _execute(self, execution: _Execution) -> CommandResult | None:
-        """Run a line. Return None if its result comes later."""
+        """Run a line. Return None if its result comes later, or if its repetition has ended."""
         command = executed_command(execution.line.command)
         roster = build_roster(self._events.view, SeededRng(self._setup.seed, execution.at_us).randrange(1 << 30))
         if execution.is_random and roster.leader is None and roster.running:
             roster = replace(roster, leader=roster.running[roster.draw % len(roster.running)])
+        if self._setup.numbers_repetitions and not execution.is_random and not self._admit(execution, roster):
+            return None
         match command:
             case model.Expect():
                 self._expectations[ExpectationCheck(command, roster, self._clock.lab_us)] = execution
@@ -172,13 +181,8 @@ class CommandRunner(Generic[_StrikerT]):
             case model.Put() | model.Get() | user_nodes.Send():
                 self._engine.execute(RunCommand(execution.line_index, command.resolved(roster).canonical()))
                 return None
-            case model.Heal():
-                faults = self.faults.matching(command.resolved(roster))
-                if command == model.Heal():
-                    self._cancel_repeated_expectations()
-                preconditions.check_heal(command, command.resolved(roster), faults)
-                self.end_faults(faults, "healed")
-                return CommandResult(CommandOutcome.DONE, describe_ended(faults))
+            case model.Heal() | model.Undo():
+                return self._repair(command, roster, execution)
             case model.Restart():
                 down = preconditions.select_restart_targets(command, command.resolved(roster), roster.down)
                 self._release(model.Crash, down, "undone")
@@ -212,6 +216,50 @@ class CommandRunner(Generic[_StrikerT]):
                 return None
         return self._inject(command.resolved(roster), roster, execution)
 
+    def _admit(self, execution: _Execution, roster: Roster) -> bool:
+        """Return False if the line is a repetition that has ended. At its first execution, add it to the table."""
+        line = execution.line
+        if not isinstance(line.command, model.Repeat):
+            return True
+        if execution.at_us == line.at_us:
+            repetition = self.faults.add(line.command, roster, "", _SCRIPT_ISSUER, self._clock.lab_us)
+            self._repetition_ids[execution.line_index] = repetition.id
+        return self._repetition_ids.get(execution.line_index, 0) in self.faults
+
+    def _name_issuer(self, execution: _Execution) -> str:
+        if isinstance(execution.line.command, model.Repeat):
+            return repetition_client_name(self._repetition_ids.get(execution.line_index, execution.line.number))
+        return NEMESIS if execution.is_random else _SCRIPT_ISSUER
+
+    def _resolve_id(self, wanted: int, execution: _Execution) -> int:
+        """Return the fault that `heal wanted` ends. If it is not active, count as 0.7.0 did, without repetitions."""
+        former = wanted
+        for repetition_id in self._repetition_ids.values():  # in ascending order
+            if repetition_id <= former:
+                former += 1
+        if former == wanted or former not in self.faults:
+            return wanted
+        text = f"'every' has an ID of its own, so the fault that was #{wanted} up to version 0.7.0 is #{former}"
+        self.results.add_note(execution.line_index, "renumbered", text)
+        return wanted if wanted in self.faults else former
+
+    def _repair(self, command: model.Heal | model.Undo, roster: Roster, execution: _Execution) -> CommandResult:
+        issuer = self._name_issuer(execution)
+        if isinstance(command, model.Heal):
+            ids = tuple(self._resolve_id(each, execution) for each in command.ids)
+            heal = replace(command.resolved(roster), ids=ids)
+            faults = self.faults.matching(heal, is_repeated=is_repetition(issuer))
+            if command == model.Heal():
+                self._cancel_repeated_expectations()
+            preconditions.check_heal(command, heal, faults)
+        elif newest := self.faults.newest_of(issuer):
+            faults = (newest,)
+        else:
+            raise UsageError(NOTHING_TO_UNDO)
+        self._cancel_repeated_expectations({fault.id for fault in faults})
+        self.end_faults(faults, "healed" if isinstance(command, model.Heal) else "undone")
+        return CommandResult(CommandOutcome.DONE, describe_ended(faults))
+
     # ---- faults -----------------------------------------------------------------------------------------------------
 
     def _set_waiting_crashes(self, crashes: list[_WaitingCrash]) -> None:
@@ -236,11 +284,8 @@ class CommandRunner(Generic[_StrikerT]):
         # The machine of a node that is already down can still lose power.
         if isinstance(command, model.Pause | model.Crash) and not isinstance(command, model.Power):
             command = replace(command, targets=preconditions.select_stop_targets(command, roster.down))
-        issuer = NEMESIS if execution.is_random else _SCRIPT_ISSUER
-        if isinstance(execution.line.command, model.Repeat):
-            issuer = repetition_client_name(execution.line.number)
         requested = executed_command(execution.line.command).canonical()
-        fault = self.faults.add(command, roster, requested, issuer, self._clock.lab_us)
+        fault = self.faults.add(command, roster, requested, self._name_issuer(execution), self._clock.lab_us)
         self._injected_indexes[fault.id] = len(self.injected)
         self.injected.append(ScriptLine(0, execution.at_us, command))
         if not execution.is_random:  # random faults often have no effect, and the user did not choose them
@@ -291,7 +336,8 @@ class CommandRunner(Generic[_StrikerT]):
         for fault in faults:
             if fault.id in self.faults:
                 self.faults.end(fault.id)
-            self._events.emit(FaultEnded(now_us, fault.id, reason, fault.lasting_damage))
+            if not fault.is_repetition:
+                self._events.emit(FaultEnded(now_us, fault.id, reason, fault.lasting_damage))
         plan = self.faults.plan()
         if plan.version != self._events.view.plan.version:
             self._events.emit(FaultPlanChanged(now_us, plan, partition_sides(plan, self._setup.nodes)))
@@ -317,9 +363,11 @@ class CommandRunner(Generic[_StrikerT]):
                     CheckStatusChanged(now_us, CHECK_NAME, "violated", evidence, 1, check.violation_detail)
                 )
 
-    def _cancel_repeated_expectations(self) -> None:
+    def _cancel_repeated_expectations(self, repetition_ids: set[int] | None = None) -> None:
+        """Cancel the open expectations of these repetitions, or of all."""
         for check, execution in list(self._expectations.items()):
-            if isinstance(execution.line.command, model.Repeat):
+            is_selected = repetition_ids is None or self._repetition_ids.get(execution.line_index) in repetition_ids
+            if is_selected and isinstance(execution.line.command, model.Repeat):
                 del self._expectations[check]
                 self.results.add(execution.line_index, CANCELLED)
 

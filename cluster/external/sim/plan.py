@@ -19,11 +19,11 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.nemesis import Nemesis, add_duration
 from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
-from cluster.external.sim.setup import PlannedOperation, ProgramSetup, check_setup, explain_unsupported
+from cluster.external.sim.setup import DURATION_MAX_US, PlannedOperation, ProgramSetup, check_setup, explain_unsupported
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import display_fault_kind
 from cluster.sweep.options import parse_fault_kinds
-from cluster.telemetry.script.schedule import default_run_length_us
+from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
 from cluster.telemetry.specs import UserNodeOptions
 
 FAULT_KINDS: Final = ("partition", "latency", "loss", "pause", "dup", "reorder", "crash")
@@ -67,6 +67,7 @@ class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
     varies_latency: bool
     fault_kinds: tuple[str, ...]
     script: tuple[str, ...]
+    numbers_repetitions: bool = False
 
 
 def build_plan(
@@ -97,14 +98,22 @@ def build_plan(
         nodes=nodes,
         clients=clients,
         options=replace(options, command=(), python_path=b""),
-        duration_us=duration_us or (default_run_length_us(script) if script else DEFAULT_DURATION_US),
+        duration_us=duration_us or (_choose_duration_us(script, rate) if script else DEFAULT_DURATION_US),
         rate=rate if options.workload else 0,
         varies_latency=varies_latency,
         fault_kinds=() if script and faults is None else kinds,
         script=tuple(line.text for line in script),
+        numbers_repetitions=any(isinstance(line.command, model.Repeat) for line in script),
     )
     check_plan(plan)
     return plan
+
+
+def _choose_duration_us(script: Sequence[ScriptLine], rate: float | None) -> Micros:
+    """Outlast the script's faults, unless that would exceed the limits of a simulated run."""
+    length_us = default_run_length_us(script)
+    fits = length_us <= DURATION_MAX_US and (rate or max(_RATES)) * length_us / SECOND <= OPERATIONS_MAX
+    return length_us if fits else base_run_length_us(script)
 
 
 def _list_possible(kinds: Sequence[str], nodes: Sequence[NodeId]) -> list[str]:
@@ -147,6 +156,7 @@ def _build_empty_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         options=plan.options,
         duration_us=plan.duration_us,
         script=plan.script,
+        numbers_repetitions=plan.numbers_repetitions,
     )
 
 

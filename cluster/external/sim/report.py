@@ -16,6 +16,7 @@ from cluster.external.sim.repro import ProgramIdentity
 from cluster.external.sim.servers.files import name_nodes
 from cluster.external.sim.totals import FailureGroup, ProgramTotals, SeedsWith
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.script.results import list_line_notes
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 from cluster.telemetry.skips import RunWarning
 from cluster.text.phrases import format_count
@@ -89,7 +90,8 @@ def build_program_report(program: ProgramIdentity, plan: SweepPlan, totals: Prog
         "unknowns": [_describe_group(group) for group in totals.list_groups(are_unknown=True)],
         "divergence": msgspec.to_builtins(totals.divergence),
         "script": [line.document() for line in totals.script_results],
-        "notes": [
+        "notes": list_line_notes(totals.script_results)
+        + [
             _describe_remark(seeds)
             for code, seeds in totals.notes.items()
             if code != FSYNC_NOTE or not (totals.faults["power"] or "power" in plan.fault_kinds)

@@ -50,6 +50,7 @@ from cluster.text.plaintext import decode_text
 
 _FORMAT = "faultline repro 9"
 _SERVER_FORMAT = "faultline repro 10"
+_REPETITIONS_FORMAT = "faultline repro 11"
 _ITEMS_PER_FRAME = 64
 
 
@@ -224,6 +225,8 @@ def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
 
     If it is too large, truncate the long bodies, and then omit the oldest states, stderr, messages and history.
     """
+    if not items:
+        return b""
     items = [_truncate_lines(item) if isinstance(item, StderrLogged) else item for item in items]
     batches = (item.records for item in items if isinstance(item, MessagesLogged))
     sizes = [sum(len(record.body.encode()) for record in records) for records in batches]
@@ -289,6 +292,8 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 def encode_program_repro(repro: ProgramRepro) -> bytes:
     """Encode a repro in the current format, even if it was read from an older one."""
     repro = replace(repro, format=_SERVER_FORMAT if repro.setup.options.servers else _FORMAT)
+    if repro.setup.numbers_repetitions:
+        repro = replace(repro, format=_REPETITIONS_FORMAT)
     return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
 
 

@@ -310,7 +310,8 @@ class Run(ABC):
         findings = self._list_findings(result)
         vacuous_reason = view.traffic.result.vacuous_reason if view.traffic.result else ""
         cited = {each.request_id for each in (result.cited if result else ())} | self._checkers.durability.cite_lost()
-        notes = {_derive_code(note): note for note in (view.traffic.result.notes if view.traffic.result else ())}
+        notes = _index_remarks(view.traffic.result.notes if view.traffic.result else (), {})
+        warnings = self._list_warnings()
         machines = self._nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
         state_checks, state_gaps = self._engine.states.summarize()
@@ -320,7 +321,7 @@ class Run(ABC):
             reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,
             undecided=undecided,
-            fails_if_strict=not findings and bool(list_warnings(view)),
+            fails_if_strict=not findings and bool(warnings) and bool(list_warnings(view)),
             trace_hash=self._hasher.digest(),
             virtual_us=self.clock.lab_us,
             began_us=self._began_us,
@@ -336,7 +337,7 @@ class Run(ABC):
             violated_us=self._violated_us,
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
-            warnings=self._list_warnings(),
+            warnings=warnings,
             notes=notes
             | self._notes
             | list_disk_notes(
@@ -389,10 +390,9 @@ class Run(ABC):
 
     def _list_warnings(self) -> dict[str, str]:
         warnings = {code: text for (kind, code), text in self._problems.items() if kind is control.ProblemKind.WARNING}
-        for warning in list_warnings(self._events.view):
-            if not warning.node and warning.text not in warnings.values():
-                warnings.setdefault(_derive_code(warning.text), warning.text)
-        return warnings
+        texts = [each.text for each in list_warnings(self._events.view) if not each.node]
+        others = [text for text in texts if text not in warnings.values()]
+        return warnings | _index_remarks(others, self._checkers.idle_faults.index_commands())
 
 
 def _name_state_check(check: str) -> str:
@@ -400,6 +400,13 @@ def _name_state_check(check: str) -> str:
     return "" if display_check(check) == check else display_check(check).replace(" ", "-")
 
 
-def _derive_code(text: str) -> str:
-    """Return a key that groups a remark of the final checks with similar ones, which differ mainly in numbers."""
-    return "".join(filter(str.isalpha, text))[:20]
+def _index_remarks(texts: Iterable[str], known_keys: dict[str, str]) -> dict[str, str]:
+    """Give each remark of the final checks its own key, by which a sweep groups it with those of other seeds."""
+    remarks: dict[str, str] = {}
+    for text in dict.fromkeys(texts):
+        # Between seeds, a remark differs in its numbers and in the error that it quotes at its end.
+        key = known_keys.get(text) or "".join(filter(str.isalpha, text))[:20]
+        while key in remarks:
+            key += "+"
+        remarks[key] = text
+    return remarks

@@ -31,9 +31,7 @@ from cluster.telemetry.specs import UserNodeOptions
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
 HOP_US: Final[Micros] = 100
 DURATION_MAX_US: Final[Micros] = 3_600 * SECOND
-_SCRIPT_COMMANDS = (
-    model.Fault | model.Heal | model.Restart | model.Resume | model.Expect | model.Put | model.Get | user_nodes.Send
-)
+_SCRIPT_COMMANDS = model.FaultChange | model.Expect | model.Put | model.Get | user_nodes.Send
 
 
 class PlannedOperation(msgspec.Struct, frozen=True, array_like=True):
@@ -86,6 +84,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
         strike_kinds: The kinds of fault that messages can trigger. An outcome's setup has these faults in `faults`.
         script: The lines of the user's script.
+        numbers_repetitions: Whether the script has `every` lines that get fault IDs. In older repros, they get none.
     """
 
     seed: int
@@ -101,6 +100,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     faults: tuple[str, ...] = ()
     strike_kinds: tuple[str, ...] = ()
     script: tuple[str, ...] = ()
+    numbers_repetitions: bool = False
     overrides: tuple[MessageOverride, ...] = ()
     operations: tuple[PlannedOperation, ...] = ()
     loop_stop: LoopStop = "at-limit"

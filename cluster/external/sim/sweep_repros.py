@@ -82,9 +82,19 @@ class SweepRepros:
         for group in waiting:
             group.smallest = group.first  # its file is ready
         for group in totals.groups.values():
-            is_due = totals.interrupted and not totals.divergence and not group.is_repro_current
-            if is_due and (recorded := self._record(group.smallest)):
+            if totals.interrupted and not totals.divergence and not group.is_repro_current:
+                self._save_interrupted(group)
+
+    def _save_interrupted(self, group: FailureGroup) -> None:
+        """Recording a run means repeating it. For servers, that can take a minute, which is too long after Ctrl-C."""
+        if self._program.launcher.servers is None:
+            if recorded := self._record(group.smallest):
                 self._save(group, recorded, skip_experiments(group.finding))
+        elif group.saved is None:
+            self._save(group, (), skip_experiments(group.finding))
+        else:
+            group.is_minimized &= group.smallest is group.saved[0]
+            group.smallest, group.diagnosis = group.saved
 
     def _refine(self, group: FailureGroup, effort: int) -> None:
         totals = self._totals

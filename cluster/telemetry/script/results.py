@@ -11,17 +11,17 @@ outcome is the first of these that applies:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Any
 
 import msgspec
 
 from cluster.commands import display_command, model
 from cluster.commands.script import ScriptLine
-from cluster.core.types import SECOND
+from cluster.core.types import SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CommandDone, Event
-from cluster.telemetry.script.schedule import executed_command
+from cluster.telemetry.script.schedule import executed_command, fault_duration_us
 
 VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
@@ -46,6 +46,7 @@ class LineResult(msgspec.Struct):
     outcome_counts: dict[CommandOutcome, int] = {}
     first_results: dict[CommandOutcome, CommandResult] = {}  # the first result with each outcome
     read_values: dict[str | None, int] = {}  # how often a `get` read each value
+    notes: dict[str, str] = {}  # the first one with each code
 
     def add(self, result: CommandResult) -> None:
         self.outcome_counts[result.outcome] = self.outcome_counts.get(result.outcome, 0) + 1
@@ -55,6 +56,7 @@ class LineResult(msgspec.Struct):
 
     def merge(self, other: LineResult) -> None:
         """Add the executions of the same line in another run."""
+        self.notes = other.notes | self.notes
         for outcome, count in other.outcome_counts.items():
             self.outcome_counts[outcome] = self.outcome_counts.get(outcome, 0) + count
             self.first_results.setdefault(outcome, other.first_results[outcome])
@@ -113,6 +115,17 @@ class ScriptResults:
     def add(self, index: int, result: CommandResult) -> None:
         self._results[index].add(result)
 
+    def add_note(self, index: int, code: str, text: str) -> None:
+        self._results[index].notes.setdefault(code, text)
+
+    def record_end(self, length_us: Micros, active_faults: Container[int]) -> None:
+        """Note each line whose first fault is still active, and has a `for` clause that exceeds the run's length."""
+        for index, result in enumerate(self._results):
+            lasted_us = length_us - result.line.at_us
+            if result.overall.fault in active_faults and lasted_us < fault_duration_us(result.line):
+                text = f"the fault was cut short after {lasted_us / SECOND:.1f} s, because the run ended"
+                self.add_note(index, "cut short", text)
+
     def snapshot(self) -> list[LineResult]:
         """Return a result for every line, as if the run ended now."""
         results = []
@@ -162,6 +175,18 @@ class ScriptTracker:
         else:
             self.results.add(index, done.result)
         return True
+
+
+def list_line_notes(results: Iterable[LineResult]) -> list[str]:
+    return [
+        f"line {result.line.number}: {display_command(result.line.text)}: {note}"
+        for result in results
+        for note in result.notes.values()
+    ]
+
+
+def is_repetition(client_name: str) -> bool:
+    return client_name.startswith("#")
 
 
 def repetition_client_name(fault: int) -> str:

@@ -6,19 +6,54 @@ either indefinitely or for the duration in its `for` clause.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
-from cluster.commands.script import ScriptLine
+from cluster.commands.script import ScriptLine, repetition_times
 from cluster.core.types import SECOND, Micros
 
 RUN_MIN_US: Micros = 10 * SECOND
 # Time for the last line to take effect.
 SETTLE_TIME_US: Micros = 3 * SECOND
+# A much longer fault, such as `crash n2 for 1h`, usually means "until the end of the run".
+_FAULT_WAIT_MAX_US: Micros = 60 * SECOND
 
 
-def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
+def default_run_length_us(lines: Sequence[ScriptLine]) -> Micros:
+    """Return `base_run_length_us`, extended by up to a minute to outlast the faults that have a `for` clause."""
+    base_us = base_run_length_us(lines)
+    repairs = [line for line in lines if isinstance(line.command, model.Heal | model.Restart | model.Resume)]
+    times = repetition_times([(line.at_us, line.command) for line in lines], base_us)
+    length_us = base_us
+    for line, times_us in zip(lines, times, strict=True):
+        # No run can outlast all faults of an endless `every`, so wait only for its first one.
+        is_endless = isinstance(line.command, model.Repeat) and not line.command.for_us
+        began_us = times_us[0 if is_endless else -1]
+        needed_us = began_us + fault_duration_us(line) + SETTLE_TIME_US
+        later = (repair.command for repair in repairs if repair.at_us > began_us)
+        if needed_us > length_us and not any(_ends_fault(each, executed_command(line.command)) for each in later):
+            length_us = needed_us
+    return min(length_us, base_us + _FAULT_WAIT_MAX_US)
+
+
+def _ends_fault(repair: BaseCommand, fault: BaseCommand) -> bool:
+    """Return whether the text alone shows that `repair` ends `fault`. A fault's ID is known only during the run."""
+    match repair, fault:
+        case (model.Heal(), _) | (model.Restart(), model.Crash()) | (model.Resume(), model.Pause()):
+            (targets,) = repair.target_expressions()
+            is_same = bool(targets) and (targets,) == fault.target_expressions()
+            return repair == model.Heal() or targets == ("all",) or is_same
+    return False
+
+
+def fault_duration_us(line: ScriptLine) -> Micros:
+    """Return the duration in the `for` clause of the line's fault, or 0."""
+    command = executed_command(line.command)
+    return command.for_us if isinstance(command, model.Fault) else 0
+
+
+def base_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
     """Return a run length in which all `expect` commands and all time-limited `every` commands can finish."""
     ends_us = [
         first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Repeat) else 0)

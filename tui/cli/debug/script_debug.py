@@ -17,7 +17,7 @@ from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sweep.totals import SweepTotals
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.results import LineResult, list_line_notes
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.skips import FAULT_WITHOUT_EFFECT
 from tui.cli.script_report import script_rows, warning_rows
@@ -57,7 +57,7 @@ def _report_outcome(outcome: Outcome, lines: Sequence[ScriptLine]) -> dict[str, 
     totals.add(outcome)
     return {
         "script": [line.document() for line in totals.script_results],
-        "notes": describe_implied_settings(outcome.setup),
+        "notes": describe_implied_settings(outcome.setup) + list_line_notes(totals.script_results),
         "warnings": msgspec.to_builtins(totals.list_warnings()),
     }
 

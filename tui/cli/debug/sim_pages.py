@@ -35,7 +35,7 @@ def save_failure_pages(ctx: click.Context, program: Program, totals: ProgramTota
     groups = {group.repro: group for group in totals.groups.values()}
     for failure in (*report["violations"], *report["unknowns"]):
         group = groups[failure["repro"]]
-        if group.saved is None:
+        if group.saved is None or not group.recorded:
             continue
         with warn_on_error("the page"):
             repro = Path(group.repro)

@@ -25,6 +25,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
 from cluster.telemetry.events import Event
+from cluster.telemetry.script.results import list_line_notes
 from cluster.telemetry.specs import LabSpec
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
@@ -61,6 +62,7 @@ def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: b
     else:
         code, reason = (INTERRUPTED, "") if interrupted else (int(verdict.code), verdict.reason)
     document |= {**reporter.stalls.document(reporter.view, code), "exit_code": code, "reason": reason}
+    document["notes"] += list_line_notes(reporter.script.results.snapshot())
     for write_error in reporter.write_errors:
         print_error(write_error, GOOD)  # a failed write does not change the verdict
     if not failure:
@@ -141,6 +143,7 @@ class _HeadlessRun(LabDriver):
             await self.resume_if_frozen()
         with suppress(TimeoutError):  # the report lists commands without a response
             await self.wait_until(lambda: not reporter.script.pending, SCRIPT_RESULTS_TIMEOUT_S)
+        reporter.script.results.record_end(duration_us, reporter.view.faults)
         with suppress(TimeoutError):  # on timeout, the verdict is "unknown"
             await self.heal_and_check_writes()
 

@@ -15,7 +15,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.events import Event
 from cluster.telemetry.report import Reporter
-from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.script.results import ScriptTracker, list_line_notes
 from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.telemetry.traffic import (
@@ -64,6 +64,7 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
             run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code)
         )
         document["runs"] = number + 1
+        document["notes"] += list_line_notes(run.reporter.script.results.snapshot())
         view = run.reporter.view
         results: list[Event] = [*view.traffic.state_violations, *view.checks.values()]
         results += [view.traffic.result] if view.traffic.result else []
@@ -174,6 +175,7 @@ class OwnRun:
         await asyncio.sleep(max(0.0, zero_s + duration_us / SECOND - loop.time()))
         with suppress(TimeoutError):  # the report lists commands without a response
             await asyncio.wait_for(self._wait_until(lambda: not self.reporter.script.pending), SCRIPT_RESULTS_TIMEOUT_S)
+        self.reporter.script.results.record_end(duration_us, self.reporter.view.faults)
         await self._session.submit("finish")
 
     def derive_verdict(self) -> RunVerdict:

@@ -29,7 +29,7 @@ from cluster.external.sim.process import NodeExited, Turn
 from cluster.external.sim.servers.loop import VirtualLoop
 from cluster.external.sim.servers.network import Network
 from cluster.external.sim.servers.programs import Program, Programs
-from cluster.external.sim.servers.sandbox import Sandbox
+from cluster.external.sim.servers.sandbox import Sandbox, without_time_zone
 from cluster.external.sim.servers.streams import CALLER, Dialer
 from cluster.external.sim.servers.wires import OBSERVER, Wires
 from cluster.external.sim.setup import ProgramSetup
@@ -143,7 +143,8 @@ class ServerEngine:
         self._adapters[node] = self.programs.start(
             control.adapter_process_name(server.name),
             server.client.command,
-            inherit_variables() | {"FAULTLINE_NODE": node, "FAULTLINE_DATA": f"/faultline-{node}", "TMPDIR": "/tmp"},
+            without_time_zone(inherit_variables())
+            | {"FAULTLINE_NODE": node, "FAULTLINE_DATA": f"/faultline-{node}", "TMPDIR": "/tmp"},
             partial(self._handle_adapter_exit, server),
             machine=CLIENT,
             settings={"logs_stdout": 0},

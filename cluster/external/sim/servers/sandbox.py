@@ -1,6 +1,6 @@
 """`Sandbox`: the ports, paths, account and environment that the programs of a server file see.
 
-Invariant: none of them depends on the run's real directory, or on the account that runs faultline. Even the length of
+Invariant: none of them depends on the run's real directory, the user's account or the time zone. Even the length of
 an unused variable can change when a Go program collects garbage, and so change the run.
 """
 
@@ -82,8 +82,9 @@ class Sandbox:
         for name, text in _ETC_FILES.items():
             (root / "etc" / name).write_text(text, encoding="utf-8")
             os.utime(root / "etc" / name, (1, 1))
+        (root / "etc" / "localtime").symlink_to("/usr/share/zoneinfo/Etc/UTC")  # a missing file means UTC too
         (root / "home").symlink_to(os.path.expanduser("~"))
-        mounts: dict[str, object] = {f"/etc/{name}": root / "etc" / name for name in _ETC_FILES}
+        mounts: dict[str, object] = {f"/etc/{name}": root / "etc" / name for name in (*_ETC_FILES, "localtime")}
         mounts |= {_HOME: root / "home", "/dev/shm": root / "shm", "/tmp/hsperfdata_nobody": root / "absent" / "file"}
         # An interpreter must be able to list the directory of the user's code.
         return mounts if "/tmp" in (os.getcwd(), file.constants.get("dir")) else mounts | {"/tmp": root / "tmp"}
@@ -94,9 +95,13 @@ def resolve_folder(path: str) -> str:
     return os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
 
 
+def without_time_zone(inherited: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in inherited.items() if name != "TZ"}
+
+
 def build_environment(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the environment of a program whose table sets `variables`."""
     fixed = {"HOME": _HOME, "USER": "nobody", "LOGNAME": "nobody", "TMPDIR": "/tmp", "PYTHONPATH": ""}
-    environment = {**server_environment(), **fixed, **variables}
+    environment = {**without_time_zone(server_environment()), **fixed, **variables}
     environment["PATH"] = f"{environment.get('PATH', os.defpath)}:/nonexistent".ljust(_PATH_BYTES, "/")
     return dict(sorted(environment.items()))
