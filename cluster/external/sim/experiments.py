@@ -26,7 +26,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
 from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.sim.changes import Change, Edit, RunChanges, list_records
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.outcome import Finding, ProgramOutcome
 from cluster.external.sim.setup import DURATION_MAX_US, ProgramSetup
@@ -172,7 +172,7 @@ class _Experiments:
             setup = edit(setup)
         recorded: list[Event | HistoryLine] = []
         try:
-            outcome = run_program(self._launcher, setup, recorded.append)
+            outcome = run_program(self._launcher, setup, record_into(recorded))
         except EnvironmentFailed:  # a node that fails to start has another bug
             return _Rerun(has_failure=False, passes=False)
         self._cost_left -= outcome.cost
