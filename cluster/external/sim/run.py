@@ -98,6 +98,8 @@ class Run(ABC):
         self._started: list[PlannedOperation] = []
         self._create_generator = partial(PlannedGenerator, setup.operations, self._started, self._rngs.open("workload"))
         self._invariants = load_invariants(launcher.state_options.invariant_paths, setup.nodes)
+        for invariant in self._invariants:
+            invariant.is_in_sweep = launcher.is_in_sweep
         self._events = EventHub()
         self._checkers = UserNodeCheckers(
             setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us
@@ -352,7 +354,9 @@ class Run(ABC):
             state_checks=tuple(state_checks),
             state_gaps=state_gaps,
             unusable_code=self._engine.states.describe_unusable_code(),
-            invariant_mistakes={key: text for each in self._invariants for key, text in each.list_mistakes().items()},
+            invariant_mistakes={each.name: each.describe_mistake() for each in self._invariants},
+            incomplete_invariants={each.name: each.describe_incompleteness() for each in self._invariants},
+            key_notes={key: text for each in self._invariants for key, text in each.list_key_notes().items()},
             known_keys=frozenset(key for each in self._invariants for key in each.known_literals if key),
         )
 

@@ -10,6 +10,7 @@ from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.external.sim.dependencies import collect_dependencies
 from cluster.external.sim.determinism import find_divergence
+from cluster.external.sim.driver import record_into
 from cluster.external.sim.experiments import diagnose, skip_experiments
 from cluster.external.sim.outcome import ProgramOutcome
 from cluster.external.sim.plan import SweepPlan
@@ -128,7 +129,7 @@ class SweepRepros:
     def _record(self, outcome: ProgramOutcome) -> list[Event | HistoryLine]:
         """Return the events of a run. If it does not repeat exactly, set the sweep's divergence and return none."""
         recorded: list[Event | HistoryLine] = []
-        self._totals.divergence = find_divergence(self._program.launcher, outcome, recorded.append)
+        self._totals.divergence = find_divergence(self._program.launcher, outcome, record_into(recorded))
         return [] if self._totals.divergence else recorded
 
     def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:

@@ -10,7 +10,7 @@ import click
 
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.commands import display_command
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.outcome import ProgramOutcome
 from cluster.external.sim.redaction import list_secrets
 from cluster.external.sim.repro import Program
@@ -57,7 +57,7 @@ def save_rerun_page(
     is_saved = False
     with warn_on_error("the page"):
         recorded: list[Event | HistoryLine] = []
-        outcome = run_program(program.launcher, setup, recorded.append)
+        outcome = run_program(program.launcher, setup, record_into(recorded))
         write_atomically(Path(path), _build_page(ctx, program, recorded, outcome, diagnosis).render().encode())
         is_saved = True
     return path if is_saved else ""

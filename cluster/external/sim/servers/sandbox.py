@@ -6,7 +6,6 @@ an unused variable can change when a Go program collects garbage, and so change 
 
 from __future__ import annotations
 
-import itertools
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,12 +15,9 @@ from cluster.external.lab.target import describe_server
 from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
 from cluster.processes.environment import server_environment
 from cluster.server_file.host import with_search_path
-from cluster.server_file.model import Allocation, ServerFile
-from cluster.server_file.placeholders import expand_servers
+from cluster.server_file.model import ServerFile
+from cluster.server_file.placeholders import allocate_simulated, expand_servers
 
-# Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
-_FIRST_PORT: Final = 10_010
-_PORT_STEP: Final = 10
 _HOSTS_PER_PROGRAM: Final = 5  # itself, its adapter, an action, and two probes at once
 _USER_ID: Final = 65_534
 _HOME: Final = "/faultline-home"
@@ -51,13 +47,7 @@ class Sandbox:
 
     def __init__(self, file: ServerFile, root: Path) -> None:
         self.root = root = root.resolve()
-        numbers = itertools.count(_FIRST_PORT, _PORT_STEP)
-        allocations = {}
-        for program in file.programs:
-            ports = {name: next(numbers) for name in program.ports}
-            allocations[program.node] = Allocation(
-                data_dir=f"/faultline-{program.node}", ports=ports, proxy_ports=ports
-            )
+        allocations = allocate_simulated(file)
         expanded = expand_servers(file, allocations, "sim")
         self.programs = {each.node: with_search_path(each, file.constants) for each in expanded}
         self.servers = tuple(self.programs[node] for node in file.nodes)
