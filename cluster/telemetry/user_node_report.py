@@ -126,10 +126,7 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
         "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
         "messages": {"total": counts.messages, "server": counts.non_client_messages, "dropped": counts.dropped},
         "metrics": dict(result.metrics) if result else {},
-        "checks": {
-            name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
-            for name, check in view.checks.items()
-        },
+        "checks": build_check_fields(view),
         "unchecked": shared["unchecked"],
         "witness": list(result.witness) if result else [],
         "state_witness": [row for each in traffic.state_violations for row in format_facts(each.facts, lab.at_us)],
@@ -145,6 +142,18 @@ def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: i
         "vacuous": result.vacuous_reason if result else "",
         "exit_code": exit_code,
     }
+
+
+def build_check_fields(view: ClusterView) -> dict[str, dict[str, Any]]:
+    """Return each check's result, by its stored name."""
+    checks = {
+        name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
+        for name, check in view.checks.items()
+    }
+    # A check of the nodes' state publishes no status until it has a case, but programs look it up by name.
+    for name in view.traffic.counts.state_gaps:
+        checks.setdefault(name, {"state": "ok", "evidence": "", "checked": 0})
+    return checks
 
 
 def _build_server_fields(view: ClusterView, leaders: Sequence[Mapping[str, Any]]) -> dict[str, Any]:

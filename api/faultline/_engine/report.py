@@ -8,8 +8,12 @@ from cluster.session.driver import LabDriver
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict, verdict_name
-from faultline._events import CheckState
+from cluster.telemetry.user_node_report import (
+    build_check_fields,
+    build_user_node_report,
+    derive_user_node_verdict,
+    verdict_name,
+)
 from faultline._report import CheckStatus, Operations, Report
 from faultline._verdicts import Verdict, Violation
 
@@ -33,10 +37,8 @@ def build_report(driver: LabDriver) -> Report:
     if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
         name = "vacuous"
     checks = {
-        display_check(check.check_name): CheckStatus(
-            cast("CheckState", check.state), name_servers(view, check.evidence), check.checked_count
-        )
-        for check in view.checks.values()
+        display_check(check): CheckStatus(fields["state"], name_servers(view, fields["evidence"]), fields["checked"])
+        for check, fields in build_check_fields(view).items()
     }
     violations = [Violation(check, status.evidence) for check, status in checks.items() if status.state == "violated"]
     reason = verdict.reason
