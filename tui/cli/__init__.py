@@ -158,9 +158,7 @@ class LazyCommandGroup(click.Group):
         if args and args[0] == "test" and not ctx.resilient_parsing:
             raise UsageError("the tests require a source checkout: clone the repository and run ./faultline test there")
         if args and args[0] not in self.HELP and not ctx.resilient_parsing:
-            from cluster.commands.words import did_you_mean
-
-            raise UsageError(f"unknown command {args[0]!r}{did_you_mean(args[0], self.HELP)} (see faultline --help)")
+            raise UsageError(f"unknown command {args[0]!r}{_suggest_command(args[0])}")
         return super().resolve_command(ctx, args)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -174,6 +172,15 @@ class LazyCommandGroup(click.Group):
         if not args or (args[0].startswith("-") and args[0] not in ("--help", "-h", "--version")):
             args = ["live", *args]
         return super().parse_args(ctx, args)
+
+
+def _suggest_command(word: str) -> str:
+    from cluster.commands.words import did_you_mean
+    from tui.cli.own.examples import SERVER_NAMES
+
+    if word in ("server", "servers", *SERVER_NAMES):
+        return f": to run real servers, use `faultline own` with a server file or one of {', '.join(SERVER_NAMES)}"
+    return f"{did_you_mean(word, LazyCommandGroup.HELP)} (see faultline --help)"
 
 
 @click.group(cls=LazyCommandGroup, context_settings={"help_option_names": ["-h", "--help"]}, epilog=EXAMPLES)

@@ -43,7 +43,10 @@ class MenuEntry(NamedTuple):
 
 
 def filter_entries(entries: Sequence[MenuEntry], query: str) -> list[MenuEntry]:
-    """Return the entries that contain every word of `query`. Matches of the group and name come first."""
+    """Return the entries that contain every word of `query`.
+
+    An entry with exactly that name or command comes first, and then the matches of the group and name.
+    """
     words = query.lower().lstrip("/:").split()  # k9s users start a filter with these keys
 
     def matches(*texts: str) -> bool:
@@ -52,10 +55,13 @@ def filter_entries(entries: Sequence[MenuEntry], query: str) -> list[MenuEntry]:
     def describe_command(entry: MenuEntry) -> str:
         return " ".join(word for word in entry.command.split()[1:] if "/" not in word)  # a path would match too much
 
+    def is_exact(entry: MenuEntry) -> bool:
+        return " ".join(words) in (entry.name.lower(), describe_command(entry).lower())
+
     texts = [f"{entry.group} {entry.name} {entry.summary} {describe_command(entry)}".lower() for entry in entries]
     words = [_correct_typo(word, " ".join(texts)) for word in words]
     found = [entry for entry, text in zip(entries, texts, strict=True) if matches(text)]
-    found.sort(key=lambda entry: not matches(entry.group, entry.name))
+    found.sort(key=lambda entry: (not is_exact(entry), not matches(entry.group, entry.name)))
     groups = [entry.group for entry in found]
     return sorted(found, key=lambda entry: groups.index(entry.group))
 

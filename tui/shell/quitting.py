@@ -56,7 +56,7 @@ class QuitScreen(ModalScreen[str]):
             },
             "stay": _ButtonSpec("esc", "Cancel", "Cancel", "cancel"),
         }
-        self._by_key = {self._buttons["leave"].key: "leave", "escape": "stay"}
+        self._by_key = {self._buttons["leave"].key: "leave", "y": "leave", "escape": "stay"}
         self._by_key |= {option.key: option.name for option in options}
 
     def compose(self) -> ComposeResult:

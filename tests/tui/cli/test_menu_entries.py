@@ -16,6 +16,7 @@ from tui.cli import faultline
 from tui.cli.drill.choice import choose_incident
 from tui.cli.menu import entries, recordings
 from tui.cli.own.examples import SERVER_NAMES
+from tui.shell.menu import filter_entries
 
 pytestmark = pytest.mark.exhaustive
 
@@ -30,6 +31,12 @@ def test_every_catalog_item_has_an_entry_whose_command_parses() -> None:
         command = faultline.get_command(click.Context(faultline), name)
         assert command is not None
         command.make_context(name, arguments).close()
+
+
+def test_exact_name_or_command_comes_first() -> None:
+    listed = list(entries.list_menu_entries())
+    expected = {"demo": "demo", "etcd": "etcd", "own postgres": "postgres", "drill": "next drill", "Redis": "redis"}
+    assert {query: filter_entries(listed, query)[0].name for query in expected} == expected
 
 
 def test_missing_server_has_an_install_command(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -26,7 +26,7 @@ def question(app: FaultlineApp) -> str:
 
 @pytest.mark.parametrize(
     "keys",
-    [("q", "ctrl+c"), (":", "q", "enter", "q"), *exhaustive_except([("q", "q"), ("ctrl+c", "ctrl+c")], ())],
+    [("q", "ctrl+c"), ("q", "y"), (":", "q", "enter", "q"), *exhaustive_except([("q", "q"), ("ctrl+c", "ctrl+c")], ())],
     ids=" ".join,
 )
 async def test_quit_asks_before_stopping_a_lab_and_a_second_press_confirms(keys: tuple[str, ...]) -> None:

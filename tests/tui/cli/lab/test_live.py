@@ -50,6 +50,7 @@ def test_run_length(text: str, us: int) -> None:
         (["--headless", "--script", "/nowhere/at.all"], "/nowhere/at.all"),
         (["live", "—headless"], "'—headless' starts with a typographic dash: use --headless"),
         (["–n", "3"], "use -n"),
+        (["servers"], "faultline own` with a server file or one of etcd, consul"),
         (["liv"], "unknown command 'liv' (did you mean 'live'?)"),
         (["--nonsense"], "No such option"),
     ],
