@@ -15,7 +15,7 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
-from tui.cli.exits import GOOD, USAGE, print_error
+from tui.cli.exits import GOOD, INTERRUPTED, USAGE, print_error
 from tui.cli.incident.options import JSON_OPTION, print_progress, print_result
 from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
@@ -37,6 +37,7 @@ UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were 
 @click.option(
     "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
 )
+@click.option("--debrief", is_flag=True, help="Open the debrief screen of the latest drill.")
 @click.option("--postmortem", is_flag=True, help="Print the post-mortem of the latest drill, in Markdown.")
 @click.option("--timeline", is_flag=True, help="Print the full timeline of the latest drill, in Markdown.")
 @click.option(
@@ -47,7 +48,14 @@ UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were 
 )
 @JSON_OPTION
 def command(
-    files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, timeline: bool, as_csv: bool, as_json: bool
+    files: tuple[str, ...],
+    due: bool,
+    rescore: bool,
+    debrief: bool,
+    postmortem: bool,
+    timeline: bool,
+    as_csv: bool,
+    as_json: bool,
 ) -> int:
     """List past drills and their scores, or compare people's results.
 
@@ -59,15 +67,18 @@ def command(
     from scenarios.drill.report.results import read_results
     from tui.cli.drill.comparison import format_comparison
 
-    if postmortem + timeline + due + rescore + as_csv > 1:
-        raise UsageError("choose only one of --due, --score, --postmortem, --timeline and --csv")
-    for option, is_given in {"--postmortem": postmortem, "--timeline": timeline, "--csv": as_csv}.items():
+    if debrief + postmortem + timeline + due + rescore + as_csv > 1:
+        raise UsageError("choose only one of --due, --score, --debrief, --postmortem, --timeline and --csv")
+    other_formats = {"--debrief": debrief, "--postmortem": postmortem, "--timeline": timeline, "--csv": as_csv}
+    for option, is_given in other_formats.items():
         if as_json and is_given:
             raise UsageError(f"--json cannot be combined with {option}; omit one of them")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
     found = read_results(files) if files else _load_own_results()
     drills = [result.drill for result in found.results]
+    if debrief:
+        return _open_debrief(drills)
     if postmortem or timeline:
         _print_postmortem_or_timeline(drills, timeline=timeline)
     elif rescore:
@@ -108,18 +119,33 @@ def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
     return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
 
 
+def _find_newest(drills: Sequence[SavedDrill], purpose: str) -> SavedDrill:
+    from tui.cli.drill.report import with_effects
+
+    if not drills:
+        raise UsageError(f"cannot {purpose}: there are no saved drills; start one with `faultline drill`")
+    return with_effects(max(drills, key=lambda drill: drill.at_s))
+
+
+def _open_debrief(drills: Sequence[SavedDrill]) -> int:
+    import asyncio
+
+    from tui.cli.drill.full_screen import show_debrief, supports_full_screen
+
+    newest = _find_newest(drills, "open a debrief")
+    if not supports_full_screen():
+        raise UsageError("--debrief needs a terminal; use --score for a text report")
+    return INTERRUPTED if asyncio.run(show_debrief(newest)) else GOOD
+
+
 def _print_postmortem_or_timeline(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
     """Print the post-mortem or the timeline of the newest drill."""
     from scenarios.drill.report.postmortem import render_postmortem, render_timeline
     from scenarios.drill.report.results import spec_for_reports
-    from tui.cli.drill.report import with_effects
 
-    if not drills:
-        document = "timeline" if timeline else "post-mortem"
-        raise UsageError(f"cannot write a {document}: there are no saved drills; start one with `faultline drill`")
-    newest = max(drills, key=lambda drill: drill.at_s)
+    newest = _find_newest(drills, "write a timeline" if timeline else "write a post-mortem")
     render = render_timeline if timeline else render_postmortem
-    print(render(with_effects(newest), spec_for_reports(newest)), end="")
+    print(render(newest, spec_for_reports(newest)), end="")
 
 
 def _print_csv(result_set: ResultSet) -> None:

@@ -12,6 +12,7 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
+    from scenarios.drill.report.saved_drill import SavedDrill
     from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
 
@@ -60,3 +61,22 @@ async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
         return interrupted
     finally:
         await drill.close(keep_checkpoint=interrupted)
+
+
+async def show_debrief(drill: SavedDrill) -> bool:
+    """Show the debrief of a saved drill. Return True if a signal ended it."""
+    from cluster.session.idle import IdleSession
+    from cluster.telemetry.view import EMPTY
+    from tui.app import DashboardOptions
+    from tui.cli.dashboard import build_app, require_terminal, run_app
+    from tui.modes.drill.mode import DrillMode
+    from tui.modes.drill.past import PastDrill
+    from tui.modes.drill.state import CONSOLE_SCREEN
+    from tui.state import UiState
+
+    require_terminal()
+    session = IdleSession()
+    mode = DrillMode(PastDrill(drill))
+    options = DashboardOptions([mode], lambda app: app.context.controller_for_class(DrillMode).enter())
+    app = build_app(session, EMPTY, UiState(screen=CONSOLE_SCREEN, has_lab=False), "", options)
+    return bool(await run_app(app, session))

@@ -132,7 +132,7 @@ def _list_recent() -> list[MenuEntry]:
     # As in the catalog, omit the runs with changed settings. They include a drill's batches, which name its incident.
     runs = [file.parent for variant in VARIANTS for file in runs_home().glob(f"*-{variant}/{VERDICT_FILE}")]
     dated = [
-        *_list_newest(drills, "drills --score", _summarize_drill),
+        *_list_newest(drills, "drills --debrief", _summarize_drill),
         *_list_newest(runs, "replay", _summarize_run),
         *_list_newest(list_recordings(), "replay", lambda path: (f"{path.stem.partition('-')[2]} run", "Recording")),
         *_list_newest(Path().glob("*.flt"), "replay", lambda path: (path.name, "Recording")),

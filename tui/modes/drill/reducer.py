@@ -47,6 +47,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         "answer": not drill.open_questions or is_ending,
         "previous-batch": len(known) < 2,
         "post-mortem": drill.debrief is None,
+        "repeat-drill": not drill.can_repeat,
     }
     state = replace(
         state,

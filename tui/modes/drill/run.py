@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import re
 import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
@@ -302,22 +303,15 @@ class DrillRun:
         result = next((result for result in reversed(self._session.batches) if result.number == number), None)
         if result is None:
             return None
-        return replace(_build_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
+        return replace(build_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
     async def continue_search(self, so_far: SearchResult, batches: Sequence[BatchResult]) -> SearchResult:
         """Search the logs of more completed `batches`, and return `so_far` with their matches added."""
         return await asyncio.to_thread(self._archive.extend_search, so_far, batches)
 
     def write_post_mortem(self) -> str:
-        """Write the post-mortem to the current directory and return the file name.
-
-        Raise `OSError` if the write fails or the file exists. An existing file is kept, as the user may have edited it.
-        """
         assert self.last_saved is not None, "the debrief is shown only after a completed drill"
-        stamp = time.strftime("%Y%m%d-%H%M", time.localtime(self.last_saved.at_s))
-        name = f"postmortem-{self._options.spec.slug}-{stamp}.md"
-        write_new_file(Path(name), render_postmortem(self.last_saved, self._options.spec).encode())
-        return name
+        return save_post_mortem(self.last_saved, self._options.spec)
 
     # ---- view -------------------------------------------------------------------------------------------------------
 
@@ -416,7 +410,7 @@ class DrillRun:
     def _build_batch_views(self, meter: ImpactMeter) -> tuple[BatchView, ...]:
         session = self._session
         batches = [
-            replace(_build_batch_view(result), observation=observation, impact=meter.count([result]))
+            replace(build_batch_view(result), observation=observation, impact=meter.count([result]))
             for result, observation in zip(session.batches, session.observations, strict=True)
         ]
         if (observation := session.live_observation) is not None and session.current_batch is not None:
@@ -436,7 +430,19 @@ class DrillRun:
         return completed or (self._session.current_batch.number if self._session.current_batch is not None else 0)
 
 
-def _build_batch_view(result: BatchResult) -> BatchView:
+def save_post_mortem(drill: SavedDrill, spec: IncidentSpec) -> str:
+    """Write the post-mortem to the current directory and return the file name.
+
+    Raise `OSError` if the write fails or the file exists. An existing file is kept, as the user may have edited it.
+    """
+    stamp = time.strftime("%Y%m%d-%H%M", time.localtime(drill.at_s))
+    slug = re.sub(r"[^\w.-]", "-", spec.slug)  # an edited result can contain any text, such as a path
+    name = f"postmortem-{slug}-{stamp}.md"
+    write_new_file(Path(name), render_postmortem(drill, spec).encode())
+    return name
+
+
+def build_batch_view(result: BatchResult) -> BatchView:
     return BatchView(
         result.number,
         batch_state(result),

@@ -122,6 +122,7 @@ class DrillView(ModeView, frozen=True):
     is_rerunning_unmitigated: bool = False
     failure: str = ""  # why the drill ended early; "" if it did not
     debrief: Debrief | None = None  # the results, once the drill has ended
+    can_repeat: bool = True  # false for a saved result, because opening one must not run the code that it names
 
     @property
     def diagnosis(self) -> str:

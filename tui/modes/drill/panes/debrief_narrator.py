@@ -9,6 +9,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 NEXT_KEYS_HINT = "Press W to write the post-mortem, or A to repeat the drill with a new seed."
+PAST_DRILL_HINT = "Press W to write the post-mortem, or q to quit."
 NEXT_DRILL_HINT = "Press A to start again or q to quit."
 
 
@@ -18,9 +19,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         if view.debrief is not None
         else (f"The drill ended early: {view.failure}.", "warn")
     )
+    keys_hint = NEXT_KEYS_HINT if view.can_repeat else PAST_DRILL_HINT
     return fit(
         wrap_to_rows(
-            f"{text} {NEXT_KEYS_HINT if view.debrief is not None else NEXT_DRILL_HINT}",
+            f"{text} {keys_hint if view.debrief is not None else NEXT_DRILL_HINT}",
             width - 2,
             style,
             " ",
