@@ -89,3 +89,22 @@ def test_server_name_selects_the_shipped_file(word: str) -> None:
 def test_own_file_or_program_keeps_a_servers_name(path: str) -> None:
     write_program(path, "etcd 0.1.0")
     assert find_shipped_server(os.path.basename(path)) is None
+
+
+@pytest.mark.parametrize(
+    ("files", "is_node"),
+    [
+        ({"main.go": "package main"}, True),
+        ({"node.go": "// A node.\npackage main", "go.mod": "module etcd"}, True),
+        ({"db": "package main"}, False),
+        ({"client.go": "package etcd"}, False),
+        ({"main.go": "package main", "go.mod": "module go.etcd.io/etcd/v3"}, False),
+    ],
+)
+def test_only_a_go_program_directory_keeps_a_servers_name(files: dict[str, str], is_node: bool) -> None:
+    write_program("bin/etcd", "etcd Version: 3.4.23")
+    Path("etcd").mkdir()
+    for name, text in files.items():
+        Path("etcd", name).write_text(text)
+    assert (find_shipped_server("etcd", "sim") is None) == is_node
+    assert find_shipped_server("etcd", "own") == str(EXAMPLES_DIR / "etcd.toml")

@@ -77,6 +77,7 @@ EXAMPLES = (
 SERVER_NAMES = tuple(name for name, _, _ in SERVERS)
 # What the real programs print as their version. Redis has no program with the name of its server files.
 _SERVER_VERSION = re.compile(rb"etcd Version: |Consul v|Agent Protocol: |patroni \d|postgres \(PostgreSQL\)")
+_SERVER_MODULE = rb"^module (go\.etcd\.io/etcd|github\.com/hashicorp/consul)(/v\d+)?$"
 _VERSION_TIMEOUT_S = 10  # Patroni takes a few seconds on a busy machine
 
 
@@ -86,11 +87,25 @@ def find_shipped_server(word: str, command: str = "own") -> str | None:
     is_file = os.path.lexists(word) and not os.path.isdir(word)
     if name not in SERVER_NAMES or is_file or (shutil.which(word) and not _is_real_server(word)):
         return None
-    if word.lower().endswith(".toml"):
+    if _is_go_node(Path(word)):
+        if command == "sim":
+            return None
+        print_error(f"using the shipped file; to run the Go program in ./{word}, build it first", GOOD)
+    elif word.lower().endswith(".toml"):
         print_error(f"{word} is not in the current directory; using the shipped file", GOOD)
     elif os.path.exists(f"{name}.toml"):
         print_error(f"using the shipped file; for your own, run: faultline {command} ./{name}.toml", GOOD)
     return str(EXAMPLES_DIR / f"{name}.toml")
+
+
+def _is_go_node(directory: Path) -> bool:
+    """Tell a user's Go program from a data directory, a Go library, and a checkout of the real server."""
+
+    def has_line(files: str, pattern: bytes) -> bool:
+        readable = (path for path in directory.glob(files) if os.path.isfile(path) and os.access(path, os.R_OK))
+        return any(re.search(pattern, path.read_bytes(), re.MULTILINE) for path in readable)
+
+    return has_line("*.go", rb"\bpackage\s+main\b") and not has_line("go.mod", _SERVER_MODULE)
 
 
 def _is_real_server(program: str) -> bool:
