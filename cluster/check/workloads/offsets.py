@@ -180,6 +180,10 @@ class _LogChecker:
         final_polls = _select_final_polls(self._operations)
         unrecorded = [poll for poll in final_polls if is_unrecorded(poll)]
         remaining = self._check_lost_writes(unpolled)
+        # A node whose last poll failed may have the messages. Maelstrom's own histories name no nodes.
+        last_polls = {one.node: one for one in self._operations if one.f == "poll" and one.is_final and one.node}
+        if final_polls and last_polls and all(poll.outcome != "ok" for poll in last_polls.values()):
+            return Reason.FINAL_READ_FAILED
         if final_polls and not unrecorded:
             for key, offset, message, send in remaining:
                 if send.completed_at < final_polls[-1].invoked_at:

@@ -11,9 +11,10 @@ from collections.abc import Callable
 from typing import Any
 
 from cluster.check.workloads.history import Operation
+from cluster.check.workloads.log_records import parse_poll_results
 from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result, Verdict
 from cluster.check.workloads.txn.summaries import TRANSACTION_TEMPLATES
-from cluster.check.workloads.values import format_value, is_array
+from cluster.check.workloads.values import format_excerpt, format_value, identify, is_array, value_of
 
 _DEPENDENCIES_SHOWN_MAX = 12
 _OPERATIONS_SHOWN_MAX = 2 * _DEPENDENCIES_SHOWN_MAX
@@ -164,12 +165,14 @@ def _describe_dependency(dependency: Dependency, names: dict[Operation, str]) ->
 def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
     at = f" at {operation.node}" if operation.node else ""
     value = operation.value if operation.result is None else operation.result
+    is_cited = _match_cited_elements(anomaly)
     if operation.f == "txn":
         keys = [anomaly.details.get("key"), *(dependency.key for dependency in anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX])]
-        action = _describe_steps(value, keys)
+        action = _describe_steps(value, keys, is_cited)
     else:
         final = "final " if operation.is_final else ""
-        action = f"{final}{operation.f} {format_value(value, _VALUE_CHARS_MAX)}"
+        text = _shorten_poll(operation, anomaly) or format_excerpt(value, is_cited, _VALUE_CHARS_MAX)
+        action = f"{final}{operation.f} {text}"
     if anomaly.name == "lost" and operation is anomaly.operations[-1]:
         action += f", without {format_value(anomaly.details['element'])}"  # the shortened list does not show this
     # `faultline own` names its clients as the nodes and the debugger do: c10.
@@ -178,11 +181,35 @@ def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
     return f"{client}{at}, {operation.outcome}: {action}"
 
 
-def _describe_steps(steps: Any, relevant_keys: list[Any]) -> str:
+def _match_cited_elements(anomaly: Anomaly) -> Callable[[Any], bool]:
+    """Return a test for the elements that the anomaly's summary or dependencies name."""
+    elements = [anomaly.details[name] for name in ("element", "missing") if name in anomaly.details]
+    elements = elements or [*anomaly.details.get("elements", ())]
+    elements += [end for each in anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX] for end in (each.earlier, each.later)]
+    cited = set(map(identify, elements))
+    return lambda element: identify(element) in cited
+
+
+def _shorten_poll(poll: Operation, anomaly: Anomaly) -> str:
+    """Reduce a long poll to the anomaly's key and offsets. Return "" for any other operation."""
+    details = anomaly.details
+    if poll.f != "poll" or poll.outcome != "ok" or "key" not in details or len(str(poll.result)) <= _VALUE_CHARS_MAX:
+        return ""
+    offsets = {*map(details.get, ("offset", "previous", "skipped", "polled")), *details.get("offsets", ())}
+    is_cited = _match_cited_elements(anomaly)
+    pairs = [(each.offset, value_of(each.message)) for each in parse_poll_results(poll) if each.key == details["key"]]
+    text = format_excerpt(pairs, lambda pair: pair[0] in offsets or is_cited(pair[1]), _VALUE_CHARS_MAX)
+    return f"of key {format_value(details['key'])}: {text}"
+
+
+def _describe_steps(steps: Any, relevant_keys: list[Any], is_cited: Callable[[Any], bool]) -> str:
     """Describe a transaction's reads and writes. If there are many, show only those on `relevant_keys`."""
     assert is_array(steps)
     shown = steps if len(steps) <= _STEPS_SHOWN_MAX else [step for step in steps if step[1] in relevant_keys]
-    parts = [" ".join([name, *map(format_value, rest)]) for name, *rest in shown[: 2 * _STEPS_SHOWN_MAX]]
+    parts = [
+        " ".join([name, *(format_excerpt(each, is_cited) for each in rest)])
+        for name, *rest in shown[: 2 * _STEPS_SHOWN_MAX]
+    ]
     if len(parts) < len(steps):
         parts.append(f"{len(steps) - len(parts):,} more steps")
     return "; ".join(parts)

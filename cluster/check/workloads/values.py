@@ -6,7 +6,7 @@ A value's *identity* is a hashable stand-in for it, so that arrays and objects c
 from __future__ import annotations
 
 import json
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any, TypeGuard
 
 import msgspec
@@ -14,6 +14,7 @@ import msgspec
 from cluster.check.formats.entry import Malformed
 
 _SHOWN_CHARS_MAX = 60
+_CITED_ELEMENTS_MAX = 6  # an anomaly names a few values, but a list can repeat them any number of times
 
 
 class _JsonIdentity(msgspec.Struct, frozen=True):
@@ -70,3 +71,16 @@ def format_value(value: Any, chars_max: int = _SHOWN_CHARS_MAX) -> str:
     tail = text[-(chars_max // 2) :]
     # Cut between elements where possible: part of a number would look like another number.
     return f"{head.rpartition(' ')[0] or head} ... {tail.partition(' ')[2] or tail}"
+
+
+def format_excerpt(value: Any, is_cited: Callable[[Any], bool], chars_max: int = _SHOWN_CHARS_MAX) -> str:
+    """Like `format_value`, but a shortened list keeps its cited elements, their predecessors and its ends."""
+    cited = [index for index, item in enumerate(value) if is_cited(item)] if is_array(value) else []
+    if not cited or len(json.dumps(value, ensure_ascii=False)) <= chars_max:
+        return format_value(value, chars_max)
+    del cited[_CITED_ELEMENTS_MAX:]
+    shown = {0, *cited, *(index - 1 for index in cited if index), len(value) - 1}
+    parts = (
+        ("... " if index and index - 1 not in shown else "") + format_value(value[index]) for index in sorted(shown)
+    )
+    return f"[{', '.join(parts)}]"

@@ -213,3 +213,9 @@ def test_verdict_matches_the_reference(histories: int) -> None:
         verdicts[verdict] += 1
     assert min(verdicts[Verdict.VALID], verdicts[Verdict.INVALID]) > histories / 8
     assert not verdicts[Verdict.UNKNOWN]
+
+
+@pytest.mark.parametrize(("outcome", "verdict"), [("ok", Verdict.INVALID), ("fail", Verdict.UNKNOWN)])
+def test_message_is_unseen_only_if_the_log_was_read_to_its_end(outcome: Outcome, verdict: Verdict) -> None:
+    polls = [final(each)._replace(node="n1") for each in (poll(A), poll(outcome=outcome))]
+    assert check("kafka", build_history(SENT + polls)).verdict is verdict
