@@ -1,8 +1,8 @@
 """`CustomInvariant`: runs one of the user's own functions over the states of all nodes.
 
-A `KeyError` skips the step, because a node may be down, or a field not reported yet. The end of the run shows whether
-that was the reason. A key that is no node, and that no state ever had at any depth, is *unknown*. If the user's file
-spells an unknown key, it is a typo. If the function computed it, it may be data that this run lacked.
+A `KeyError` skips the step, because a node may be down, or a field not reported yet. A key that is no node, and that no
+state ever had at any depth, is *unknown*. It may be a typo, or a field that only a longer run reports, so it causes a
+note. An invariant is *incomplete* if it skipped most steps and had no result in the others. That is an error.
 """
 
 from __future__ import annotations
@@ -53,6 +53,7 @@ class CustomInvariant:
     Attributes:
         returned, skipped: How many calls returned, and how many had an error.
         error: An error that no missing node or field explains.
+        is_in_sweep: Whether to leave unknown keys and incompleteness to the sweep, because another seed may differ.
     """
 
     def __init__(
@@ -66,6 +67,7 @@ class CustomInvariant:
         self.returned = 0
         self.skipped = 0
         self.error: InvariantError | None = None
+        self.is_in_sweep = False
         self._evaluate = evaluate
         self._literals = literals
         self._results = 0
@@ -152,28 +154,36 @@ class CustomInvariant:
     def _suggest(self, key: object) -> str:
         return did_you_mean(str(key), sorted(self._keys))
 
-    def list_mistakes(self) -> dict[str, str]:
-        """Return the errors in the function itself: each typo by its key, and any other error under ""."""
-        if self._is_violated:
-            return {}
+    def describe_mistake(self) -> str:
+        """Return the error in the function itself, or ""."""
+        if self._is_violated or self.error is None:
+            return ""
         if isinstance(self.error, InvariantTimeout):
-            return {"": f"{self.name} {self.error}"}
-        if self.error is not None:
-            suggestion = self._suggest(self.error.key) if isinstance(self.error, MissingKey) else ""
-            return {"": self._format_error(f"{self.error}{suggestion}")}
+            return f"{self.name} {self.error}"
+        suggestion = self._suggest(self.error.key) if isinstance(self.error, MissingKey) else ""
+        return self._format_error(f"{self.error}{suggestion}")
+
+    def _list_unknown_literals(self) -> dict[str, str]:
         return {
-            str(key): self._format_error(f"{text}, which no node ever reported{self._suggest(key)}")
+            str(key): f"{text}, which no node ever reported{self._suggest(key)}"
             for key, text in self._missing.items()
             if self._is_typo(key)
         }
 
+    def list_key_notes(self) -> dict[str, str]:
+        """Return a note for each unknown key that the user's file spells."""
+        return {key: self._format_skips(text) for key, text in self._list_unknown_literals().items()}
+
+    def describe_incompleteness(self) -> str:
+        if self._results or self.skipped <= self.returned:
+            return ""
+        return self._format_error("; ".join(self._list_unknown_literals().values()) or self._last_skip)
+
     def describe_failure(self) -> str:
         """Return why the invariant was not really checked, or ""."""
-        if mistakes := self.list_mistakes():
-            return "; ".join(mistakes.values())
-        if self.skipped > self.returned and not self._is_violated:
-            return self._format_error(self._last_skip)
-        return "" if self.returned else f"{self.name} never ran, because no node reported any state"
+        if not self.returned and not self.skipped:
+            return f"{self.name} never ran, because no node reported any state"
+        return self.describe_mistake() or ("" if self.is_in_sweep else self.describe_incompleteness())
 
     def take_warning(self) -> str:
         """Return the failure once, as soon as the function appears not to work. Otherwise return ""."""
@@ -188,6 +198,8 @@ class CustomInvariant:
             return "it had an error"
         if self._suspected is not None:
             return "it was false too briefly to count"
+        if self.skipped:
+            return "a key was missing"
         return "no call reached an assert" if self.returned else "no node reported any state"
 
     def describe_caveat(self) -> str:
@@ -196,8 +208,14 @@ class CustomInvariant:
             return ""
         if self._suspected is not None:
             return f"{self.name} was false at the end, but too briefly to count: {self._suspected.evidence}"
-        unknown = (text for key, text in self._missing.items() if key not in self._keys)
-        return next((f"{self.name} skipped some steps: {text}" for text in unknown), "")
+        if notes := self.list_key_notes():
+            return "" if self.is_in_sweep else "; ".join(notes.values())
+        if self.skipped > self.returned:
+            return self._format_skips(self._last_skip)
+        return next((self._format_skips(text) for key, text in self._missing.items() if key not in self._keys), "")
+
+    def _format_skips(self, text: str) -> str:
+        return f"{self.name} skipped {'most' if self.skipped > self.returned else 'some'} steps: {text}"
 
     def _format_error(self, text: str) -> str:
         advice = (

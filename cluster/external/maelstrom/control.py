@@ -187,6 +187,7 @@ class ProblemKind(StrEnum):
     """The kind of a `Problem`, which determines how the supervisor reacts to it."""
 
     WARNING = "warning"  # fails the `strict` check, if there is one
+    NOTICE = "notice"  # may turn out to be harmless; fails no check
     INCOMPLETE_FILE = "incomplete-file"  # a log has lost output; fails no check
     VIOLATION = "violation"  # fails the `protocol` check
     UNSUPPORTED = "unsupported"  # the program does not implement the workload's setup; the run proves nothing

@@ -201,7 +201,8 @@ class NodeStates:
         self._check_invariants(self._last_reporter, CONFIRM_US)
         for invariant in self._invariants:  # the final checks would be the first sign of a typo
             if warning := invariant.take_warning():
-                self._outbox.report_problem("", invariant.name, warning, ProblemKind.WARNING)
+                kind = ProblemKind.WARNING if invariant.error else ProblemKind.NOTICE  # a missing key may still appear
+                self._outbox.report_problem("", invariant.name, warning, kind)
 
     # ---- virtual time -----------------------------------------------------------------------------------------------
 

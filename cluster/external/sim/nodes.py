@@ -42,6 +42,7 @@ class Launcher(NamedTuple):
     state_options: StateOptions = StateOptions()
     debugger: NodeDebugger | None = None
     servers: ServerFile | None = None  # the file to run instead of `runtime.command`
+    is_in_sweep: bool = False  # see `CustomInvariant`
 
 
 class SimulatedNodes:

@@ -73,7 +73,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         state_checks: The checks of the nodes' reported state that examined anything.
         state_gaps: What each of the others lacked.
         unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
-        invariant_mistakes, known_keys: See `list_mistakes` and `known_literals` of `CustomInvariant`.
+        invariant_mistakes, incomplete_invariants: Each invariant's error of that kind, or "", by its name.
+        key_notes, known_keys: See `list_key_notes` and `known_literals` of `CustomInvariant`.
         has_changed_leader: None unless several servers have a role probe.
         actions: How often each named action succeeded.
     """
@@ -111,6 +112,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     state_gaps: dict[str, str] = {}
     unusable_code: str = ""
     invariant_mistakes: dict[str, str] = {}
+    incomplete_invariants: dict[str, str] = {}
+    key_notes: dict[str, str] = {}
     known_keys: frozenset[str] = frozenset()
     has_changed_leader: bool | None = None
     actions: dict[str, int] = {}

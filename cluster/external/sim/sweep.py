@@ -2,7 +2,7 @@
 
 Invariants:
 - The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
-  processes.
+  processes. After Ctrl-C, a failure of servers is saved without that check.
 - A vacuous seed never counts as a pass.
 - Each kind of failure has one repro file. It is named after the first seed that failed, and is only ever replaced.
 """
@@ -102,18 +102,18 @@ def sweep_program(
     start and after each seed, always with the same object. `effort` multiplies the budgets for each failure.
     With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
     """
+    program = program._replace(launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
     repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify)
     latest: ProgramOutcome
     is_verified = False
-    known_keys: set[str] = set()
 
     def add(outcome: ProgramOutcome) -> None:
         nonlocal latest
-        known_keys.update(outcome.known_keys)
-        _reject_unusable_code(outcome, totals, known_keys, is_first=not is_verified)
+        _reject_unusable_code(outcome, totals, is_first=not is_verified)
         latest = outcome
         totals.add(outcome)
+        _announce_incomplete_invariants(totals, seeds, notify)
 
     def follow_up() -> None:
         nonlocal is_verified
@@ -138,6 +138,7 @@ def sweep_program(
     try:
         progress(totals)
         collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=follow_up)
+        _reject_incomplete_invariants(totals)
         vacuous = _settle_vacuous_seeds(program.launcher, totals)
         if repros is not None:
             if vacuous is not None and vacuous.finding.code == UNRECOVERED:
@@ -153,18 +154,27 @@ def sweep_program(
     return totals
 
 
-def _reject_unusable_code(
-    outcome: ProgramOutcome, totals: ProgramTotals, known_keys: set[str], *, is_first: bool
-) -> None:
+def _reject_unusable_code(outcome: ProgramOutcome, totals: ProgramTotals, *, is_first: bool) -> None:
     """Raise `UsageError` for a broken watch or invariant, unless there is a failure to report."""
     if outcome.findings or was_stopped(outcome):
         return
     if is_first and outcome.unusable_code:
         raise UsageError(outcome.unusable_code)
     # A mistake in a rare branch of an invariant would only make a few seeds vacuous, and the sweep would pass.
-    mistakes = [text for key, text in outcome.invariant_mistakes.items() if key not in known_keys]
+    mistakes = list(filter(None, outcome.invariant_mistakes.values()))
     if mistakes and not totals.failing_seeds:
         raise UsageError(f"seed {outcome.setup.seed}: {'; '.join(mistakes)}")
+
+
+def _announce_incomplete_invariants(totals: ProgramTotals, seeds: range, notify: Callable[[str], None]) -> None:
+    if totals.seed_count == 1 and seeds[1:]:  # the end of a long sweep would be the first sign of a typo
+        for error in totals.incomplete_invariants.values():
+            notify(f"seed {seeds[0]}: {error}; trying the other seeds")
+
+
+def _reject_incomplete_invariants(totals: ProgramTotals) -> None:
+    if totals.incomplete_invariants and not (totals.failing_seeds or totals.interrupted or totals.divergence):
+        raise UsageError("; ".join(totals.incomplete_invariants.values()))
 
 
 def _settle_vacuous_seeds(launcher: Launcher, totals: ProgramTotals) -> FailureGroup | None:

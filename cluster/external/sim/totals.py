@@ -75,6 +75,8 @@ class ProgramTotals(BaseTotals):
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
         state_checks: The checks of the nodes' reported state that examined anything.
         state_gaps: What each check that ran in no seed lacked in the first.
+        known_keys: The keys in the invariants' files that any seed reported.
+        incomplete_invariants: The error of each invariant that was incomplete in the first seed, until it has a result.
         outages: The first vacuous runs that ended while the service was down.
         worst_outages, outage_seed: The outages of the seed in which they lasted longest.
         strict_seed: The first seed that only `--strict` would fail.
@@ -100,6 +102,8 @@ class ProgramTotals(BaseTotals):
     strict_seed: int | None = None
     state_checks: tuple[str, ...] = ()
     state_gaps: dict[str, str] = msgspec.field(default_factory=dict)
+    known_keys: set[str] = msgspec.field(default_factory=set)
+    incomplete_invariants: dict[str, str] = msgspec.field(default_factory=dict)
     leader_changes: int | None = None
     has_struck_leader: bool = False
     activity: str = ""
@@ -153,6 +157,7 @@ class ProgramTotals(BaseTotals):
         self.state_checks = tuple(dict.fromkeys((*self.state_checks, *outcome.state_checks)))
         gaps = outcome.state_gaps | self.state_gaps
         self.state_gaps = {check: gap for check, gap in gaps.items() if check not in self.state_checks}
+        self._merge_invariants(outcome)
         self.merge_script_results(outcome.script_results)
         for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
             for code, text in remarks.items():
@@ -172,6 +177,15 @@ class ProgramTotals(BaseTotals):
             self.hang = format_hang(seed, hang)
             findings = (*outcome.findings, hang)
         self._group(outcome, findings)
+
+    def _merge_invariants(self, outcome: ProgramOutcome) -> None:
+        errors = outcome.incomplete_invariants if self.seed_count == 1 else self.incomplete_invariants
+        self.incomplete_invariants = {name: text for name, text in errors.items() if text and name in self.state_gaps}
+        for key, text in outcome.key_notes.items():
+            self.notes.setdefault(f"key {key}", SeedsWith(outcome.setup.seed, text)).count += 1
+        self.known_keys |= outcome.known_keys
+        for key in self.known_keys:
+            self.notes.pop(f"key {key}", None)
 
     def _group(self, outcome: ProgramOutcome, findings: Sequence[Finding]) -> None:
         has_new_kind = False

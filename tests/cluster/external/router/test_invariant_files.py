@@ -42,6 +42,19 @@ def test_key_that_is_missing_for_a_while_skips_the_step(check, lookup):
         (" or s['trem']", "KeyError: 'trem', which no node ever reported (did you mean 'term'?)"),
         (" or s['deep'][0]['indx']", "KeyError: 'indx', which no node ever reported (did you mean 'index'?)"),
         (" or states['n7']", "KeyError: 'n7'"),
+    ],
+)
+def test_unknown_key_is_an_error_only_if_no_call_completes(check, rest, error):
+    invariant, _ = check(f"assert s['term'] == 2{rest}")
+    assert (invariant.checked, invariant.describe_failure()) == (1, "")
+    assert f"rules.py:4: {error}" in invariant.describe_caveat()
+    invariant, _ = check(f"assert s['term'] == 9{rest}")
+    assert f"rules.py:4: {error}" in invariant.describe_failure()
+
+
+@pytest.mark.parametrize(
+    ("rest", "error"),
+    [
         (", f\"{s['trem']}\"", "the assert failed, and its message raised KeyError: 'trem'"),
         (", 1 / 0", "the assert failed, and its message raised ZeroDivisionError"),
     ],

@@ -5,9 +5,10 @@ import shlex
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from cluster.external.sim.plan import build_plan
+from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.state_options import parse_state_options
 from cluster.external.sim.sweep import open_program, sweep_program
 from cluster.sweep.engines import run_chunk
@@ -148,6 +149,30 @@ def test_unusable_option_is_a_one_line_error(cli, options, cause):
     assert (code, cause in err, err.count("\n")) == (2, True, 1), err
 
 
+@pytest.mark.parametrize(
+    ("condition", "code", "note"),
+    [
+        ("s['late'] > 0", 0, ""),
+        ("s['early'] != 3 or s['late'] > 0", 0, ""),
+        ("s['early'] != 3 or s['ltae'] > 0", 0, "'ltae', which no node ever reported"),
+        ("s['late'] < 0", 1, ""),
+        ("s['ltae'] > 0", 2, ""),
+    ],
+)
+def test_missing_key_is_judged_over_the_whole_sweep(cli, monkeypatch, condition, code, note):
+    def choose_short_setups_first(plan, seed):
+        setup = choose_setup(plan, seed)
+        return replace(setup, operations=setup.operations[: 12 if seed < 2 else None])
+
+    monkeypatch.setattr("cluster.external.sim.sweep.choose_setup", choose_short_setups_first)
+    Path("rules.py").write_text(f"def rule(states):\n    s = states['n0']['s']\n    assert {condition}")
+    watch = "s=dict.fromkeys(['early', 'late'][: 1 + (self.served > 12)], self.served)"
+    options = ("-n", "1", "--for", "4s", "--seeds", "0..2", "--watch", watch, "--invariant", "rules.py", "--strict")
+    status, out, err = cli("sim", *NODE, *SMALL, *options)
+    assert (status, note in out, "ever reported" in out) == (code, True, bool(note)), out + err
+    assert ("'ltae', which no node ever reported" in err) == (code == 2)
+
+
 @needs("node")
 def test_javascript_node_reports_its_state(cli):
     Path("node.js").write_text(USURPER_JS)
@@ -189,7 +214,7 @@ def test_worker_checks_the_users_file_and_a_typo_in_a_later_seed_is_an_error(mon
     def engine(chunks):
         monkeypatch.chdir("worker")
         yield run_chunk(next(chunks))
-        rules.write_text("def rule(states): assert states['n0']['served'] != 2 or states['n0']['typo']")
+        rules.write_text("def rule(states): assert states['n0']['served'] != 2 or typo")
         yield from map(run_chunk, chunks)
 
     options = UserNodeOptions(command=(), workload="echo")
@@ -197,5 +222,5 @@ def test_worker_checks_the_users_file_and_a_typo_in_a_later_seed_is_an_error(mon
         options, ("n0",), 1, rate=20, varies_latency=False, duration_us=1_000_000, faults="none", script=[]
     )
     state_options = parse_state_options(["served=self.served"], ["rules.py"])
-    with open_program(NODE, state_options) as program, pytest.raises(UsageError, match=r"seed 1: .*KeyError: 'typo'"):
+    with open_program(NODE, state_options) as program, pytest.raises(UsageError, match=r"seed 1: .*NameError"):
         sweep_program(program, plan, range(3), engine)
