@@ -110,6 +110,7 @@ def build_server_spec(
             workload=file.workload,
             init_timeout_us=ready_timeout_us or file.ready_timeout_us or READY_TIMEOUT_US,
             servers=file,
+            has_server_rules=True,
             allows_external=allow_external,
         ),
     )

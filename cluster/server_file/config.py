@@ -117,7 +117,7 @@ def parse_server_file(
     _add_setup_steps(path, groups, root)
     constants = build_constants(text, _resolve_params(path, root.param, params or {}), host or {})
     programs = _create_instances(groups, constants)
-    programs = tuple(replace(each, needs_majority=_needs_majority(each, groups, programs)) for each in programs)
+    programs = tuple(_add_majority(each, groups, programs) for each in programs)
     network = ExpansionBudget(path).expand("network", root.network, constants)
     file = ServerFile(
         path=path,
@@ -508,17 +508,20 @@ def _parse_client(group: _Group, constants: Mapping[str, str]) -> tuple[Client |
     return Client(kind="consul", address=address.removesuffix("/"), read_mode=mode), password
 
 
-def _needs_majority(server: Server, groups: Mapping[str, _Group], programs: Collection[Server]) -> bool:
-    """Return `role.majority`, or else whether the servers appear to elect their leader themselves."""
+def _add_majority(server: Server, groups: Mapping[str, _Group], programs: Collection[Server]) -> Server:
+    """Apply `role.majority`, or else guess whether the servers elect their leader themselves."""
     role = groups[server.group].table.role
     if role is not None and role.majority is not None:
-        return role.majority
+        return replace(server, needs_majority=role.majority)
     if server.client is not None and server.client.kind in ("etcd", "consul"):
-        return True
-    # Terms suggest elections. But a shard has voters of its own, a pair could never fail over by majority, and
-    # PostgreSQL starts a timeline whenever an operator or a manager such as Patroni promotes a standby.
-    has_elections = role is not None and bool(role.term) and not role.shard and "timeline" not in role.term.lower()
-    return has_elections and sum(each.role is not None for each in programs) > 2
+        return replace(server, needs_majority=True)
+    if role is None or role.shard:  # a shard has voters of its own
+        return server
+    # Terms suggest elections. But a pair could never fail over by majority, and PostgreSQL starts a timeline whenever
+    # an operator or a manager such as Patroni promotes a standby.
+    has_elections = bool(role.term) and "timeline" not in role.term.lower()
+    needs_majority = has_elections and sum(each.role is not None for each in programs) > 2
+    return replace(server, needs_majority=needs_majority, is_majority_guessed=True)
 
 
 def _parse_probe(group: _Group, key: str, table: ReadyTable | RoleTable | MembersTable) -> Probe:

@@ -182,6 +182,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         members: The probe that reports which peers the server suspects, if any.
         is_leader_only: Whether the workload uses this server only while it is a leader (`target = "leader"`).
         needs_majority: Whether it can lead only while it reaches a majority (`role.majority`).
+        is_majority_guessed: Whether `needs_majority` is only a guess.
         address: The HOST:PORT at which applications connect, or "" if the server has no ports.
         install: How to install the program, for the error that reports it missing.
         has_disk_faults: Whether its syncs can be delayed or made to fail.
@@ -205,6 +206,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     client: Client | None = None
     is_leader_only: bool = False
     needs_majority: bool = False
+    is_majority_guessed: bool = False
     address: str = ""
     install: str = ""
     init: tuple[str, ...] = ()

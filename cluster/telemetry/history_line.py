@@ -10,6 +10,8 @@ from cluster.core.types import Micros
 NOT_SWAPPED = "not swapped"
 # The `error` of an operation whose response could not be interpreted.
 INVALID_RESPONSE = "invalid response"
+# The `error` of an optional operation that the server does not have.
+NOT_SUPPORTED = "not supported"
 
 # Keys with this prefix have one writer, and are checked for lost writes instead of linearizability.
 SINGLE_WRITER_KEY_PREFIX = "slot/"
@@ -35,6 +37,7 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
         is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
         message_id: For user-supplied nodes, the ID of the request on an "invoke" line, and of the response on any
             other line. 0 if there was no such message.
+        is_read: For user-supplied nodes, whether the operation changes nothing, as a poll or a read-only transaction.
     """
 
     process: int
@@ -48,3 +51,9 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
     is_json: bool = False
     is_final: bool = False
     message_id: int = 0
+    is_read: bool = False
+
+    @property
+    def is_write(self) -> bool:
+        # The built-in clients and older recordings do not set `is_read`. Kafka's `assign` sends no request.
+        return not self.is_read and self.f not in ("read", "assign")

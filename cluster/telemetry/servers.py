@@ -58,6 +58,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         needs_majority: Whether it can lead only while it reaches a majority of the servers that have a role probe.
         has_members: Whether it has a members probe.
         actions: The names of its actions.
+        is_majority_guessed: Whether `needs_majority` is only a guess.
     """
 
     node: NodeId
@@ -72,6 +73,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     needs_majority: bool = False
     has_members: bool = False
     actions: tuple[str, ...] = ()
+    is_majority_guessed: bool = False
 
     @property
     def is_attached(self) -> bool:

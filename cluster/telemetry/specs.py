@@ -91,6 +91,9 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     first_fault_max_us: Micros = 0  # the longest wait for the nemesis's first fault; 0: no limit
     is_ordered: bool = False  # each link between nodes delivers its messages in order, and at most once
     invariant_files: tuple[str, ...] = ()  # of `own --invariant`; a simulation ignores those of a stored setup
+    # Whether `cas` is optional, and the final reads may take `init_timeout_us`. Message nodes keep Maelstrom's rules,
+    # and so do the servers in an older repro.
+    has_server_rules: bool = False
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

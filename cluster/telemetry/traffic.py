@@ -122,6 +122,8 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
         role: The role that a server reported when it was last polled. Several servers can claim to be the leader.
         term: The term that the server reported with its role, or 0.
         shard: The shard that the server reported when it was last a leader, or "".
+        written_us: When the workload sent the write that the server acknowledged last, or 0.
+        unwritten_since_us: When it sent the first write after that, or the first request that timed out, or 0.
     """
 
     node: NodeId
@@ -138,6 +140,8 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     role: str = ""
     term: int = 0
     shard: str = ""
+    written_us: Micros = 0
+    unwritten_since_us: Micros = 0
 
 
 class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -189,7 +193,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         effective_faults: For servers, the faults other than partitions that affected data since the previous event.
         state_checks: How many cases each check of the nodes' reported state has examined.
         state_notes: Advice on how the state is reported.
-        state_gaps: What each of the other checks of that state has lacked so far.
+        state_gaps: What each of the other checks of that state has lacked so far, and the unsupported operations.
     """
 
     at_us: Micros

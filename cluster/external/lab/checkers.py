@@ -34,7 +34,13 @@ from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
-from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.history_line import (
+    INVALID_RESPONSE,
+    NOT_SUPPORTED,
+    NOT_SWAPPED,
+    SINGLE_WRITER_KEY_PREFIX,
+    HistoryLine,
+)
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.skips import INCOMPLETE_FILE
@@ -57,7 +63,6 @@ _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.CRASH: NO_CRASHES,
 }
 _SHARD_ADVICE = "; if each leads its own shard, set role.shard in the server file"
-_READ_OPERATIONS = ("read", "poll", "list_committed_offsets")
 _LATENCIES_MAX = 2_000_000
 _WARNINGS_MAX = 200  # of different kinds
 _PARTITION_COMMANDS = ("cut", "isolate")
@@ -84,6 +89,7 @@ class UserNodeCheckers(Checkers):
         self._server_names = {server.node: server.name for server in self._servers}
         self.durability = DurabilityCheck(self._server_names)
         self._overlaps = LeaderOverlaps()
+        self.leader_warning = ""  # about the first two leaders without a term
         self._first_bypass = ""
         self._opened_us: Micros = 0
         self._last_line_us: Micros = 0
@@ -124,9 +130,9 @@ class UserNodeCheckers(Checkers):
                 self.recovery.feed(in_lab_time, is_excused=is_excused or line.is_final)
             if not line.is_final and line.f != "assign":
                 self.stats.count(line)
-                self._outages.feed(in_lab_time, "read" if line.f in _READ_OPERATIONS else "write")
+                self._outages.feed(in_lab_time, "write" if line.is_write else "read")
                 self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
-                if line.kind == "ok" and line.f not in _READ_OPERATIONS:
+                if line.kind == "ok" and line.is_write:
                     self.stats.notify_write_acked(line.at_us)
         self.stats.latencies_us += history.latencies_us
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
@@ -154,6 +160,8 @@ class UserNodeCheckers(Checkers):
                     kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
                     advice = "" if self._active_fault_ids or self._recovered_us else _SHARD_ADVICE
                     self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
+                    if not overlap.term and not self.leader_warning:
+                        self.leader_warning = self._describe_leaders(overlap) + advice
             case StateViolated():
                 problem = Problem(event.node, ProblemKind.VIOLATION, event.evidence)
                 self._violations.setdefault(event.check_name, (problem, 1))
@@ -164,14 +172,14 @@ class UserNodeCheckers(Checkers):
                 self._were_messages_manipulated = True
             case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
-            case FaultBegan():
+            case FaultBegan() if event.kind != "every":  # only the faults that it injects can excuse a failure
                 self._active_fault_ids.add(event.id)
                 began_us = self._clock.past_lab_time(event.at_us) - self._opened_us
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
                 self._has_nemesis_acted |= event.by == NEMESIS
                 self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or bool(self._servers)
                 self._partitions.record_began(event)
-            case FaultEnded():
+            case FaultEnded() if event.id in self._active_fault_ids:
                 self._active_fault_ids.discard(event.id)
                 self._recovered_us = self._clock.past_lab_time(event.at_us) + _RECOVERY_US
                 self.recovery.healed_us = self._clock.past_lab_time(event.at_us) - self._opened_us
@@ -311,7 +319,7 @@ class UserNodeCheckers(Checkers):
             self._emit_status(self.durability.name, self.durability.finish(), now)
 
     def _check_availability(self) -> CheckStatus:
-        invoked = self.stats.counts["invoke"]
+        invoked = self.stats.counts["invoke"] - self._successes.unsupported
         succeeded = self._successes.available
         if not invoked:
             return CheckStatus(UNKNOWN, 0, "no operation was invoked")
@@ -325,8 +333,9 @@ class UserNodeCheckers(Checkers):
             return self._describe_missing_fault()
         if self._unsupported:
             return self._unsupported
-        if self._successes.last_failures:
-            return describe_failed_type(next(iter(self._successes.last_failures.values())))
+        for name, line in self._successes.last_failures.items():
+            if name not in self._traffic.state_gaps:
+                return describe_failed_type(line)
         if self.stats.counts["ok"] < SUCCESSES_MIN:
             return f"only {self.stats.counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
         return checker_reason or self._describe_missing_fault()
@@ -398,11 +407,13 @@ class SuccessCounter:
 
     Attributes:
         available: The successes before the final reads. Here a compare-and-set that found another value counts too.
+        unsupported: The optional operations before the final reads that a server did not have.
         last_failures: The last result of each operation type that has never succeeded.
     """
 
     def __init__(self) -> None:
         self.available = 0
+        self.unsupported = 0
         self._succeeded_types: set[str] = set()
         self.last_failures: dict[str, HistoryLine] = {}
 
@@ -411,6 +422,7 @@ class SuccessCounter:
             return
         is_success = line.kind == "ok" and not line.error
         self.available += (is_success or line.error == NOT_SWAPPED) and not line.is_final
+        self.unsupported += line.error == NOT_SUPPORTED and not line.is_final
         if is_success:
             self._succeeded_types.add(line.f)
             self.last_failures.pop(line.f, None)

@@ -173,6 +173,7 @@ def describe_server(server: Server, allocation: Allocation) -> ServerInfo:
         client_address=ports[0].proxy_address if server.is_attached else server.address,
         data_dir=allocation.data_dir,
         needs_majority=server.needs_majority,
+        is_majority_guessed=server.is_majority_guessed,
         has_members=server.members is not None,
         actions=tuple(server.actions),
     )

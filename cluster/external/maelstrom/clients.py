@@ -33,7 +33,7 @@ from cluster.external.maelstrom.message import (
 )
 from cluster.external.maelstrom.outbox import Clock, Outbox
 from cluster.external.maelstrom.workloads.base import Client, Operation, Workload
-from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SUPPORTED, NOT_SWAPPED, HistoryLine
 
 # How long a timed-out write keeps waiting for a late response before it is recorded as `info`. Without this wait, most
 # writes to slow nodes would have an unknown outcome. An unlimited wait would stall the checker, which reads the history
@@ -71,6 +71,7 @@ class _Request:
     is_recorded: bool  # whether it appears in the history
     sent_us: Micros
     on_done: OnDone | None  # None after the timeout
+    sent_machine_us: Micros = 0
     request_id: int = 0  # the message IDs; 0 until there is such a message
     response_id: int = 0
 
@@ -88,6 +89,7 @@ class Clients:
         unsolicited: For each node, the number of its responses that matched no request.
         silent_since_us: For each node that has produced no output since a request, when the earliest such request
             was sent. The caller removes the entry when the node produces output.
+        written_us, unwritten_since_us: The fields of `NodeTraffic` with these names, for each node.
     """
 
     def __init__(
@@ -108,6 +110,8 @@ class Clients:
         self.describe_error: Callable[[int, object], str] = lambda code, _text: describe_code(code)
         self.unsolicited: dict[str, int] = {}
         self.silent_since_us: dict[NodeId, Micros] = {}
+        self.written_us: dict[NodeId, Micros] = {}
+        self.unwritten_since_us: dict[NodeId, Micros] = {}
         self.late = 0
         self.timeouts = 0
 
@@ -135,6 +139,9 @@ class Clients:
     def is_pending(self, client_name: str) -> bool:
         """Return whether the client still waits for a response, which may be a late one."""
         return client_name in self._pending
+
+    def is_reading(self, client_name: str) -> bool:
+        return client_name in self._pending and self._pending[client_name].operation.is_read
 
     def redirect(self, client_name: str, node: NodeId) -> None:
         """Attribute a pending request to the node to which its transport has sent it instead."""
@@ -173,6 +180,9 @@ class Clients:
             self._last_msg_ids[client.process] += 1
             self._pending[name] = request
             self.silent_since_us.setdefault(node, request.sent_us)
+            request.sent_machine_us = self._clock.machine_us
+            if not operation.is_read and operation.f != "cas":  # a working node refuses many a `cas`
+                self.unwritten_since_us.setdefault(node, request.sent_machine_us)
             line = build_line(name, node, {**operation.request, "msg_id": self._last_msg_ids[client.process]})
             self._network.send(parse_line(request.request_id, name, line))
 
@@ -226,6 +236,9 @@ class Clients:
             self._warn(message, operation.f, str(error))
             self._complete(request, "fail" if operation.is_read else "info", error=INVALID_RESPONSE)
             return
+        if not operation.is_read:
+            self.written_us[request.node] = request.sent_machine_us
+            self.unwritten_since_us.pop(request.node, None)
         flaw = "" if self._allows_extra_fields else describe_extra_field(body)
         if flaw:
             self._warn(message, operation.f, flaw)
@@ -237,7 +250,9 @@ class Clients:
             code = ErrorCode.TIMEOUT.value  # Maelstrom's Go library omits a code of 0
         elif type(code) is not int:
             raise InvalidMessage(f'"code" in error must be an integer, got {quote_value(code)}')
-        if operation.key and operation.is_read and code == ErrorCode.KEY_DOES_NOT_EXIST:
+        if self._workload.excuse_error(request.client, operation, code):
+            self._complete(request, "fail", error=NOT_SUPPORTED)
+        elif operation.key and operation.is_read and code == ErrorCode.KEY_DOES_NOT_EXIST:
             self._complete(request, "ok", (None,))  # a result, so that a lost key is detected
         elif operation.f == "cas" and code in (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED):
             self._complete(request, "fail", error=NOT_SWAPPED)
@@ -260,6 +275,7 @@ class Clients:
 
     def _time_out(self, name: str, request: _Request, on_done: OnDone) -> None:
         self.timeouts += request.is_recorded
+        self.unwritten_since_us.setdefault(request.node, request.sent_machine_us)
         request.on_done = None
         request.client.process = self._next_process_number()
         if request.operation.is_read:
@@ -309,6 +325,7 @@ class Clients:
             is_json=not operation.key,
             is_final=request.is_final,
             message_id=request.request_id if kind == "invoke" else request.response_id,
+            is_read=operation.is_read,
         )
         is_measured = kind == "ok" and operation.request is not None and not request.is_final
         self._outbox.record_history(line, self._clock.lab_us - request.sent_us if is_measured else None)

@@ -308,6 +308,9 @@ class Engine:
             )
             self.outbox.report_problem(inbox.name, "overflow", text, ProblemKind.WARNING)
 
+    def answers_read(self, message: Message) -> bool:
+        return self._clients.is_reading(message.dest)
+
     def count_traffic(self) -> TrafficCounted:
         """Return the traffic counters. The caller adds the values that are measured on pipes and processes."""
         counts = self._sampler.sample(self._clock.machine_us)

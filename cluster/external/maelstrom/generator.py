@@ -68,7 +68,8 @@ class FinalReads:
     """Runs the rounds of final reads, and then tells `on_done` whether the nodes have converged.
 
     The deadline is the workload's `convergence_timeout_us` from now, plus `latency_us` (the network latency) for each
-    node. If the running nodes have not converged by then, one last round runs.
+    node, or `timeout_us` from now if that is later. If the running nodes have not converged by then, one last round
+    runs.
 
     A read from a node that is down is recorded as failed, so that the checker does not assume that the node has
     converged. The reads end when all nodes are down, unless they `may_restart`.
@@ -84,6 +85,7 @@ class FinalReads:
         on_done: Callable[[bool], None],
         *,
         may_restart: bool = False,
+        timeout_us: Micros = 0,
     ) -> None:
         self._may_restart = may_restart
         self._workload = workload
@@ -91,7 +93,8 @@ class FinalReads:
         self._clock = clock
         self._on_done = on_done
         self._readers = [clients.create(node) for node in nodes]
-        self._deadline_us = clock.lab_us + workload.convergence_timeout_us + len(nodes) * latency_us
+        self._backoff_from_us = clock.lab_us + workload.convergence_timeout_us + len(nodes) * latency_us
+        self._deadline_us = max(self._backoff_from_us, clock.lab_us + timeout_us)
         self._is_last_round = False
         self._round_due_us: Micros | None = clock.lab_us  # None during a round
         self._rounds: dict[Client, Iterator[Operation]] = {}
@@ -129,7 +132,9 @@ class FinalReads:
         if has_converged or self._is_last_round:
             self._on_done(has_converged)
         else:
-            self._round_due_us = now_us + _ROUND_INTERVAL_US
+            # Minutes of frequent rounds would exceed the history's size limit, and leave a real loss unchecked.
+            backoff_us = min((now_us - self._backoff_from_us) // 4, self._deadline_us - now_us)
+            self._round_due_us = now_us + max(_ROUND_INTERVAL_US, backoff_us)
 
     def _continue_round(self, reader: Client) -> None:
         operation = next(self._rounds[reader], None)

@@ -123,9 +123,10 @@ class ServerCluster:
         """Return the traffic and the roles. The caller adds the effects of the faults."""
         self.roles.mark_reported()
         clients = self.workload.gateway.clients
-        counts = self._links.sample(links, self._clock.machine_us)
+        counts = self.states.add_to(self._links.sample(links, self._clock.machine_us))
         return replace(
-            self.states.add_to(counts),
+            counts,
+            state_gaps=counts.state_gaps | self.workload.list_unchecked(),
             nodes=tuple(self._describe_server(node, counts.links) for node in self._spec.nodes),
             late=clients.late,
             timeouts=clients.timeouts,
@@ -134,14 +135,17 @@ class ServerCluster:
 
     def _describe_server(self, node: NodeId, links: tuple[LinkTraffic, ...]) -> NodeTraffic:
         role, term = self.roles.role_of(node)
+        clients = self.workload.gateway.clients
         return NodeTraffic(
             node,
             sent=sum(link.sent for link in links if link.source == node),
             received=sum(link.sent for link in links if link.target == node),
-            pending=self.workload.gateway.clients.count_pending(node),
+            pending=clients.count_pending(node),
             role=role,
             term=term,
             shard=self.roles.shards.get(node, ""),
+            written_us=clients.written_us.get(node, 0),
+            unwritten_since_us=clients.unwritten_since_us.get(node, 0),
         )
 
     def close(self) -> None:

@@ -85,6 +85,9 @@ class ServerWorkload:
         """When to call `start_due_operations` next, or None if no operation is scheduled."""
         return None if self._clock.is_frozen else (self._final_reads or self._generator).next_due_us
 
+    def list_unchecked(self) -> dict[str, str]:
+        return self._workload.list_unchecked()
+
     def set_rate(self, rate: float) -> None:
         """Set the number of random operations per second."""
         self._generator.set_rate(rate)
@@ -113,6 +116,7 @@ class ServerWorkload:
             self._clock,
             self._end_final_reads,
             may_restart=bool(self._clients.ready),  # a server can exit seconds after a disk error
+            timeout_us=self._options.init_timeout_us if self._options.has_server_rules else 0,
         )
 
     def request_final_reads(self) -> None:

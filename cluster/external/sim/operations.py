@@ -118,7 +118,7 @@ class Invocations:
             self._keys[request] = line.key
             if not line.is_final:
                 self._invoked_us[request] = at_us
-            if line.f != "read":
+            if line.is_write:
                 self._writes.add(request)
 
     def find_writes(self, requests: set[int]) -> set[int]:

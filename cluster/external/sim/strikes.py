@@ -157,7 +157,7 @@ class Striker(StrikeQueue):
 
     # ---- triggers ---------------------------------------------------------------------------------------------------
 
-    def observe(self, message: Message, now_us: Micros) -> None:
+    def observe(self, message: Message, now_us: Micros, *, answers_read: bool = False) -> None:
         sender = message.sender
         if sender not in self._setup.nodes:
             return
@@ -169,7 +169,7 @@ class Striker(StrikeQueue):
         if sender == self._target and now_us < self._target_until_us:
             return
         self._senders.append(sender)
-        if is_client_name(message.dest) and message.type not in ("read_ok", "error"):
+        if is_client_name(message.dest) and message.type not in ("read_ok", "error") and not answers_read:
             self._count_write()
         if not is_first:
             return

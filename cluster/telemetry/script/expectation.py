@@ -6,6 +6,10 @@ An expectation is either *met* or *missed*. There are two forms:
 
 Most conditions concern the state of the nodes, such as `leader`, `down` or `suspected`. The condition `writes` concerns
 the times at which client writes are acknowledged.
+
+A server that claims to lead without a majority may be a working primary, or a Raft leader that cannot commit. If its
+file does not say which, the workload's writes decide. Until they do, the leader is *in doubt*, which misses neither
+`leader` nor `no leader`.
 """
 
 from __future__ import annotations
@@ -19,6 +23,8 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import PeerState
 from cluster.telemetry.roster import current_observers, find_running_leader, find_shard_leaders
+from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
 from cluster.text.durations import format_duration
@@ -29,6 +35,7 @@ CHECK_NAME = "expectations"
 CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended before this check finished")
 # Outside the simulator, the time between two script lines can be shorter than planned by up to this much.
 _ARRIVAL_JITTER_US: Micros = 25 * MS
+_FAULT_DELAY_US: Micros = 250 * MS  # a write that is sent this soon after a fault began may still escape it
 
 
 class ExpectationCheck:
@@ -44,6 +51,7 @@ class ExpectationCheck:
         self.last_write_us: Micros | None = None
         self._first_write_us: Micros | None = None
         self._past_stall = ""  # describes the first long gap that a later write ended
+        self._doubt = ""  # describes a leader in doubt, which meets `no leader` unless it acknowledges a write
         self._result: CommandResult | None = None
         self.violation_detail = ViolationDetail()  # the nodes that a miss is about
         try:
@@ -106,6 +114,16 @@ class ExpectationCheck:
 
     def _find_state_evidence(self, view: ClusterView, now_us: Micros) -> str:
         """Describe the state of the nodes if it decides the expectation, or return ""."""
+        server = _find_minority_leader(view) if self.expect.condition == "leader" else None
+        if server is None and self._doubt:
+            return self._doubt
+        self._doubt = ""
+        if server and self.expect.within_us and now_us < self.deadline_us and _rests_on_doubt(self.expect, view):
+            if server.needs_majority != self.expect.is_negated:
+                return ""  # against the guess, the doubt must last: an isolated leader must not pass for its successor
+            if self.expect.is_negated and now_us - _find_traffic(view, server).written_us < WRITES_STOPPED_US:
+                self._doubt = self.describe_state(view, now_us)
+                return ""
         # A `within` expectation is decided when the condition holds, and a `for` expectation when it does not.
         is_decisive = _state_holds(self.expect, view) == bool(self.expect.within_us)
         return self.describe_state(view, now_us) if is_decisive else ""
@@ -138,13 +156,45 @@ def _find_claimants(view: ClusterView) -> dict[str, NodeId | None]:
     return find_shard_leaders(view) if view.servers else {"": find_running_leader(view)}
 
 
-def _can_lead(view: ClusterView, claimant: NodeId | None) -> bool:
+def _find_minority_leader(view: ClusterView) -> ServerInfo | None:
+    """Return the healthy claimant that reaches no majority, if its file does not say whether it needs one."""
+    claimant = _find_claimants(view).get("")
+    server = next((each for each in view.servers if each.node == claimant and each.is_majority_guessed), None)
+    return server if server and _is_healthy(view, server.node) and not _reaches_majority(view, server.node) else None
+
+
+def _find_traffic(view: ClusterView, server: ServerInfo) -> NodeTraffic:
+    return next((each for each in view.traffic.counts.nodes if each.node == server.node), NodeTraffic(server.node))
+
+
+def _judge_by_writes(view: ClusterView, server: ServerInfo) -> bool | None:
+    """Return whether a claimant without a majority leads, or None if it is in doubt."""
+    traffic = _find_traffic(view, server)
+    if 0 < traffic.unwritten_since_us <= view.traffic.counts.at_us - WRITES_STOPPED_US:
+        # This only confirms a guess, because a primary's writes also stop while its synchronous replica is down.
+        return False if server.needs_majority else None
+    last_fault_us = max((known.fault.at_us for known in view.faults.values()), default=0)
+    return True if traffic.written_us > last_fault_us + _FAULT_DELAY_US else None
+
+
+def _rests_on_doubt(expect: Expect, view: ClusterView) -> bool:
+    server = _find_minority_leader(view)
+    if server is None or (expect.targets and server.node not in expect.targets):
+        return False
+    return _judge_by_writes(view, server) is None and _state_holds(expect, view)
+
+
+def _can_lead(view: ClusterView, claimant: NodeId | None, expect: Expect) -> bool:
     """Return whether the claimant is healthy and, if it needs one, reaches a majority of healthy voters.
 
-    A node is healthy if its process is up and no fault makes its disk hang or fail.
+    A node is healthy if its process is up and no fault makes its disk hang or fail. A doubt is resolved in favor of
+    `expect`.
     """
     if claimant is None or not _is_healthy(view, claimant):
         return False
+    if (guessed := _find_minority_leader(view)) and guessed.node == claimant:
+        leads = _judge_by_writes(view, guessed)
+        return not expect.is_negated if leads is None else leads
     leads_alone = any(server.node == claimant and not server.needs_majority for server in view.servers)
     return leads_alone or _reaches_majority(view, claimant)
 
@@ -178,17 +228,17 @@ def _state_holds(expect: Expect, view: ClusterView) -> bool:
         counts = (_count_suspicions(view, node) for node in expect.targets)
         return all(count.is_unsuspected if expect.is_negated else count.is_suspected for count in counts)
     if expect.targets:
-        return all(_has_state(view, node, expect.condition) != expect.is_negated for node in expect.targets)
-    return all(_can_lead(view, claimant) for claimant in _find_claimants(view).values()) != expect.is_negated
+        return all(_has_state(view, node, expect) != expect.is_negated for node in expect.targets)
+    return all(_can_lead(view, claimant, expect) for claimant in _find_claimants(view).values()) != expect.is_negated
 
 
-def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
-    match condition:
+def _has_state(view: ClusterView, node: NodeId, expect: Expect) -> bool:
+    match expect.condition:
         case "leader":
-            return node in _find_claimants(view).values() and _can_lead(view, node)
+            return node in _find_claimants(view).values() and _can_lead(view, node, expect)
         case "voter":
             return view.lab is not None and node in view.lab.voters
-    return _process_state(view, node) == condition
+    return _process_state(view, node) == expect.condition
 
 
 class _SuspicionCount(NamedTuple):
@@ -233,9 +283,9 @@ def _count_suspicions(view: ClusterView, subject: NodeId) -> _SuspicionCount:
     return _SuspicionCount(len(suspecting), len(reports))
 
 
-def _describe_leader(view: ClusterView, shard: str, claimant: NodeId | None) -> str:
+def _describe_leader(view: ClusterView, shard: str, claimant: NodeId | None, expect: Expect) -> str:
     role = f"leader of shard {shard}" if shard else "leader"
-    if _can_lead(view, claimant):
+    if _can_lead(view, claimant, expect):
         return f"{claimant} is the {role}"
     if claimant is None or _process_state(view, claimant) != "up":
         return f"there is no {role}"
@@ -255,7 +305,12 @@ def _suggest_majority_setting(expect: Expect, view: ClusterView) -> str:
 
 def _describe_nodes(expect: Expect, view: ClusterView) -> str:
     if expect.condition == "leader":
-        leaders = (_describe_leader(view, shard, claimant) for shard, claimant in _find_claimants(view).items())
+        if _rests_on_doubt(expect, view):
+            return (
+                f"{_find_claimants(view)['']} claims leadership without a majority (note: no acknowledged write shows "
+                "whether it leads, so either is accepted; set role.majority)"
+            )
+        leaders = (_describe_leader(view, shard, claimant, expect) for shard, claimant in _find_claimants(view).items())
         return ", ".join(leaders) + _suggest_majority_setting(expect, view)
     if expect.condition == "voter":
         return f"the voters are {', '.join(view.lab.voters) if view.lab else 'unknown'}"

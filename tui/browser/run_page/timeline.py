@@ -122,7 +122,7 @@ class Timeline:
     def describe(self, operation: Operation, *, is_wrong: bool = False) -> Span:
         result = operation.result
         value = " → ".join("no value" if each is None else each for each in result.value)
-        success = "answered by" if result.f == "read" else "acknowledged by"
+        success = "acknowledged by" if result.is_write else "answered by"
         outcome = {"ok": success, "fail": "rejected by"}.get(result.kind, "outcome unknown on")
         action = f"{'final ' * result.is_final}{result.f}{f' of key {result.key}' if result.key else ''}"
         text = f"client c{result.process}, {action}: {value}, {outcome} {self.view.name_of(result.node)}"

@@ -80,6 +80,14 @@ class Workload:
     def handle_failure(self, operation: Operation) -> None:
         """Update the workload's state after an operation has definitely failed."""
 
+    def excuse_error(self, client: Client, operation: Operation, code: int) -> bool:
+        """Return whether an error response only means that the node lacks an optional operation."""
+        return False
+
+    def list_unchecked(self) -> dict[str, str]:
+        """Return why each optional operation that the nodes lack was not checked."""
+        return {}
+
     def final_operations(self, client: Client) -> Iterator[Operation]:
         """Yield one round of final reads. The round ends early if one of them fails."""
         return iter(())

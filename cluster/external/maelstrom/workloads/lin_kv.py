@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.external.maelstrom.errors import ErrorCode
 from cluster.external.maelstrom.message import Body
 from cluster.external.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
@@ -28,6 +29,9 @@ class LinKv(Workload):
         self._last_value = 0
         self._last_seen: dict[str, int] = {}  # by key, so that a compare-and-set often succeeds
         self._final_cas_attempts = _FINAL_CAS_ROUNDS * len(nodes)  # how many remain; 0 once any has succeeded
+        # One server's refusal says nothing about the others. Once any has compared a value, `cas` is required of all.
+        self._is_cas_optional = options.has_server_rules
+        self._without_cas: set[NodeId] = set()
 
     @property
     def timeout_us(self) -> Micros:
@@ -38,7 +42,7 @@ class LinKv(Workload):
         choice = self._rng.random()
         if choice < 0.5:
             return build_read(key)
-        if choice < 0.75:
+        if choice < 0.75 or client.node in self._without_cas:
             self._last_value += 1
             return build_write(key, self._last_value)
         # Without concurrent writes, only a value that is wrong on purpose shows whether the node compares at all.
@@ -55,13 +59,30 @@ class LinKv(Workload):
             self._last_seen[operation.key] = values[-1]
         if operation.f == "cas":
             self._final_cas_attempts = 0
+            self._require_cas()
         return values
+
+    def excuse_error(self, client: Client, operation: Operation, code: int) -> bool:
+        if operation.f != "cas" or not self._is_cas_optional:
+            return False
+        if code == ErrorCode.NOT_SUPPORTED:
+            self._without_cas.add(client.node)
+        elif code in (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED):
+            self._require_cas()
+        return code == ErrorCode.NOT_SUPPORTED
+
+    def _require_cas(self) -> None:
+        self._is_cas_optional = False
+        self._without_cas.clear()
+
+    def list_unchecked(self) -> dict[str, str]:
+        return {"cas": "not supported by the adapter"} if self._without_cas else {}
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
         """Read the active keys. If no compare-and-set has succeeded, as under heavy contention, also try one now."""
         yield from map(build_read, self._keys.active)
         for key in self._keys.active:
-            if self._final_cas_attempts and str(key) in self._last_seen:
+            if self._final_cas_attempts and str(key) in self._last_seen and client.node not in self._without_cas:
                 self._final_cas_attempts -= 1
                 yield self._build_cas(key, self._last_seen[str(key)])
                 yield build_read(key)

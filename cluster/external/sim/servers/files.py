@@ -45,7 +45,7 @@ def add_servers(options: UserNodeOptions, file: ServerFile, ready_timeout_us: Mi
         path=os.path.basename(file.path), workload=file.workload, servers=servers, has_private_networks=True
     )
     timeout_us = ready_timeout_us or file.ready_timeout_us or READY_TIMEOUT_US
-    return replace(options, workload=file.workload, init_timeout_us=timeout_us, servers=outline)
+    return replace(options, workload=file.workload, init_timeout_us=timeout_us, servers=outline, has_server_rules=True)
 
 
 def name_nodes(options: UserNodeOptions) -> dict[NodeId, str]:

@@ -90,6 +90,7 @@ class ServerRun(Run):
         return replace(
             outcome,
             notes=notes,
+            state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),
             imports=tuple(path for path in outcome.imports if not path.startswith(f"{sandbox.root}/")),
             has_changed_leader=self._has_changed_leader if sum(bool(each.role) for each in file.servers) > 1 else None,
@@ -131,7 +132,7 @@ class ServerRun(Run):
 
     def _record_line(self, line: HistoryLine) -> None:
         super()._record_line(line)
-        if line.kind == "ok" and line.f != "read" and self._events.view.traffic.phase == traffic.PHASE_RUNNING:
+        if line.kind == "ok" and line.is_write and self._events.view.traffic.phase == traffic.PHASE_RUNNING:
             self._commands.striker.record_write(line.node, self.clock.lab_us - self._began_us)
 
     def _record_turn(self, node: NodeId, turn: Turn) -> None:

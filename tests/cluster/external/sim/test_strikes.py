@@ -8,20 +8,23 @@ from msgspec.structs import replace
 
 from cluster.commands import display_command
 from cluster.core.types import MS, SECOND
+from cluster.external.maelstrom.control import Operations
 from cluster.external.maelstrom.message import build_line, parse_line
 from cluster.external.sim.driver import run_program
+from cluster.external.sim.operations import Invocations
 from cluster.external.sim.plan import FAULT_KINDS, build_plan, choose_setup, choose_timed_setup
 from cluster.external.sim.setup import parse_lines
 from cluster.external.sim.strikes import Striker
 from cluster.external.sim.sweep import open_program
 from cluster.telemetry.specs import UserNodeOptions
+from tests.cluster.external.maelstrom.harness import Harness
 
 RAFT = Path(__file__).parents[4] / "cluster" / "examples" / "raft.py"
 NODES = ("n0", "n1", "n2")
 PLAN = build_plan(UserNodeOptions(command=()), NODES, 6, duration_us=10 * SECOND)
 
 
-def list_strikes(kinds, response="write_ok", seed=0):
+def list_strikes(kinds, response="write_ok", seed=0, answers_read=False):
     """Return the strikes against a cluster whose leader changes every second."""
     setup = replace(choose_timed_setup(PLAN, seed), faults=(), strike_kinds=kinds)
     striker = Striker(setup, lambda _: 0, lambda _: None)
@@ -30,7 +33,11 @@ def list_strikes(kinds, response="write_ok", seed=0):
             striker.advance(striker.next_due_us)
         leader = now_us // SECOND % 3
         for dest, kind in (("c1", response), (NODES[leader - 1], "copy")):
-            striker.observe(parse_line(1, NODES[leader], build_line(NODES[leader], dest, {"type": kind})), now_us)
+            striker.observe(
+                parse_line(1, NODES[leader], build_line(NODES[leader], dest, {"type": kind})),
+                now_us,
+                answers_read=answers_read,
+            )
     return parse_lines(setup, striker.resolve_setup().faults)
 
 
@@ -46,10 +53,24 @@ def test_partition_follows_an_acknowledgement_and_ends_the_previous_one():
     assert (second.at_us, second.command.sides[0]) == (first.at_us + first.command.for_us, ("n1",))
 
 
-@pytest.mark.parametrize("response", ["error", "read_ok"])
+@pytest.mark.parametrize("response", ["error", "read_ok", "poll_ok"])
 def test_cluster_without_progress_gets_at_most_two_strikes(response):
-    strikes = [list_strikes(FAULT_KINDS, response, seed) for seed in range(4)]
+    strikes = [list_strikes(FAULT_KINDS, response, seed, answers_read=response == "poll_ok") for seed in range(4)]
     assert max(len({line.at_us // MS for line in lines}) for lines in strikes) == 2
+
+
+@pytest.mark.parametrize(("workload", "words"), [("kafka", ("send", "commit_offsets")), ("txn-rw-register", ('"w"',))])
+def test_polls_and_read_only_transactions_are_not_writes(workload, words):
+    harness = Harness(workload=workload, clients=40)
+    harness.engine.set_rate(100)
+    harness.run(SECOND)
+    lines = [line for batch in harness.of_type(Operations) for line in batch.lines]
+    invocations = Invocations(())
+    for line in lines:
+        invocations.record(line, line.at_us)
+    requests = {line.message_id for line in lines} - {0}
+    writes = {line.message_id for line in lines if any(word in line.f + line.value[0] for word in words)}
+    assert set() < invocations.find_writes(requests) == writes < requests
 
 
 def test_only_a_reported_candidate_gets_a_split_vote():

@@ -14,10 +14,12 @@ from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, process
 
 
-def build_view(states, needs_majority=False):
+def build_view(states, needs_majority=False, is_guessed=False):
     """Build a view from one `STATE[:SHARD]` per server. A server that is down or stale last reported that it leads."""
     words = {f"n{number}": word.partition(":") for number, word in enumerate(states.split(), 1)}
-    servers = tuple(ServerInfo(node, node, "db", needs_majority=needs_majority) for node in words)
+    servers = tuple(
+        ServerInfo(node, node, "db", needs_majority=needs_majority, is_majority_guessed=is_guessed) for node in words
+    )
     roles = {"down": "leader", "stale": "leader", "gone": "", "unprobed": ""}
     events = [replace(opened(nodes=tuple(words)), servers=servers)]
     probes = []
@@ -72,3 +74,23 @@ def test_miss_names_the_majority_setting_only_if_that_decided_it(statement, stat
     view = build_view(states, needs_majority)
     check = ExpectationCheck(parse(f"expect {statement} for 1s"), build_roster(view), 3)
     assert check.describe_state(view, 4).partition("role.majority = ")[2] == suggested
+
+
+@pytest.mark.parametrize("guess", [False, True])
+@pytest.mark.parametrize("statement", ["leader within", "no leader within", "n1 leader for", "no leader for"])
+def test_leader_in_doubt_meets_either_expectation_with_a_note(statement, guess):
+    view = build_view("leader gone gone", guess, is_guessed=True)
+    result = ExpectationCheck(parse(f"expect {statement} 1s"), build_roster(view), 3).conclude(view)
+    assert (result.outcome, "set role.majority" in result.detail) == ("met", True)
+    assert not holds("n2 leader", view)
+
+
+@pytest.mark.parametrize(
+    ("statement", "later", "outcome"),
+    [("leader", "follower gone gone", "missed"), ("no leader", "leader follower follower", "met")],
+)
+def test_brief_doubt_is_resolved_by_the_guess(statement, later, outcome):
+    view = build_view("leader gone gone", True, is_guessed=True)
+    check = ExpectationCheck(parse(f"expect {statement} within 1s"), build_roster(view), 3)
+    check.evaluate(view, 4)
+    assert check.conclude(build_view(later, True, is_guessed=True)).outcome == outcome
