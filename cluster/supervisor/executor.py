@@ -80,6 +80,10 @@ class CommandExecutor:
             return
         if isinstance(pending, str | CommandResult):
             self._respond(issuer, request, text, pending)
+            # The first repetition follows the response, which announces its issuer, and precedes the next command.
+            if isinstance(command, model.Repeat) and not self._lab.fault_table.frozen:
+                assert isinstance(pending, CommandResult)
+                self.execute(repetition_client_name(pending.fault), 0, command.command.canonical())
             return
         task = self._lab.tasks.create_task(self._respond_later(issuer, request, text, pending))
         if not isinstance(command, model.Expect):  # an open expectation occupies no node and no client

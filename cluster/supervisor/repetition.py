@@ -22,13 +22,16 @@ class ExecuteCommand(Protocol):
 
 
 async def repeat(every: ActiveFault, fault_table: FaultTable, clock: LabClock, execute: ExecuteCommand) -> None:
-    """Execute the repeated command once per interval, for as long as `every` is active."""
+    """Execute the repeated command after each interval while `every` is active. The caller does the first execution."""
     assert isinstance(every.command, Repeat), "nothing else repeats"
     text = every.command.command.canonical()
     every_us = every.command.every_us
     due_us = clock.now(now_us())
-    while every.id in fault_table:
-        if not fault_table.frozen:
-            execute(repetition_client_name(every.id), 0, text)
+    while True:
         due_us = max(due_us + every_us, clock.now(now_us()))  # repetitions missed during a stall are skipped
         await clock.sleep(due_us - clock.now(now_us()))
+        is_over = any(fault.id == every.id for fault in fault_table.expired(now_us()))  # its timer may be late
+        if is_over or every.id not in fault_table:
+            return
+        if not fault_table.frozen:
+            execute(repetition_client_name(every.id), 0, text)

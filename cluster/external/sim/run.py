@@ -394,6 +394,8 @@ class Run(ABC):
 
     def _list_warnings(self) -> dict[str, str]:
         warnings = {code: text for (kind, code), text in self._problems.items() if kind is control.ProblemKind.WARNING}
+        if self._checkers.leader_warning:
+            warnings["two leaders"] = self._checkers.leader_warning
         texts = [each.text for each in list_warnings(self._events.view) if not each.node]
         others = [text for text in texts if text not in warnings.values()]
         return warnings | _index_remarks(others, self._checkers.idle_faults.index_commands())

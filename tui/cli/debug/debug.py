@@ -228,6 +228,7 @@ def command(
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from cluster.sweep.options import build_template
+    from tui.cli.debug.script_debug import fit_step_limit
 
     debugger: ReadOnlyDebugger[Any]
     source = target
@@ -253,7 +254,7 @@ def command(
         )
         setup, lines = _add_script(msgspec.structs.replace(template, seed=int(target), clients=clients), script)
         check_setup(setup)
-        debugger = Debugger(setup, _write_output_file)
+        debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
         source = f"seed {target}"
     else:
         allowed = ("rerun", "watches", "invariants", "param")

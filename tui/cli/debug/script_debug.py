@@ -18,9 +18,23 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.sweep.totals import SweepTotals
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.results import LineResult, list_line_notes
+from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.skips import FAULT_WITHOUT_EFFECT
 from tui.cli.script_report import script_rows, warning_rows
+
+
+def fit_step_limit(setup: Setup, lines: Sequence[ScriptLine]) -> Setup:
+    """If outlasting the script's faults makes a run too long to trace, use the older rules, which cut them short."""
+    if default_run_length_us(lines) > base_run_length_us(lines) and _exceeds_step_limit(SteppedRun(setup)):
+        return msgspec.structs.replace(setup, script_revision=2)
+    return setup
+
+
+def _exceeds_step_limit(simulation: SteppedRun) -> bool:
+    simulation.advance(RECORDED_STEPS_MAX)
+    script = simulation.world.script_run
+    return not simulation.is_finished and script is not None and not script.is_finished
 
 
 def preview_run(setup: Setup, lines: Sequence[ScriptLine]) -> dict[str, Any]:
@@ -31,9 +45,7 @@ def preview_run(setup: Setup, lines: Sequence[ScriptLine]) -> dict[str, Any]:
     if not setup.script:
         return {"script": [], "notes": describe_implied_settings(setup), "warnings": []}
     simulation = SteppedRun(setup)
-    simulation.advance(RECORDED_STEPS_MAX)
-    script = simulation.world.script_run
-    if not simulation.is_finished and script is not None and not script.is_finished:
+    if _exceeds_step_limit(simulation):
         raise UsageError(
             f"the script is too long to debug: the limit of {RECORDED_STEPS_MAX:,} steps is reached after "
             f"{simulation.world.now / SECOND:.0f} s; shorten it, or use faultline sim --script"

@@ -18,6 +18,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 _PROGRESS_INTERVAL_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
 _REPEATED_SIGNAL_S = 1.0
+_RESEND_DELAY_S = 0.1  # long enough for the main thread to leave the finalizer
 # Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. Even at 1.15 times the speed,
 # the compiled simulator then saves about as much time as compiling takes.
 SUGGEST_COMPILE_REMAINING_S = 600.0
@@ -103,7 +104,8 @@ class Progress:
 
 @contextmanager
 def interrupt_on_termination() -> Iterator[None]:
-    """Treat SIGTERM and SIGHUP like Ctrl-C, unless they are ignored, as under `nohup`."""
+    """Treat SIGTERM and SIGHUP like Ctrl-C, unless they are ignored, as under `nohup`. Never lose an interrupt."""
+    previous_hook = sys.unraisablehook
     received_s = -_REPEATED_SIGNAL_S
 
     def interrupt(_number: int, _frame: object) -> None:
@@ -113,12 +115,21 @@ def interrupt_on_termination() -> Iterator[None]:
             received_s = time.monotonic()
             raise KeyboardInterrupt
 
+    def resend_interrupt(unraisable: sys.UnraisableHookArgs) -> None:
+        # Python discards an exception in a finalizer, and one runs for each asyncio task of the servers' clients.
+        if unraisable.exc_type is KeyboardInterrupt:
+            threading.Timer(_RESEND_DELAY_S, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
+        else:
+            previous_hook(unraisable)
+
+    sys.unraisablehook = resend_interrupt
     numbers = [each for each in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(each) is signal.SIG_DFL]
     for number in numbers:
         signal.signal(number, interrupt)
     try:
         yield
     finally:
+        sys.unraisablehook = previous_hook
         for number in numbers:
             signal.signal(number, signal.SIG_DFL)
 

@@ -170,7 +170,7 @@ Exit codes:
     "for_us",
     type=Duration(),
     default=None,
-    help="Length of a headless run.  [default: 10s, or until 3s after the script ends]",
+    help="Length of a headless run.  [default: 10s, or until 3s after the script and its faults end]",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
 @METRICS_OPTION

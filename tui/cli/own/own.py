@@ -233,7 +233,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     "for_us",
     type=Duration(),
     help="How long to run before the final reads and checks.  "
-    "[default: 20s if headless, or until 3s after the script ends]",
+    "[default: 20s if headless, or until 3s after the script and its faults end]",
 )
 @click.option(
     "--seed", type=click.IntRange(0, SEED_MAX), help="Seed for the workload, latencies and nemesis.  [default: random]"

@@ -1,0 +1,106 @@
+"""The length of a scripted run, the rules that older scripts and repros keep, and the grouping of warnings."""
+
+import json
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.commands.script import parse_script_lines
+from cluster.core.types import SECOND
+from cluster.external.sim.plan import build_plan
+from cluster.sim.run import run as run_setup
+from cluster.sim.setup import Setup
+from cluster.telemetry.script.schedule import default_run_length_us
+from cluster.telemetry.specs import UserNodeOptions
+from tests.e2e.test_script_table import ECHO, SERVERS
+from tests.programs import needs
+from tui.cli import run
+
+
+@pytest.fixture
+def sim(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+
+    def run_script(script, *arguments):
+        Path("script.txt").write_text(script)
+        run(["sim", "--json", "--seeds", "0..0", *(("--script", "script.txt") if script else ()), *arguments])
+        return json.loads(capsys.readouterr().out)
+
+    return run_script
+
+
+@pytest.mark.parametrize(
+    ("script", "length_s"),
+    [
+        ("at 2 isolate n1 for 19s", 24),
+        ("at 2 isolate n1", 10),
+        ("at 2 isolate n1 for 1h", 70),
+        ("at 2 isolate n1 for 19s\nat 3 heal", 10),
+        ("at 1 heal\nat 2 isolate n1 for 19s\nat 3 heal n2\nat 3 restart all", 24),
+        ("at 2 crash n1 for 19s\nat 3 restart n1", 10),
+        ("every 5s for 11s pause n1 20s", 33),
+        ("every 5s pause n1 20s", 23),
+    ],
+)
+def test_default_length_outlasts_faults(script, length_s):
+    assert default_run_length_us(parse_script_lines(script)) == length_s * SECOND
+
+
+def test_long_fault_does_not_exceed_the_operation_limit():
+    options = UserNodeOptions(command=(), workload="echo")
+    plan = build_plan(options, ("n1",), 1, rate=5000, script=parse_script_lines("at 1 pause n1 50s"))
+    assert plan.duration_us == 10 * SECOND
+
+
+@pytest.mark.exhaustive
+def test_long_fault_does_not_exceed_the_debugger_limit(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("tui.cli.debug.script_debug.RECORDED_STEPS_MAX", 5_000)
+    script = tmp_path / "script.txt"
+    script.write_text("at 1 workload off\nat 1 pause n1 60s")
+    run(["debug", "0", "-n", "3", "--steps", "1", "--script", str(script), "--do", "step"])
+    assert "the fault was cut short" in capsys.readouterr().err
+
+
+@pytest.mark.exhaustive
+def test_older_built_in_repro_keeps_its_rules():
+    script = ("every 1min heal", "at 1 heal 1", "at 2 pause n1 12s")
+    setup = Setup(seed=0, nodes=3, steps=1, clients=1, fault_kinds=(), script=script)
+    old, new = run_setup(replace(setup, script_revision=2)), run_setup(setup)
+    assert old.virtual_us < 14 * SECOND < new.virtual_us
+    assert [each.lines[1].overall.outcome for each in (old, new)] == ["rejected", "done"]
+
+
+@pytest.mark.exhaustive
+def test_older_program_repro_keeps_its_fault_ids(sim):
+    script = "every 1s pause n1 100ms\nat 0.5 crash n2\nat 0.6 expect n2 up within 100ms"
+    path = Path(sim(script, *ECHO, "--for", "1s")["violations"][0]["repro"])
+    stored = json.loads(path.read_text())
+    assert stored["format"] == "faultline repro 11"
+    assert sim("", "--repro", str(path), ECHO[0])["script"][1]["detail"] == "#3 crash n2"
+    del stored["setup"]["numbers_repetitions"], stored["plan"]["numbers_repetitions"]
+    path.write_text(json.dumps(stored | {"format": "faultline repro 9"}))
+    assert sim("", "--repro", str(path), ECHO[0])["script"][1]["detail"] == "#2 crash n2"
+
+
+@pytest.mark.exhaustive
+def test_heal_accepts_an_id_that_does_not_count_repetitions(sim):
+    report = sim("every 1s pause n1 100ms\nat 0.5 pause n2\nat 0.7 heal 2", *ECHO, "--for", "1s")
+    assert report["script"][2]["detail"] == "ended #3 pause n2"
+    assert "was #2 up to version 0.7.0 is #3" in report["notes"][0]
+
+
+@pytest.mark.exhaustive
+def test_healed_repetition_cannot_miss_its_expectation(sim):
+    report = sim("every 1s expect n1 up for 900ms\nat 1.2 heal 1\nat 1.5 crash n1", *ECHO, "--for", "3s")
+    assert report["script"][0]["counts"] == {"met": 1, "cancelled": 1}
+
+
+@pytest.mark.exhaustive
+@needs("native")
+def test_two_leaders_without_terms_are_a_warning(sim):
+    Path("servers.toml").write_text(SERVERS + 'role = { command = ["echo", "leader"], leader = "leader" }')
+    report = sim("", "servers.toml", "--faults", "none", "--for", "3s")
+    [warning] = report["warnings"]
+    assert "leaders: store1" in warning["text"]
+    assert "strict_command" in report
