@@ -15,6 +15,7 @@ import pytest
 
 from cluster.runtime import native
 from tests.programs import needs
+from tests.released.json_keys import assert_keeps_keys
 
 pytestmark = [
     pytest.mark.exhaustive,
@@ -42,6 +43,7 @@ def _compiled(place: Path) -> Path:
         done = faultline(place, "compile", "--json")
     assert done.returncode == 0, done.stderr
     report = json.loads(done.stdout)
+    assert_keeps_keys("compile", report)
     assert report["modules"] == len(native.MODULES)
     assert report["path"] == str(place)
     left = {path.name for path in place.parent.iterdir()}

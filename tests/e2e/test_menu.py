@@ -9,6 +9,7 @@ import psutil
 import pytest
 
 from tests.e2e.terminal import Terminal
+from tests.released.samples import SEVENTH, copied
 
 pytestmark = [pytest.mark.terminal, pytest.mark.exhaustive]
 
@@ -57,3 +58,19 @@ def test_entries_start_return_to_the_menu_and_end_with_sigkill(runtime: Path) ->
         assert len(second_lab) > 5
         faultline.kill()
         terminal.wait_for(lambda: all(map(has_ended, second_lab)))
+
+
+def test_past_drill_opens_its_debrief(runtime: Path) -> None:
+    history = runtime / "state/faultline/drills"
+    history.mkdir(parents=True)
+    copied(SEVENTH / "drill-7.json", history)
+    with closing(Terminal(runtime, 80, 24)) as terminal:
+        terminal.type_line(f"cd {runtime}")
+        terminal.start("menu", XDG_STATE_HOME=str(runtime / "state"))
+        terminal.until("MENU")
+        terminal.type_line("vault-drill")
+        terminal.until("DEBRIEF", "88 of 100", "MITIGATIONS")
+        terminal.press("W")
+        terminal.wait_for(lambda: any(runtime.glob("postmortem-vault-drill-*.md")))
+        terminal.press("q")
+        terminal.until("▸vault-drill")

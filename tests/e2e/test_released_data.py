@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import socket
 from pathlib import Path
 
@@ -16,7 +17,7 @@ from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover
 from tests.namespaces import needs_namespaces
 from tests.programs import needs
-from tests.released.samples import FIFTH, FOURTH, SECOND, SIXTH, THIRD, copied, unpacked
+from tests.released.samples import FIFTH, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -283,14 +284,43 @@ def test_released_drill_script_that_leaves_damage_keeps_its_score(pair, runtime)
     assert "Redis may evict orders" in done.stdout
 
 
+@pytest.fixture
+def in_seventh_release(runtime, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(SEVENTH, runtime / "samples"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+
+
+@pytest.mark.slow  # its faults last as little as 500 ms, so it needs an idle machine
+@pytest.mark.usefixtures("in_seventh_release")
+def test_released_script_with_actions_runs(runtime):
+    options = ("--param", "servers=3", "--for", "7s", "--rate", "5", "--seed", "7", "--script", "actions-script.txt")
+    report = json.loads(faultline(runtime, "own", "store.toml", *options, "--headless", "--json").stdout)
+    assert [line["outcome"] for line in report["script"]] == ["done"] * 3
+    assert (len(report["servers"]), len(report["faults"]), report["verdict"]) == (3, 6, "pass")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@pytest.mark.usefixtures("in_seventh_release")
+def test_released_restore_drill_is_valid_and_keeps_its_score(runtime):
+    done = faultline(runtime, "validate", "vault.causes.toml", within_s=300)
+    assert done.returncode == 0, done.stdout + done.stderr
+    options = ("--servers", "vault.toml", "--seed", "7", "--level", "3", "--script", "drill-script.txt", "--json")
+    drill = json.loads(faultline(runtime, "drill", *options, within_s=500).stdout)
+    assert 80 <= drill["score"]["total"] <= 90
+    assert drill["log"]["servers"]["losses"] == []
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("sample", "summary"),
     [
         (FIFTH / "talk.toml", "3 steps ran and 3 expectations held"),
         (SIXTH / "talk-live.toml", "1 step ran and 1 expectation held"),
+        (SEVENTH / "talk.toml", "1 step ran and 1 expectation held"),
     ],
-    ids=[FIFTH.name, SIXTH.name],
+    ids=[FIFTH.name, SIXTH.name, SEVENTH.name],
 )
 def test_released_talk_is_rehearsed(sample, summary, runtime):
     talk = copied(sample, runtime)

@@ -10,7 +10,8 @@ THIRD = Path(__file__).with_name("8989f0a1")
 FOURTH = Path(__file__).with_name("71c7d84b")
 FIFTH = Path(__file__).with_name("80468238")
 SIXTH = Path(__file__).with_name("34598416")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
+SEVENTH = Path(__file__).with_name("0b0cc732")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH)
 
 
 def copied(sample, folder):

@@ -16,6 +16,7 @@ from cluster.telemetry import turn_reports
 from cluster.telemetry.events import Event
 from cluster.telemetry.exported_names import exported_name
 from scenarios.drill.report.saved_drill import SavedDrill
+from tests.released.json_keys import key_paths
 from tests.released.samples import FIRST, SECOND, copied
 from tui.cli import run
 from tui.cli.drill.report import build_drill_json
@@ -37,18 +38,6 @@ COMMANDS = {
     "check": (["--json"], RECORDINGS),
     "debug": (["--do", "to end", "--do", "why role leader", "--json"], RECORDINGS[-1:]),
 }
-
-
-def key_paths(value, prefix=""):
-    """Return the dotted path of every key in a JSON value."""
-    if isinstance(value, list):
-        return {path for item in value for path in key_paths(item, prefix)}
-    if not isinstance(value, dict):
-        return set()
-    paths = {prefix + key for key in value}
-    for key, item in value.items():
-        paths |= key_paths(item, f"{prefix}{key}.")
-    return paths
 
 
 def nested_key_paths(type_info, prefix):

@@ -4,6 +4,7 @@ import csv
 import json
 import re
 import shutil
+import subprocess
 import zlib
 from pathlib import Path
 
@@ -15,14 +16,20 @@ from cluster.external.server_spec import dialect_of
 from cluster.talks.loading import load_talk
 from cluster.talks.recorded import RecordedPerformance, find_rehearsed_talk, recording_path
 from scenarios.drill import effects
+from scenarios.drill.report import saved_drill
 from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.verdict.verdicts import last_runs
-from tests.programs import needs
-from tests.released.samples import FIFTH, FIRST, FOURTH, SECOND, SIXTH, THIRD, copied, unpacked
+from tests.programs import needs, require
+from tests.released.json_keys import assert_keeps_keys
+from tests.released.samples import FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
+from tui.modes.drill.controller import SCROLLING_PANES
+from tui.modes.drill.past import PastDrill
+from tui.modes.drill.state import DEBRIEF_PANES
+from tui.state import UiState
 
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"
 INVARIANT_OPTIONS = ("--watch", "served=served", "--invariant", "rules.py")
@@ -57,6 +64,7 @@ def run_json(capsys):
         (FOURTH / "recording-1-servers.flt", 219, 32),
         (FIFTH / "recording-1-servers.flt", 131, 23),
         (SIXTH / "recording-1-servers.flt", 576, 80),
+        (SEVENTH / "recording-1-servers.flt", 64, 11),
     ],
     ids=sample_id,
 )
@@ -132,14 +140,16 @@ def test_every_kind_of_recording_is_exported_whole(sample, events, tuning_change
 
 
 @pytest.mark.parametrize(
-    ("name", "total", "counts"),
+    ("sample", "total", "counts"),
     [
-        ("recording-1-state.flt", 255, {"StateReported": 8, "StateViolated": 1}),
-        ("recording-1-servers.flt", 537, {"OpinionsReported": 160}),
+        (SIXTH / "recording-1-state.flt", 255, {"StateReported": 8, "StateViolated": 1}),
+        (SIXTH / "recording-1-servers.flt", 537, {"OpinionsReported": 160}),
+        (SEVENTH / "recording-1-servers.flt", 252, {"StateReported": 36, "StderrLogged": 4}),
     ],
+    ids=sample_id,
 )
-def test_states_and_opinions_are_exported(name, total, counts, tmp_path, capsys):
-    assert run(["export", copied(SIXTH / name, tmp_path)]) == 0
+def test_states_and_opinions_are_exported(sample, total, counts, tmp_path, capsys):
+    assert run(["export", copied(sample, tmp_path)]) == 0
     exported = [json.loads(line)["event"] for line in capsys.readouterr().out.splitlines()]
     assert (len(exported), {event: exported.count(event) for event in counts}) == (total, counts)
 
@@ -157,6 +167,7 @@ def test_input_of_user_node_is_exported(tmp_path, capsys):
         (FOURTH / "recording-1-servers.flt", 6, 3, "replica is stopped"),
         (FIFTH / "recording-1-servers.flt", 7, 4, "refuse db"),
         (SIXTH / "recording-1-servers.flt", 11, 3, "disk hangs on db"),
+        (SEVENTH / "recording-1-servers.flt", 6, 4, "action leave store2"),
     ],
     ids=sample_id,
 )
@@ -235,6 +246,7 @@ def test_repro_with_a_power_loss_keeps_its_causes(tmp_path, monkeypatch, run_jso
     monkeypatch.chdir(tmp_path)
     file = copied(FIFTH / "repro-8.json", tmp_path)
     report = run_json("sim", "--repro", file, copied(FIFTH / "unsynced.py", tmp_path), exit_code=1)
+    assert_keeps_keys("sim-program-repro", report)
     assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
     assert report["violations"][0]["evidence"].endswith("[0]")
     (answer,) = run_json("debug", file, "--do", "why violation", exit_code=1)["answers"]
@@ -248,6 +260,7 @@ def test_repro_with_an_unknown_verdict_replays_its_loop(tmp_path, monkeypatch, r
     monkeypatch.chdir(tmp_path)
     file = copied(FIFTH / "repro-8-unknown.json", tmp_path)
     report = run_json("sim", "--repro", file, copied(FIFTH / "loop.py", tmp_path), exit_code=3)
+    assert_keeps_keys("sim-program-unknown", report)
     assert (report["replay"]["same"], report["replay"]["reproduced"]) == (True, True)
     assert "516 messages" in report["unknowns"][0]["evidence"]
     assert run_json("debug", file, "--do", "to end")["answers"][0]["step"] == 1040
@@ -296,9 +309,58 @@ def test_repro_with_an_invariant_needs_its_options(run_json, capsys):
 def test_state_lines_and_invariant_file_give_the_same_violations(run_json):
     options = ("-w", "echo", "-n", "2", "--for", "3s", "--seeds", "0..0", "--faults", "none", *INVARIANT_OPTIONS)
     report = run_json("sim", "usurper.py", *options, exit_code=1)
+    assert_keeps_keys("sim-program", report)
     invariants = {f"invariant {name}" for name in ("commit_is_in_log", "terms_are_positive", "serves_once")}
     assert invariants <= set(report["state_checks"])
     assert {violation["monitor"] for violation in report["violations"]} == {"invariant serves_once", "election safety"}
+
+
+@pytest.fixture
+def in_seventh_release(tmp_path, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(SEVENTH, tmp_path / "samples"))
+
+
+@pytest.mark.exhaustive
+@needs("native")
+@pytest.mark.usefixtures("in_seventh_release")
+def test_repro_of_servers_needs_its_parameter_and_keeps_its_cause(run_json):
+    """`replay.same` is not checked, because it depends on the machine's python3."""
+    replay = ("sim", "--repro", "repro-10.json", "store.toml")
+    assert run(list(replay)) == 2
+    report = run_json(*replay, "--param", "servers=3", exit_code=1)
+    assert report["replay"]["reproduced"]
+    assert_keeps_keys("sim-servers-repro", report)
+    (answer,) = run_json("debug", "repro-10.json", "--do", "why violation", exit_code=1)["answers"]
+    causes = [reason["step"] for reason in answer["reasons"] if reason["claim"]["type"] == "cause_found"]
+    assert (answer["step"], causes) == (145, [36])
+
+
+@pytest.mark.slow
+@needs("native")
+@pytest.mark.usefixtures("in_seventh_release")
+def test_action_that_damages_the_leader_loses_writes(run_json):
+    options = ("--param", "servers=3", "--script", "chop-script.txt", "--for", "2s", "--rate", "5", "--seeds", "0")
+    report = run_json("sim", "store.toml", *options, exit_code=1)
+    assert {violation["monitor"] for violation in report["violations"]} == {"linearizable", "acked"}
+
+
+@pytest.mark.exhaustive
+@needs("native")
+@pytest.mark.usefixtures("in_seventh_release")
+def test_repro_of_a_native_program_keeps_its_wrong_total(run_json):
+    subprocess.run([require("cc"), "-o", "counter", "counter.c"], check=True)
+    file = "repro-9-native.json"
+    report = run_json("sim", "--repro", file, "./counter", exit_code=1)
+    assert (report["violations"][0]["code"], report["replay"]["reproduced"]) == ("wrong-total", True)
+    report = run_json("debug", file, "--do", "to 1", "--do", "to total > 0", "--do", "to end", exit_code=1)
+    assert [answer["step"] for answer in report["answers"]] == [1, 11, 342]
+
+
+def test_recording_of_servers_keeps_its_logs_and_state(tmp_path, run_json):
+    file = copied(SEVENTH / "recording-1-servers.flt", tmp_path)
+    first, last, shown = run_json("debug", file, "--do", "to 1", "--do", "to end", "--do", "show all keys")["answers"]
+    assert "the password is ***" in first["text"]
+    assert (last["step"], re.findall(r"keys +(\d+)", shown["text"])) == (193, ["10", "3", "8"])
 
 
 def test_recording_with_state_keeps_its_violation(tmp_path, run_json):
@@ -415,6 +477,7 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
         (FOURTH / "drill-4.json", "cause-pack: 83 of 100", "✓ ✓ ✓ ✓ ✖ ✓ ✓", []),
         (FIFTH / "drill-5.json", "store-drill: 40 of 100", "✓ ✓ ✖ ✓ ✓", ["Ann"]),
         (SIXTH / "drill-6.json", "pair-drill: 70 of 100", "✓ ✓ ✖ ✖ ✓ ✓", []),
+        (SEVENTH / "drill-7.json", "vault-drill: 88 of 100", "✓ ✓ ✖ ✖ ✖ ✓ ✓", []),
     ],
     ids=sample_id,
 )
@@ -454,6 +517,28 @@ def test_saved_server_drill_keeps_its_damage_and_failover(tmp_path, capsys):
     assert "none of 440 orders" in debrief
     assert run(["drills", "--postmortem", file]) == 0
     assert "| T+0:13 | ReplicaDown cleared |" in capsys.readouterr().out
+
+
+def test_saved_server_drill_keeps_its_outage_and_progress(tmp_path, monkeypatch, run_json, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    drills_home().mkdir()
+    copied(SEVENTH / "drill-7.json", drills_home())
+    progress = run_json("drills")["progress"]["vault-drill"]
+    assert (progress["causes"], progress["solved"]) == (1, {"cleanup": 88})
+    assert run(["drills", "--postmortem"]) == 0
+    postmortem = capsys.readouterr().out
+    assert re.search(r"T\+0:09 .* 248 requests .* 18\.7 s", postmortem)
+    assert "386 acknowledged writes" in postmortem
+    assert "27.5 of 30" in postmortem
+
+
+@pytest.mark.exhaustive(keep=1)
+@pytest.mark.parametrize("sample", sorted(FIRST.parent.glob("*/drill-?.json")), ids=sample_id)
+def test_saved_drill_fills_every_pane_of_the_debrief(sample):
+    view = PastDrill(saved_drill.read(sample)).view
+    assert view.debrief.total == json.loads(sample.read_text())["score"]["total"]
+    for pane in DEBRIEF_PANES:
+        assert any(SCROLLING_PANES[pane](view, UiState(), 80, 24)), pane
 
 
 def test_saved_drill_is_exported_with_escaped_name(tmp_path, capsys):

@@ -11,6 +11,7 @@ from scenarios import catalog
 from scenarios.watch.client import RunSession
 from scenarios.watch.messages import RunFinished
 from scenarios.watch.request import RunOptions, RunRequest
+from tests.released.json_keys import assert_keeps_keys
 from tests.scenarios.packs.samples import edit, faultline, write_minimal, write_template
 from tui.cli import run
 
@@ -39,6 +40,7 @@ def test_pack_can_use_the_structs_of_an_earlier_release():
     result = faultline("meta", "./a", "--json", "--scale", "1")
     assert result.returncode == 0, result.stdout + result.stderr
     (case,) = json.loads(result.stdout)["cases"]
+    assert_keeps_keys("meta", json.loads(result.stdout))
     assert (case["min_v"], case["outcome"]["violations"]["evidence"][0]["subjects"]) == (1, ["app"])
 
 
@@ -59,6 +61,7 @@ def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypa
     pack = write_minimal("tiny")
     pair = faultline("pair", "./tiny", "--json", "--scale", "1")
     assert pair.returncode == 0, pair.stderr
+    assert_keeps_keys("pair", json.loads(pair.stdout))
     run_dir = Path(json.loads(pair.stdout)["canonical"]["run_dir"])
     marker = tmp_path / "marker"
     edit(pack / "names.py", "EVENT", f"open({str(marker)!r}, 'w').close()\nEVENT")

@@ -14,6 +14,7 @@ from scenarios.drill.servers import proof
 from scenarios.drill.servers.definition import load_server_drill
 from tests.e2e.cli_process import faultline
 from tests.programs import needs
+from tests.released.json_keys import assert_keeps_keys
 from tests.scenarios.drill.servers.files import CAUSES, UNBLOCK, write_drill
 from tests.scenarios.drill.servers.responder import Responder
 
@@ -94,6 +95,7 @@ def test_scripted_mitigation_leaves_the_cause_and_its_result_runs_nothing(tmp_pa
     done = faultline(tmp_path, "drill", *options, stdin=script.encode(), within_s=250, **variables)
     result = json.loads(done.stdout)
     assert [action["exit_code"] for action in result["log"]["deeds"][2:]] == [0, 1, 127, 1, 0, 0], done.stderr
+    assert_keeps_keys("drill", result)
     assert (done.returncode, result["score"]["recovered"], result["log"]["servers"]["losses"]) == (1, True, [])
     assert Reason.CAUSE_REMAINS in [deduction["code"] for deduction in result["score"]["deductions"]]
     assert marker.read_text() == "a #b \n"

@@ -15,6 +15,7 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.policy import DetectPolicy, Policy
 from cluster.core.types import MS, SECOND
 from tests.marks import exhaustive_except
+from tests.released.json_keys import assert_keeps_keys
 from tui.cli import run
 from tui.tools.bench.detect.plot import PLOT_WIDTH, plot_tradeoff
 from tui.tools.bench.detect.silences import SilenceRecorder, count_convictions, detection_times_us
@@ -119,6 +120,7 @@ def test_json_report_recommends_a_valid_tune_command(capsys):
     options = ["--conditions", "Loss", "--loss", "40", "--for", "10s", "--thresholds", "2, 64", "--set", "fanout=2"]
     assert run(["bench", "detect", "-n", "8", *options, "--json"]) == 0
     document = json.loads(capsys.readouterr().out)
+    assert_keeps_keys("bench-detect", document)
     [condition] = document["conditions"]
     assert (document["settings"]["fanout"], condition["loss"]) == (2, 0.4)
     assert Counter(each["detector"] for each in condition["results"]) == {

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from cluster.core.policy import GossipPolicy
+from tests.released.json_keys import assert_keeps_keys
 from tui.cli import run
 from tui.tools.bench.gossip import simulated
 from tui.tools.bench.gossip.results import Case
@@ -51,7 +52,9 @@ def test_simulation_exceeds_the_node_limit_of_a_lab():
 def test_real_and_simulated_nodes_send_similar_traffic_per_round(capsys):
     options = ["--live-nodes", "4", "--simulated-nodes", "4", "--fanout", "1", "--loss", "25%", "--trials", "10"]
     assert run(["bench", "gossip", *options, "--json"]) == 0
-    live, model = json.loads(capsys.readouterr().out)["cases"]
+    report = json.loads(capsys.readouterr().out)
+    assert_keeps_keys("bench-gossip", report)
+    live, model = report["cases"]
     assert (live["where"], live["trials"], live["timed_out"]) == ("live", 10, 0)
     assert 0.5 < (live["bytes_mean"] / live["rounds_mean"]) / (model["bytes_mean"] / model["rounds_mean"]) < 2
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.released.json_keys import assert_keeps_keys
 from tui.tools.bench.planted_bugs import FAULTY_LINE_MARK, load_bugs
 from tui.tools.bench.suites.search import SearchResult, build_report, measure
 
@@ -38,5 +39,6 @@ def test_default_schedule_finds_a_bug_that_timed_faults_miss():
 @pytest.mark.exhaustive
 def test_state_finds_a_bug_at_its_faulty_line():
     report = measure(lambda _: None, ("optimistic-ack",), seeds=3, first_seed=0, searches=("state",))
+    assert_keeps_keys("bench-search", report.document)
     result = report.document["bugs"]["optimistic-ack"]["state"]
     assert (result["check"], result["is_at_faulty_line"]) == ("commit quorum", True)

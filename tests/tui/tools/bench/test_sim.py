@@ -10,6 +10,7 @@ import pytest
 from cluster.core.errors import FaultlineError
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
+from tests.released.json_keys import assert_keeps_keys
 from tui.tools.bench.suites import sim
 
 SMALL = {label: msgspec.structs.replace(setup, steps=2_000) for label, setup in sim.WORKLOADS.items()}
@@ -19,6 +20,7 @@ def test_report_has_every_workload_and_target(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(sim, "WORKLOADS", SMALL)
     monkeypatch.setattr(sim, "MILLION", 1_000)
     report = sim.measure(lambda line: None, seeds=2, rounds=2, millions=3)
+    assert_keeps_keys("bench-sim", report.document)
     assert json.loads(json.dumps(report.document)) == report.document
     assert set(report.document["loads"]) == set(sim.WORKLOADS)
     assert len(report.document["memory_mb"]) == 3

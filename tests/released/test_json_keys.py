@@ -1,0 +1,54 @@
+"""No key disappears from a command's `--json` output."""
+
+import click
+import pytest
+
+from tests.namespaces import needs_namespaces
+from tests.programs import needs
+from tests.released.json_keys import RUNS, assert_keeps_keys, produce_document
+from tui.cli import faultline
+
+
+def mark_run(name):
+    run = RUNS[name]
+    marks = [pytest.mark.slow, pytest.mark.timeout(1800)] if run.is_slow else [pytest.mark.exhaustive]
+    if run.is_real_time:
+        marks.append(pytest.mark.processes)
+    if run.needs:
+        marks.append(needs(*run.needs))
+    if run.needs_namespaces:
+        marks.append(needs_namespaces)
+    return pytest.param(name, marks=marks)
+
+
+def list_json_commands(group, prefix=""):
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        if isinstance(command, click.Group):
+            yield from list_json_commands(command, f"{name}-")
+        elif any("--json" in parameter.opts for parameter in command.params):
+            yield prefix + name
+
+
+@pytest.mark.parametrize("name", [mark_run(name) for name in RUNS])
+def test_output_keeps_its_released_keys(name):
+    assert_keeps_keys(name, produce_document(RUNS[name]))
+
+
+@pytest.mark.exhaustive
+def test_every_command_with_json_has_a_run():
+    assert set(list_json_commands(faultline)) - RUNS.keys() == set()
+
+
+@pytest.mark.parametrize(
+    ("name", "document", "missing"),
+    [
+        ("own", {"checks": {}}, "checks.leader completeness"),
+        ("own", {"leaders": [{"node": "n0"}]}, "leaders.term"),
+        ("replay", {"chapters": []}, "chapters.at_s"),
+    ],
+)
+def test_removed_nested_key_is_found(name, document, missing):
+    with pytest.raises(AssertionError, match=f"'{missing}'"):
+        assert_keeps_keys(name, document)
