@@ -1,40 +1,114 @@
-"""Masks a server file's passwords in command lines and in the servers' output, before either is shown or saved."""
+"""Finds and masks passwords in text. `cluster.telemetry.redaction` applies this to all that a run stores or sends.
+
+A password is masked however a logger has escaped it, even repeatedly. An *ordinary* password, such as `leader` or `1`,
+also occurs by chance. Masking it there would garble the text, and reveal the password by its context:
+
+    Password    In a server's output        In faultline's own sentences
+    s3cr3t!     Everywhere                  Everywhere
+    leader      As a whole word             Within quotes, or after a name such as auth
+    1           After such a name           After such a name
+"""
 
 from __future__ import annotations
 
+import html
 import json
 import re
 from collections.abc import Iterable, Sequence
+from functools import cache
+from itertools import groupby
 from typing import Final
-from urllib.parse import quote
 
 MASK: Final = "***"
-# A value after a name that suggests a secret, unless it is a placeholder. In prose, only a space follows "password".
+PART_CHARS_MIN: Final = 4  # a shorter part of a secret, such as "1" or "no", occurs in any text
+
+_ORDINARY = re.compile(r"[a-z]{1,8}|\d{1,5}|.{1,2}")  # up to the length of "follower", "postgres" and a port
+_UBIQUITOUS = re.compile(r"\d{1,3}|.")
+_AFTER_NAME = r"""(?i:pass(?:word|wd)?|secret|auth|://\w*:)[\\"'=:, ]{0,8}"""
+_WORD_START = r"(?<!\w)(?<!\d\.)|(?<=[\\-][a-z])|(?<=%\w\w)|(?<=\dm)"  # also after \n, -p, %20 or a color code
+_WORD_END = r"(?!\w|\.\d)"
+_QUOTED = re.compile(rf""""(?:[^"\\\n]|\\.)*+"|(?<!\w)'[^'\n]*'|{_AFTER_NAME}(?<![\w"'])\w+""")
+_BACKSLASHES_MAX = 8  # for one character, after three rounds of escaping
+_HELD_BYTES_MAX = 64 * 1024  # longer than any escaped password
+
+# A value after a name that suggests a secret. In prose, only a space follows "password", so SQL needs its quote.
 _NAMED_SECRET = re.compile(
-    r"""(?ix) ( (?:password|passwd|secret|requirepass|masterauth) \\?["']? [ \t]* [=:] [ \t]*
-              | (?:-password|requirepass|masterauth) (?:["'],\s*|[ \t]+) )
-        (?! ["']? \{[\w.]+\} )
-        (?: "{3}[\s\S]*?"{3} | '{3}[\s\S]*?'{3} | (") (?:[^"\\\n]|\\.)+ " | (') [^'\n]+ ' | (?:\\")? [^\s"']+ )"""
+    r"""(?ix)
+    (?P<name> (?:password|passwd|secret|requirepass|masterauth|cli_auth|mysql_pwd) \\?["']? [ \t]* [=:] [ \t]*
+            | (?<!get\ ) (?<!grep\ ) (?:-password|--pass|requirepass|masterauth|auth-pass\ \S+) (?:["'],\s*|[ \t]+)
+            | (?:password|identified\ by) \s+ (?= e?' | \$\w*\$ | \\' )
+            | (?:redis|valkey)-cli \b [^;|&\n]{0,200}? \ (?: -a | auth (?:\ [\w.-]+ (?=\ [^\s;|&]))? ) \ +
+            | setuser \ [^;|&\n>]{1,200} >
+            | (?:\ -u|--user|etcdctl_user|user\ add) [ =] ["']? [\w.-]+ : (?!//) )
+    (?! ["']? (?: \{[\w.]+\} | \$\( ) | [|;&]+\s )  # a placeholder, another command's output, or no value
+    (?: "{3}[\s\S]*?"{3} | '{3}[\s\S]*?'{3} | (?P<tag>\$\w*\$) .*? (?P=tag) | e' (?:[^'\\\n]|\\.|'')+ '
+      | (?: (?P<double>") (?:[^"\\\n]|\\.)+ "? | (?P<single>') (?:'\\''|'"'"'|''|[^'\n])+ '? | \\"[^"\n]*\\"
+          | (?:\\.|[^\s"'])+ )
+        (?: \\?["']* [^\s"',;)\]}] )* )  # a shell joins adjacent strings"""
 )
 _URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
 
 
 def list_spellings(passwords: Iterable[str]) -> tuple[str, ...]:
-    """Return the passwords as written and as in a URL, longest first because one may contain another."""
-    spellings = {spelling for password in passwords if password for spelling in (password, quote(password, safe=""))}
+    """Return the passwords and their lines, which a log separates. The longest is first, as it may contain another."""
+    spellings = set(filter(None, passwords))
+    spellings |= {line for each in spellings for line in each.splitlines() if len(line) >= PART_CHARS_MIN}
     return tuple(sorted(spellings, key=lambda spelling: (-len(spelling), spelling)))
 
 
+def is_ordinary(password: str) -> bool:
+    return bool(_ORDINARY.fullmatch(password))
+
+
+def _match_escaped(char: str, count: int) -> str:
+    """Return a pattern for `count` of this character, as JSON, Python, Go, HTML, SQL, a shell or a URL has them."""
+    if char.isascii() and char.isalnum():
+        return char * count
+    if char == "\\":
+        return rf"(?:\\|%5[Cc]){{{count},{count * _BACKSLASHES_MAX}}}"
+    code, data = ord(char), char.encode(errors="surrogateescape")
+    forms = [json.dumps(char)[1:-1], ascii(char)[1:-1], f"\\u{code:04x}", f"\\u{{{code:x}}}"]
+    forms += [html.escape(char), f"&#{code};"]
+    forms += ["".join(map(form.format, data)) for form in ("%{:02x}", "\\x{:02x}", "\\{:03o}")]
+    forms += {"'": ["'\\''", "'\\\"'\\\"'", "\\'\\'"], '"': ['\\"\\"'], " ": ["+"]}.get(char, [])
+    forms = sorted({*forms, f"\\{char}"} - {char}, key=lambda form: (-len(form), form))
+    # Each round of escaping adds backslashes, so any number of them matches, including none.
+    pattern = "|".join(map(re.escape, forms)).replace(r"\\", rf"\\{{0,{_BACKSLASHES_MAX}}}+")
+    return f"(?i:{pattern}){{{count}}}"
+
+
+@cache
+def _compile(password: str) -> tuple[str, re.Pattern[str]]:
+    """Return a text that every match contains, which is much faster to find, and a pattern whose group is kept."""
+    parts = [_match_escaped(char, len(list(run))) for char, run in groupby(password)]
+    anchor = max(re.findall("[A-Za-z0-9]*", password[:PART_CHARS_MIN]), key=len)
+    if is_ordinary(password):
+        start = _AFTER_NAME if _UBIQUITOUS.fullmatch(password) else _WORD_START
+        return anchor, re.compile(f"({start}){''.join(parts)}{_WORD_END}")
+    # A check shortens the values that it quotes, possibly in the middle of a password.
+    parts[PART_CHARS_MIN:] = [rf"(?:{part}|\\?(?=…))" for part in parts[PART_CHARS_MIN:]]
+    return anchor, re.compile(f"(){''.join(parts)}")
+
+
 def mask_passwords(text: str, passwords: Sequence[str]) -> str:
-    for password in passwords:
-        text = text.replace(password, MASK)
+    """Mask the passwords in a server's output or command."""
+    for anchor, pattern in map(_compile, passwords):
+        if anchor in text:
+            text = pattern.sub(rf"\1{MASK}", text)
     return text
 
 
-def mask_credentials(text: str, passwords: Sequence[str]) -> str:
+def mask_sentence(text: str, passwords: Sequence[str]) -> str:
+    """Mask the passwords in a text of faultline's own, which may quote a server."""
+    words = [each for each in passwords if is_ordinary(each) and not _UBIQUITOUS.fullmatch(each)]
+    text = mask_passwords(text, [each for each in passwords if each not in words])
+    return _QUOTED.sub(lambda quoted: mask_passwords(quoted[0], words), text) if words else text
+
+
+def mask_credentials(text: str, passwords: Sequence[str] = ()) -> str:
     """Mask the passwords, and also whatever looks like one, such as a default that the run did not use."""
-    escaped = [json.dumps(password)[1:-1] for password in passwords]  # as in a JSON log or a TOML string
-    text = _NAMED_SECRET.sub(rf"\1\2\3{MASK}\2\3", mask_passwords(text, [*escaped, *passwords]))
+    quote = r"\g<double>\g<single>"
+    text = _NAMED_SECRET.sub(rf"\g<name>{quote}{MASK}{quote}", mask_passwords(text, passwords))
     return _URL_PASSWORD.sub(rf"\1{MASK}", text)
 
 
@@ -42,15 +116,21 @@ class MaskedStream:
     """Masks the passwords in a byte stream, even if one is split between two reads."""
 
     def __init__(self, passwords: Sequence[str]) -> None:
-        self._passwords = [password.encode() for password in passwords]
-        self._prefixes = {password[:end] for password in self._passwords for end in range(1, len(password))}
+        self._passwords = passwords
         self._held = b""
 
     def feed(self, data: bytes) -> bytes:
-        """Return the masked data, except for an end that may begin a password. Empty `data` ends the stream."""
+        """Return the masked data, except for the end of an unfinished line. Empty `data` ends the stream."""
+        if not self._passwords:
+            return data
         text = self._held + data
-        for password in self._passwords:
-            text = text.replace(password, MASK.encode())
-        held_bytes = max((len(prefix) for prefix in self._prefixes if data and text.endswith(prefix)), default=0)
-        self._held = text[len(text) - held_bytes :]
-        return text[: len(text) - held_bytes]
+        end = text.rfind(b"\n") + 1 if data else len(text)
+        if len(text) - end > 2 * _HELD_BYTES_MAX:
+            text = self._mask(text)  # first, because the cut may split a password
+            self._held = text[-_HELD_BYTES_MAX:]
+            return text[:-_HELD_BYTES_MAX]
+        self._held = text[end:]
+        return self._mask(text[:end])
+
+    def _mask(self, data: bytes) -> bytes:
+        return mask_passwords(data.decode(errors="surrogateescape"), self._passwords).encode(errors="surrogateescape")

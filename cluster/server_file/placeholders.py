@@ -10,6 +10,7 @@ Invariant: substituted values are never expanded again.
 from __future__ import annotations
 
 import difflib
+import itertools
 import re
 from collections import defaultdict
 from collections.abc import Mapping
@@ -33,6 +34,10 @@ from cluster.server_file.model import (
 )
 from cluster.server_file.passwords import list_spellings
 from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
+
+# Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
+_FIRST_SIMULATED_PORT = 10_010
+_SIMULATED_PORT_STEP = 10
 
 _ProbeT = TypeVar("_ProbeT", bound=Probe)
 
@@ -83,6 +88,21 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     passwords = [value for name, value in named if name.lower().endswith("password")]
     masked = list_spellings([*passwords, *(server.password for server in servers)])
     return tuple(replace(server, masked=masked) for server in servers)
+
+
+def allocate_simulated(file: ServerFile) -> dict[NodeId, Allocation]:
+    """Return the directories and ports that every simulated run uses."""
+    numbers = itertools.count(_FIRST_SIMULATED_PORT, _SIMULATED_PORT_STEP)
+    allocations = {}
+    for program in file.programs:
+        ports = {name: next(numbers) for name in program.ports}
+        allocations[program.node] = Allocation(data_dir=f"/faultline-{program.node}", ports=ports, proxy_ports=ports)
+    return allocations
+
+
+def list_passwords(file: ServerFile) -> tuple[str, ...]:
+    """Return `Server.masked`, with a simulated run's values for any placeholders."""
+    return expand_servers(file, allocate_simulated(file), "sim")[0].masked
 
 
 class _Expander:

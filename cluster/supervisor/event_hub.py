@@ -20,10 +20,14 @@ Listener = Callable[[Event], None]
 
 
 class EventHub:
-    """Applies each event to `view`, the lab's current state, and delivers the event to the listeners."""
+    """Applies each event to `view`, the lab's current state, and delivers the event to the listeners.
+
+    Every event first passes through `redact`, so neither the view nor a listener has a server's password.
+    """
 
     def __init__(self) -> None:
         self.view: ClusterView = EMPTY
+        self.redact: Callable[[Event], Event] = lambda event: event
         self._listeners: list[Listener] = []
         self._waiting_events: deque[Event] = deque()
         self._is_dispatching = False
@@ -40,7 +44,7 @@ class EventHub:
         self._is_dispatching = True
         try:
             while self._waiting_events:
-                event = self._waiting_events.popleft()
+                event = self.redact(self._waiting_events.popleft())
                 self.view = fold(self.view, event)
                 for listener in self._listeners:
                     listener(event)

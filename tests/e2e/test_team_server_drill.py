@@ -48,17 +48,17 @@ async def test_team_follows_the_operator_from_the_page_to_the_post_mortem(runtim
             await commander.wait_for_text("You have been paged")
             await type_line(commander, f":shell touch {runtime}/denied")
             await commander.wait_for_text("only the operator")
-            terminal.type_line("read -r reply")
-            await commander.wait_for_text("operator  $ read -r reply (still running)")
+            terminal.type_line("PGPASSWORD=hunter2 read r")
+            await commander.wait_for_text("operator  $ PGPASSWORD=*** read r (still running)")
             await type_line(commander, ":ack")
             await commander.wait_for_text("Commander ack")
             terminal.press("Enter")
             assert "joined" not in await asyncio.to_thread(terminal.until, r"\[Commander\] ack")
             terminal.type_line(f"{UNBLOCK}; redis-cli config rewrite; exit")
             await asyncio.to_thread(terminal.until, "Commander joined", "The shell has closed")
-            terminal.type_line("! echo $((6 * 7))th")
+            terminal.type_line("! echo $((6 * 7))th \"PASSWORD 'hunter2'\"")
             await type_line(commander, ":find 2th")
-            await commander.wait_for_text("42th")
+            await commander.wait_for_text("42th PASSWORD '***'")
             terminal.type_line("end")  # a recovery would need fast requests, which a busy machine cannot promise
             await commander.wait_for_text("DEBRIEF")
         _, post_mortem = await download(link, "post-mortem.md")
@@ -67,6 +67,9 @@ async def test_team_follows_the_operator_from_the_page_to_the_post_mortem(runtim
     assert rf"| operator | \$ {UNBLOCK}" in post_mortem.decode()
     assert "| operator | responder | 3 shell commands |" in post_mortem.decode()
     assert json.loads((runtime / "result.json").read_text())["log"]["servers"]["is_cause_gone"]
+    saved = [path.read_bytes() for path in (runtime / "state").rglob("*") if path.is_file()]
+    assert b"PGPASSWORD=***" in b"".join(saved)
+    assert b"hunter2" not in b"".join([*saved, post_mortem, (runtime / "result.json").read_bytes()])
     assert not (runtime / "denied").exists()
 
 

@@ -51,8 +51,9 @@ def parse_update(text: str) -> dict[str, Any]:
     except UNDECODABLE as error:
         update = _decode_logged(text)
         if update is None:
+            start = text if len(text) <= 60 else f"{text[:60]}…"
             raise InvalidState(
-                f"{error}: {text[:60] or '(nothing)'}; write one JSON object on one line, as json.dumps does"
+                f"{error}: {start or '(nothing)'}; write one JSON object on one line, as json.dumps does"
             ) from None
     if not isinstance(update, dict):
         raise InvalidState(f"expected a JSON object, got {format_value(update)}")

@@ -42,6 +42,7 @@ from cluster.telemetry import traffic
 from cluster.telemetry.control import HistoryBatch, SetRate
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.redaction import Redactor
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
@@ -106,8 +107,12 @@ class UserNodeLab(Lab):
     ) -> None:
         assert spec.user_nodes is not None, "this class is only for user-supplied nodes"
         self.options = spec.user_nodes
-        super().__init__(spec, resources, event_hub, children, tasks, record_history)
+        super().__init__(
+            spec, resources, event_hub, children, tasks, lambda line: record_history(self._redactor.redact(line))
+        )
         self.target = self.launcher.target
+        self._redactor: Redactor = Redactor(self.target.servers[0].masked if self.target.servers else ())
+        event_hub.redact = self._redactor.redact
         self._log_offsets = children.log_offsets
         self._nodes_dir = resources.nodes_dir
         self._record_event = record_event

@@ -128,8 +128,11 @@ class Router:
         self._listener = listener
         self._supervisor = supervisor
         self._frames = FrameSplitter()
-        self.stderr_log = StderrLog(Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes)
-        self._output = OutputReader(self.stderr_log, spec.servers[0].masked if spec.servers else ())
+        passwords = spec.servers[0].masked if spec.servers else ()
+        self.stderr_log = StderrLog(
+            Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes, passwords
+        )
+        self._output = OutputReader(self.stderr_log)
         self._usage = UsageMeter()
         self._handovers: list[socket.socket] = []  # a process executes its program when its connection closes
         self._is_advance_scheduled = False

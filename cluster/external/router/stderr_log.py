@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -16,7 +16,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.outbox import Outbox
 from cluster.external.router.pipes import count_reads, read_available
-from cluster.server_file.passwords import MaskedStream
+from cluster.server_file.passwords import MaskedStream, mask_passwords
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
 
 LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # at this size, NAME.log is rotated to NAME.log.1
@@ -28,7 +28,7 @@ class StderrLog:
     """Writes each node's output to NAME.log, where NAME is the node's entry in `names` or else its ID.
 
     The lines of the processes in `unreported` are only saved. When a log first loses output, a warning goes
-    to `outbox`.
+    to `outbox`. The files and events have the `passwords` masked, but `take_state_line` receives the real line.
 
     Attributes:
         take_state_line: Receives each line that may report a node's state. If it returns true, the line is only saved.
@@ -41,7 +41,10 @@ class StderrLog:
         outbox: Outbox,
         names: Mapping[NodeId, str] | None = None,
         unreported: Container[str] = (),
+        passwords: Sequence[str] = (),
     ) -> None:
+        self._passwords = passwords
+        self._streams = defaultdict[NodeId, MaskedStream](lambda: MaskedStream(passwords))
         self._outbox = outbox
         self._truncated: set[NodeId] = set()
         self._directory = directory
@@ -60,7 +63,7 @@ class StderrLog:
     def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
         """Handle a node's output. Empty `data` marks the end of a process's output."""
         try:
-            self._save(node, data)
+            self._save(node, self._streams[node].feed(data))
         except OSError as error:  # a full disk must not end the run
             self._report_truncation(node, f"cannot write to {self._directory}: {error.strerror}")
         if node in self._unreported:
@@ -81,7 +84,7 @@ class StderrLog:
         self._lines_this_second[node] += len(reported)
         self._skipped += len(lines) - len(reported)
         for line in reported:
-            text = line.decode(errors="replace").rstrip()[:STDERR_CHARS_MAX]
+            text = mask_passwords(line.decode(errors="replace"), self._passwords).rstrip()[:STDERR_CHARS_MAX]
             self._lines.append(StderrLine(now_us, node, text))
             if text:
                 self.last_lines[node] = text
@@ -121,12 +124,10 @@ class StderrLog:
 
 
 class OutputReader:
-    """Passes the output from the processes' pipes to `log`, with the `passwords` masked."""
+    """Passes the output from the processes' pipes to `log`."""
 
-    def __init__(self, log: StderrLog, passwords: Sequence[str] = ()) -> None:
+    def __init__(self, log: StderrLog) -> None:
         self._log = log
-        self._passwords = passwords
-        self._streams: dict[int, MaskedStream] = {}  # by pipe
         self._open: dict[int, str] = {}  # pipe -> process
         self._all_closed = asyncio.Event()
         self._all_closed.set()
@@ -134,7 +135,6 @@ class OutputReader:
     def watch(self, process: str, pipe: int) -> None:
         """Read from `pipe` until its end, and then close it."""
         self._open[pipe] = process
-        self._streams[pipe] = MaskedStream(self._passwords)
         self._all_closed.clear()
         asyncio.get_running_loop().add_reader(pipe, self._read, pipe)
 
@@ -150,12 +150,11 @@ class OutputReader:
 
     def _read(self, pipe: int) -> None:
         data = read_available(pipe) if pipe in self._open else None
-        if data is not None and (masked := self._streams[pipe].feed(data)):
-            self._log.append(self._open[pipe], masked, now_us())
+        if data is not None:
+            self._log.append(self._open[pipe], data, now_us())
         if data == b"":
-            self._log.append(self._open[pipe], b"", now_us())
             asyncio.get_running_loop().remove_reader(pipe)
             os.close(pipe)
-            del self._open[pipe], self._streams[pipe]
+            del self._open[pipe]
             if not self._open:
                 self._all_closed.set()

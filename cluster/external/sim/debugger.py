@@ -26,7 +26,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.external.sim.changes import RunChanges
 from cluster.external.sim.dependencies import collect_dependencies
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.native_debugger import NativeDebugger
 from cluster.external.sim.nodes import Launcher
 from cluster.external.sim.outcome import Output
@@ -57,7 +57,7 @@ class ProgramBranch(ObservedRun):
     def __init__(self, launcher: Launcher, setup: ProgramSetup) -> None:
         self.recorded: list[Event | HistoryLine] = []
         self.outputs: list[Output] = []
-        self.outcome = run_program(launcher, setup, self.recorded.append, self.outputs)
+        self.outcome = run_program(launcher, setup, record_into(self.recorded), self.outputs)
         opened, *events = self.recorded
         assert isinstance(opened, LabOpened), "a run begins with this event"
         super().__init__(opened, over=True)

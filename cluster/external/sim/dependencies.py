@@ -62,7 +62,8 @@ def list_params(file: ServerFile) -> dict[str, str]:
     """Return the value of every parameter, with its secrets masked."""
     secrets = list_secrets(file)
     params = (name for name in file.constants if name.startswith("param."))
-    return {name.removeprefix("param."): _to_stored_text(file.constants[name], secrets) for name in params}
+    values = {name.removeprefix("param."): _to_stored_text(file.constants[name], secrets) for name in params}
+    return {name: MASK if value and name.lower().endswith("password") else value for name, value in values.items()}
 
 
 def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:

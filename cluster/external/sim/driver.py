@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from collections import Counter
+from collections import Counter, deque
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -34,13 +34,40 @@ from cluster.external.sim.setup import HOP_US, ProgramSetup
 from cluster.external.sim.strikes import Striker
 from cluster.external.sim.watched_roles import WatchedRoles
 from cluster.processes.limits import describe_full_disk
+from cluster.server_file.passwords import mask_sentence
+from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry import traffic
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.redaction import Redactor
 
 # A run that exceeds these limits is a message storm or a busy timer, and is stopped.
 _MESSAGES_PER_NODE_S_MAX = 500
 _MESSAGES_PER_NODE_OPERATION_MAX = 50
 _TURNS_PER_NODE_S_MAX = 5_000
 _FINISH_ALLOWANCE_S = 20
+_KEPT_LOG_BYTES_MAX = 64 * 1024 * 1024  # more than a repro and the log beside its page can store
+_LINE_OVERHEAD_BYTES = 100  # of the objects that hold a line
+
+
+def record_into(recorded: list[Event | HistoryLine]) -> RunListener:
+    """Return a listener that appends to `recorded`, and replaces the oldest lines of a huge log by their count."""
+    kept = deque[tuple[int, int, traffic.StderrLogged]]()
+    kept_bytes = 0
+
+    def append(item: Event | HistoryLine) -> None:
+        nonlocal kept_bytes
+        if isinstance(item, traffic.StderrLogged):
+            while kept_bytes > _KEPT_LOG_BYTES_MAX:
+                index, size_bytes, oldest = kept.popleft()
+                recorded[index] = traffic.StderrLogged(oldest.at_us, (), len(oldest.lines))
+                kept_bytes -= size_bytes
+            size_bytes = sum(len(line.text) + _LINE_OVERHEAD_BYTES for line in item.lines)
+            kept.append((len(recorded), size_bytes, item))
+            kept_bytes += size_bytes
+        recorded.append(item)
+
+    return append
 
 
 def run_program(
@@ -52,7 +79,8 @@ def run_program(
 ) -> ProgramOutcome:
     """Run a setup. `listener` receives the events and the history, and all output is appended to `outputs`.
 
-    `watch` is called after every turn, and may raise `RunStopped`.
+    `watch` is called after every turn, and may raise `RunStopped`. The events, the history and the outcome have the
+    servers' passwords masked.
 
     Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start.
     """
@@ -60,14 +88,20 @@ def run_program(
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
-        run = (_MessageRun if launcher.servers is None else ServerRun)(launcher, setup, listener, outputs, watch)
+        passwords = list_passwords(launcher.servers) if launcher.servers else ()
+        redact = Redactor(passwords).redact
+        forward = None if listener is None else lambda item: listener(redact(item))
+        run = (_MessageRun if launcher.servers is None else ServerRun)(launcher, setup, forward, outputs, watch)
         try:
             outcome = run.run(Path(data_dir))
             if outcome.findings and (full_disk := describe_full_disk(data_dir)):  # the host failed, not the program
                 raise EnvironmentFailed(full_disk)
-            return outcome
+            return redact(outcome)
         except NodeRefused as error:
-            raise UsageError(str(error)) from None
+            raise UsageError(mask_sentence(str(error), passwords)) from None
+        except (UsageError, EnvironmentFailed) as error:  # it may quote a value or a state
+            error.args = tuple(mask_sentence(each, passwords) if isinstance(each, str) else each for each in error.args)
+            raise
 
 
 class _MessageRun(Run):
@@ -123,7 +157,8 @@ class _MessageRun(Run):
 
     def _choose_delay(self, message: Message) -> Micros | None:
         if self._commands.is_striking:
-            self._commands.striker.observe(message, self.clock.lab_us - self._began_us)
+            answers_read = self._engine.answers_read(message)
+            self._commands.striker.observe(message, self.clock.lab_us - self._began_us, answers_read=answers_read)
         link = (message.sender, message.dest)
         self._sent_this_step[link] += 1
         self._rngs.open("network").restart(

@@ -21,6 +21,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from cluster.server_file.passwords import mask_credentials
 from scenarios.drill.engine import host_access
 from scenarios.drill.engine.action_records import ActionRecord, answers_to, current_pins, last_action
 from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult, describe_scale_change
@@ -186,7 +187,7 @@ class DrillSession:
             + ("the drill ended first" if action.batch or self._journal.paged.is_set() else "no alert fired")
             for action in self._unattempted_actions
         )
-        return (*self._rejected_lines, *never_ran)
+        return tuple(map(mask_credentials, (*self._rejected_lines, *never_ran)))
 
     def _perform_scripted(self, action: DrillAction) -> None:
         self._unattempted_actions.remove(action)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import errno
 import re
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from math import ceil
 from pathlib import Path
@@ -18,6 +18,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.runtime.platform.processes import read_process
+from cluster.server_file.passwords import mask_credentials
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
@@ -38,7 +39,10 @@ _LEAVING = ("exit", "logout", "quit", "\\q")
 class CommandLog:
     """Calls `on_end` whenever a command has ended, or a client has logged a statement."""
 
-    def __init__(self, folder: Path, journal: Journal, on_end: Callable[[], None]) -> None:
+    def __init__(
+        self, folder: Path, journal: Journal, on_end: Callable[[], None], passwords: Sequence[str] = ()
+    ) -> None:
+        self._passwords = passwords
         self._folder = folder
         self._journal = journal
         self._actor = journal.host_actor or UNSET
@@ -82,11 +86,14 @@ class CommandLog:
         self._journal.announce(text)
         self._is_announcing = False
 
+    def _mask(self, text: str) -> str:
+        return mask_credentials(text, self._passwords)
+
     def begin(self, command: str, at_s: float) -> int | None:
         """Record that a command has started, and return its index in the journal; None if the console records it."""
         if self._only_actions.fullmatch(command.strip()):
             return None
-        action = DrillAction(Verb.SHELL.value, _shorten(command))
+        action = DrillAction(Verb.SHELL.value, _shorten(self._mask(command)))
         self._journal.actions.append(ActionRecord(at_s, action, "still running", actor=self._actor))
         return len(self._journal.actions) - 1
 
@@ -99,7 +106,8 @@ class CommandLog:
         if typed:
             result += f"; input undated, within {ceil(self._journal.now_s() - record.at_s)} s of the client's start"
             record = replace(
-                record, action=replace(record.action, argument=_shorten(f"{record.action.argument} ▸ {typed}"))
+                record,
+                action=replace(record.action, argument=_shorten(f"{record.action.argument} ▸ {self._mask(typed)}")),
             )
         record = replace(record, result=result, exit_code=exit_code, ended_s=self._journal.now_s())
         self._journal.actions[index] = record
@@ -131,10 +139,10 @@ class CommandLog:
         statements = self._read_history(self._folder / f"{shell}.history")
         for query in self._read_queries(shell):
             self._commands_with_queries.add(index)
-            if _shorten(query) not in command:  # psql also logs the argument of -c
+            if _shorten(self._mask(query)) not in command:  # psql also logs the argument of -c
                 statements.append(query.replace("\n", " "))
         if typed := _join_input(statements):
-            action = DrillAction(Verb.SHELL.value, _shorten(f"{command} ▸ {typed}"))
+            action = DrillAction(Verb.SHELL.value, _shorten(f"{command} ▸ {self._mask(typed)}"))
             self._journal.add_action(
                 ActionRecord(since_s, action, "entered", actor=self._actor, ended_s=self._journal.now_s())
             )

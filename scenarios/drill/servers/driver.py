@@ -18,6 +18,8 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.server_file.passwords import list_spellings, mask_credentials
+from cluster.server_file.placeholders import list_passwords
 from cluster.session.commander import LabCommander
 from cluster.session.live import LiveSession
 from cluster.telemetry.traffic import PHASE_RUNNING
@@ -133,7 +135,9 @@ class ServerDriver:
         shell = workspace.keep_used_firewalls(file)
         folder = workspace.create_workspace(run_dir, shell, servers, self._drill.search_path, infrastructure)
         self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request)
-        self._commands = CommandLog(folder, self._journal, self._application.request_audit)
+        variables = (value for name, value in shell.env.items() if name.lower().endswith("password"))
+        self._passwords = list_spellings([*list_passwords(self._drill.servers), *variables])
+        self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
         self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
 
     async def _prove_health(self) -> None:
@@ -277,7 +281,11 @@ class ServerDriver:
         return await self._run_cause_script(self._drill.cause.check)
 
     async def _run_cause_script(self, script: str, timeout_s: float = shells.SCRIPT_TIMEOUT_S) -> shells.ScriptResult:
-        return await shells.run_script(self._lab.session.run_dir, self._add_prelude(script), timeout_s)
+        result = await shells.run_script(self._lab.session.run_dir, self._add_prelude(script), timeout_s)
+        return self._mask(result) if result.exit_code else result  # only a failure is quoted
+
+    def _mask(self, result: shells.ScriptResult) -> shells.ScriptResult:
+        return result._replace(lines=[mask_credentials(line, self._passwords) for line in result.lines])
 
     def _add_prelude(self, script: str) -> str:
         fault = workspace.build_client_command(self._lab.session.run_dir, "fault")
@@ -345,6 +353,7 @@ class ServerDriver:
 
     def _start_probe(self, name: str) -> None:
         def add_result(result: shells.ScriptResult) -> None:
+            result = self._mask(result)
             at_s = self._journal.now_s()
             self._monitor.add_probe(name, at_s, result.finding)
             if result.finding:
@@ -450,7 +459,7 @@ class ServerDriver:
         index = self._commands.begin(command, self._journal.now_s())
         result = await shells.run_script(self._lab.session.run_dir, command)
         self._commands.end(index, result.exit_code)
-        lines = result.lines
+        lines = self._mask(result).lines
         self._observer.add_output("shell", lines, self._journal.now_s())
         if len(lines) > OUTPUT_LINES_MAX:
             lines = ["… earlier output omitted", *lines[-OUTPUT_LINES_MAX:]]

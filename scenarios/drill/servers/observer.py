@@ -10,6 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from cluster.external.servers.matching import search
+from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
 from scenarios.drill.servers.application import APPLICATION, Request
@@ -111,7 +112,7 @@ class ServerObserver:
             return
         if number == LINES_MAX:
             text = f"further lines of this batch are omitted; read them in the shell, in logs/{process}.log"
-        text = escape_line(text[:LINE_CHARS_MAX])
+        text = escape_line(mask_credentials(text)[:LINE_CHARS_MAX])  # PostgreSQL logs a failed statement
         self._lines.append(ObservedLine(round(at_s * NS), f"trace/{process}", text, level == "DEBUG", number, level))
 
     def snapshot(self, view: ClusterView, at_s: float) -> BatchObservation:

@@ -14,7 +14,7 @@ from cluster import __version__
 from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
 from cluster.commands import display_command
 from cluster.runtime.platform.system import describe_system
-from cluster.server_file.passwords import mask_credentials
+from cluster.server_file.passwords import mask_credentials, mask_passwords, mask_sentence
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.user_node_report import list_warnings
@@ -161,12 +161,13 @@ class Page:
             lines = (mask_credentials(line.text, self.secrets) for line in self.run.logs if line.source == server.name)
             found = next(filter(None, map(_VERSION.search, islice(lines, _STARTUP_LINES))), None)
             version = re.sub("[\"']", "", found[0]) if found else "no version"
-            rows.append(("", server.name, f"logged {version}\n{server.command}"))
+            rows.append(("", server.name, f"logged {version}\n{mask_passwords(server.command, self.secrets)}"))
         return rows
 
     def _render_logs(self, witness: list[Span], moments: list[float]) -> Iterator[str]:
         run = self.run
-        lines = sorted([*witness, *run.events, *run.logs], key=lambda span: span.end)
+        logs = (line._replace(text=mask_passwords(line.text, self.secrets)) for line in run.logs)
+        lines = sorted([*witness, *run.events, *logs], key=lambda span: span.end)
         changes = _sort_by_distance([span for span in run.events if span.style != "event"], moments)
         shown: set[int] = set()
         for at in [*moments[:_MOMENTS_MAX], *(span.end for span in changes[:_MOMENTS_MAX])]:
@@ -179,14 +180,14 @@ class Page:
             else:
                 rows.append(("event", "…", "", f"lines omitted: {len(list(group))}"))
         yield "<h2>Logs</h2><p>The lines around the witness, the faults and the leader changes.</p>"
-        yield _note_omitted(run.skipped_lines, "lines above the recording's rate limit")
+        yield _note_omitted(run.skipped_lines, "lines above the recording's limits")
         yield self._table(rows, "log", _LOG_BYTES_MAX)
 
     def _name(self, text: str) -> str:
         return name_servers(self.run.view, text)
 
     def _escape(self, text: str, chars_max: int = _LINE_CHARS_MAX) -> str:
-        text = mask_credentials(text, self.secrets)
+        text = mask_credentials(mask_sentence(text, self.secrets))
         return "\n".join(map(escape_xml, text[:chars_max].split("\n"))) + "…" * (len(text) > chars_max)
 
     def _label(self, spans: Sequence[Span]) -> list[Span]:

@@ -18,7 +18,7 @@ from cluster.commands import display_command
 from cluster.external.sim.redaction import list_secrets
 from cluster.server_file.arguments import is_address
 from cluster.server_file.model import ServerFile
-from cluster.server_file.passwords import mask_credentials
+from cluster.server_file.passwords import mask_credentials, mask_sentence
 from cluster.telemetry.events import Event
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.specs import LabSpec
@@ -43,13 +43,16 @@ def warn_on_error(subject: str) -> Iterator[None]:
 
 
 def format_command(words: Sequence[str], secrets: Sequence[str]) -> str:
-    return shlex.join(["faultline", *(mask_credentials(word, secrets) for word in words)])
+    # A parameter's value can be an ordinary password, but the file postgres.toml only shares its name with one.
+    masked = (mask_credentials(mask_sentence(word, secrets), secrets if "=" in word else ()) for word in words)
+    return shlex.join(["faultline", *masked])
 
 
 def read_server_file(file: ServerFile | None) -> dict[str, str]:
     if file is None or not os.path.isfile(file.path):  # the servers may be addresses
         return {}
-    return {f"Server file: {os.path.basename(file.path)}": Path(file.path).read_text("utf-8", "replace")}
+    text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), list_secrets(file))
+    return {f"Server file: {os.path.basename(file.path)}": text}
 
 
 def with_kept_files(spec: LabSpec) -> LabSpec:

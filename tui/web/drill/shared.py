@@ -4,7 +4,7 @@ Invariants:
 - Every command is checked against the role of the member who sent it.
 - Until the debrief, only an instructor can see which incident is running and what its root cause is.
 - The data that this module provides to members contains no file path of the host's machine. The exceptions are a
-  server drill's logs, findings and shell commands, which are shown unchanged.
+  server drill's logs, findings and shell commands, in which only passwords are masked.
 """
 
 from __future__ import annotations

@@ -101,3 +101,14 @@ def test_teammates_text_reaches_the_shell_without_control_characters(tmp_path):
     event = (shell.folder / "events").read_text().removesuffix("\n")
     assert "[Ann] update: slow" in event
     assert event.isprintable()
+
+
+def test_passwords_are_masked_in_commands_and_statements(tmp_path):
+    shell = Shell(tmp_path, "PGPASSWORD=hunter2 psql")
+    shell.write(f"{PID}.queries", f"********* QUERY **********\nalter role app password\n'hunter2';\n{'*' * 26}\n")
+    shell.write("home/.psql_history", "\\c password=hunter2\n")
+    shell.end()
+    assert [record.action.argument for record in shell.journal.actions] == [
+        "PGPASSWORD=*** psql ▸ \\c password=***",
+        "PGPASSWORD=*** psql ▸ alter role app password '***';",
+    ]

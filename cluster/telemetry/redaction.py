@@ -1,0 +1,99 @@
+"""`Redactor`: masks secrets in the events, history and results of a run, after the checks have read the real data.
+
+Invariants:
+- Identifiers, numbers and faults stay intact, even if a secret equals one.
+- Different values stay different, so a masked history has the same verdict.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any, TypeVar, cast
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from cluster.commands.script import ScriptLine
+from cluster.server_file.passwords import MASK, is_ordinary, mask_passwords, mask_sentence
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
+from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.traffic import STDERR_CHARS_MAX, MessagesLogged, StderrLine
+
+T = TypeVar("T")
+
+# The fields that can quote a server. Others hold identifiers.
+_TEXT_FIELDS = {
+    *("answer", "command", "description", "detail", "log_tail", "message", "reason", "stopped_by", "text"),
+    *("entries", "evidence", "examples", "key", "unknown", "vacuous_reason", "value", "values", "witness"),
+    *("crash_details", "notes", "state_gaps", "state_notes", "warnings"),
+    *("incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
+}
+_IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
+_JSON_STRING = re.compile(r'"((?:[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
+
+
+class Redactor:
+    """Use one instance for a whole run, because it numbers the values that would have the same mask."""
+
+    def __init__(self, secrets: Sequence[str]) -> None:
+        self._secrets = secrets
+        self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
+        self._numbers = defaultdict[str, dict[str, int]](dict)  # by masked and real value
+
+    def redact(self, item: T) -> T:
+        """Return a masked copy of a struct, or of a sequence of structs."""
+        return cast(T, self._visit(item, "")) if self._secrets else item
+
+    def _visit(self, value: Any, field: str) -> Any:
+        match value:
+            case str():
+                return mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
+            case FaultBegan() | ScriptLine() | MessagesLogged():  # a server's packets are logged without their data
+                return value
+            case StderrLine(text=text):  # a mask can be longer than its secret, and readers reject an oversized event
+                return replace(value, text=mask_passwords(text, self._secrets)[: max(len(text), STDERR_CHARS_MAX)])
+            case ServerInfo():
+                return replace(value, command=mask_passwords(value.command, self._secrets))
+            case HistoryLine():
+                return self._mask_history(value)
+            case StateReported():
+                fields = {
+                    name: text if name in _IDENTIFIER_STATES else self._mask_value(text)[:SHOWN_VALUE_CHARS_MAX]
+                    for name, text in value.fields.items()
+                }
+                return replace(value, fields=fields, log=self._visit(value.log, ""))
+            case msgspec.Struct():
+                return replace(value, **{name: self._visit(item, name) for name, item in asdict(value).items()})
+            case dict() if field == "read_values":
+                return {text and self._number(text, self._visit(text, "value")): count for text, count in value.items()}
+            case dict():
+                return {key: self._visit(item, field) for key, item in value.items()}
+        return type(value)(self._visit(item, field) for item in value) if type(value) in (tuple, list) else value
+
+    def _mask_history(self, line: HistoryLine) -> HistoryLine:
+        if line.is_json:  # its ordinary words and numbers have a meaning, such as "append"
+            values = tuple(text and self._mask_strings(text, self._distinctive) for text in line.value)
+        else:
+            values = tuple(text and self._mask_value(text) for text in line.value)
+        error = mask_sentence(line.error, self._secrets)
+        return replace(line, key=self._number(line.key, self._visit(line.key, "key")), value=values, error=error)
+
+    def _mask_value(self, json_text: str) -> str:
+        is_secret_number = json_text.isdigit() and json_text in self._distinctive
+        return self._mask_strings(f'"{json_text}"' if is_secret_number else json_text, self._secrets)
+
+    def _mask_strings(self, json_text: str, secrets: Sequence[str]) -> str:
+        return _JSON_STRING.sub(
+            lambda found: f'"{self._number(found[1], mask_passwords(found[1], secrets))}{found[2]}', json_text
+        )
+
+    def _number(self, text: str, masked: str) -> str:
+        if MASK not in masked:
+            return text
+        numbers = self._numbers[masked]
+        number = numbers.setdefault(text, len(numbers) + 1)
+        return masked if number == 1 else f"{masked} #{number}"

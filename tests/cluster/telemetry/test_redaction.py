@@ -1,0 +1,23 @@
+"""Masking of secrets in events and histories."""
+
+import pytest
+
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.redaction import Redactor
+from cluster.telemetry.reported_state import StateReported
+
+
+def test_different_values_stay_different_and_equal_ones_equal():
+    values = ('"hunter2"', "20240229", '"***"', '"hunter2"', "1", None)
+    lines = [HistoryLine(1, "ok", "read", "1", (value,), 1, "n1") for value in values]
+    masked = Redactor(["hunter2", "20240229", "1"]).redact(lines)
+    assert [line.value[0] for line in masked] == ['"***"', '"*** #2"', '"*** #3"', '"***"', "1", None]
+
+
+@pytest.mark.parametrize("password", ["1", "n1", "leader", "append", "ok"])
+def test_identifiers_and_numbers_survive_an_equal_password(password):
+    items = [
+        StateReported(1, "n1", 1, {"role": '"leader"', "voted_for": '"n1"', "term": "1", "sizes": '{"auth":1}'}),
+        HistoryLine(1, "ok", "txn", "", ('[["append",1,1]]',), 1, "n1", is_json=True),
+    ]
+    assert Redactor([password]).redact(items) == items

@@ -1,0 +1,103 @@
+"""Plants a password in a server's log, state and data, and searches everything that faultline prints or saves."""
+
+import base64
+import json
+import re
+import zlib
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.cli_process import faultline
+from tests.programs import needs
+
+pytestmark = pytest.mark.exhaustive
+
+AWKWARD = "Zqxü\"'\\Wvk9"
+PASSWORDS = pytest.mark.parametrize("password", [AWKWARD, "1", "leader"], ids=["awkward", "1", "leader"])
+SERVER = """
+import json, shlex, socket, sys, time, urllib.parse
+password = sys.argv[2]
+for escape in str, repr, json.dumps, shlex.quote, urllib.parse.quote, lambda text: json.dumps(json.dumps(text)):
+    print("n1 has 1 client; auth", escape(password), "." * 400)
+print("faultline-state", json.dumps(dict(role="leader", term=1, login=password)))
+listener = socket.create_server(("127.0.0.1", int(sys.argv[1])))
+time.sleep(999)
+"""
+ADAPTER = """
+import json, sys
+value = "auth " + sys.argv[1]
+for line in sys.stdin:
+    request = json.loads(line)
+    body = dict(type=request["body"]["type"] + "_ok", in_reply_to=request["body"]["msg_id"], value=value)
+    print(json.dumps(dict(src=request["dest"], dest=request["src"], body=body)))
+"""
+SERVER_FILE = """
+param.password = ""
+param.copies = "2"
+
+[server.db]
+ports = ["client"]
+password = "{param.password}"
+env.COPIES = "{param.copies}"
+command = ["{python}", "-ISu", "{dir}/server.py", "{client}", "{password}"]
+client = ["{python}", "-ISu", "{dir}/adapter.py", "{password}"]
+"""
+INVARIANT = """
+def sees_real_state(states):
+    assert states["n1"] == dict(role="leader", term=1, login=%r)
+"""
+SCRIPT = "at 0.1 get 1"
+RUN = ("-w", "lin-kv", "--for=1s", "--rate=30", "--script=script.txt", "--json")
+
+
+@pytest.fixture
+def target(tmp_path, monkeypatch, password):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "out"))
+    Path("out").mkdir()
+    files = {"server.py": SERVER, "adapter.py": ADAPTER, "db.toml": SERVER_FILE, "script.txt": SCRIPT}
+    for name, text in (files | {"rules.py": INVARIANT % password}).items():
+        Path(name).write_text(text, encoding="utf-8")
+    return "db.toml", "--param", f"password={password}", "--param", "copies=1", "--invariant", "rules.py"
+
+
+def find_violation(runtime, *arguments):
+    done = faultline(runtime, *arguments)
+    assert done.returncode == 1, done.stdout + done.stderr
+    with open("out/printed.txt", "a", encoding="utf-8") as file:
+        file.write(done.stdout + done.stderr)
+    return json.loads(done.stdout)
+
+
+def assert_masked(password, *logs):
+    for log in logs:
+        assert len(re.findall(rb"has 1 client; auth \S*\*\*\*", Path(log).read_bytes())) == 6, log
+    leak = rb"Zqx|Wvk9" if password == AWKWARD else rb"(auth |password=)[\\\"']*" + password.encode()
+    assert [path for path in Path("out").rglob("*") if path.is_file() and re.search(leak, path.read_bytes())] == []
+
+
+@PASSWORDS
+@pytest.mark.processes
+def test_real_time_run_checks_the_real_data_and_saves_no_password(runtime, target, password):
+    report = find_violation(runtime, "own", *target, *RUN, "--headless", "--record=out/run.flt")
+    assert report["checks"]["invariant sees_real_state"]["state"] == "ok"
+    find_violation(runtime, "check", "out/run.flt", "--json")
+    assert_masked(password, "out/run.flt", "out/run.flt.logs/db.log", report["page"])
+    assert SCRIPT in Path(report["page"]).read_text()
+
+
+@PASSWORDS
+@needs("native")
+def test_repro_has_no_password_and_repeats_the_run(runtime, target, password):
+    report = find_violation(runtime, "sim", *target, *RUN, "--seeds=1..1", "--faults=none", "--out=out")
+    assert "invariant sees_real_state" in report["state_checks"]
+    assert "invariant sees_real_state" not in [each["monitor"] for each in report["violations"]]
+    for violation in report["violations"]:
+        repro = json.loads(Path(path := violation["repro"]).read_text())
+        Path(f"{path}.flt").write_bytes(zlib.decompress(base64.b64decode(repro["recording"])))
+        assert repro["dependencies"]["params"] == {"password": "***", "copies": "1"}
+        assert repro["plan"]["script"] == [SCRIPT]
+    replay = find_violation(runtime, "sim", "--repro", path, *target, "--log-dir=out/logs", "--json")["replay"]
+    assert (replay["same"], replay["reproduced"]) == (True, True)
+    assert_masked(password, f"{path}.flt", "out/logs/db.log", report["page"])
