@@ -235,4 +235,5 @@ def _build_argument(state: ProgramState) -> dict[str, Any]:
 def _summarize(state: ProgramState) -> str:
     parts = [f"{name}={format_value(value)}" for name, value in state.fields.items()]
     parts += [f"log ends at {state.log.last_index}"] if state.log else []
-    return ", ".join(parts)[:_SHOWN_CHARS_MAX]
+    text = ", ".join(parts)
+    return text if len(text) <= _SHOWN_CHARS_MAX else f"{text[:_SHOWN_CHARS_MAX]}…"
