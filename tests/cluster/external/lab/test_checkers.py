@@ -224,6 +224,7 @@ async def test_link_fault_that_affected_no_traffic_is_a_warning(text, target, ef
             plan=plan,
         )
     )
+    run.checkers.handle_event(FaultBegan(0, 1, text.split()[0], text, text, (), 0, "you"))
     run.checkers.handle_event(FaultEnded(0, 1, "expired", ""))
     count(target, 9, effects)
     count("n1", 20, {"loss": 9, "reorder": 9})  # after the fault
