@@ -67,7 +67,7 @@ def test_sweep_reports_a_fault_kind_that_was_never_injected(capsys):
 
 
 def test_sweep_reports_an_operation_type_that_never_succeeded(sim):
-    _, out = sim("at 0 disk all hang for 1min", "--seeds", "0", "--json")
+    _, out = sim("at 0 disk all hang", "--seeds", "0", "--json")
     assert "no write operation succeeded" in [each["text"] for each in json.loads(out)["warnings"]]
 
 
