@@ -46,6 +46,7 @@ _NAMED_SECRET = re.compile(
           | (?:\\.|[^\s"'])+ )
         (?: \\?["']* [^\s"',;)\]}] )* )  # a shell joins adjacent strings"""
 )
+_SQL_EXCERPT = re.compile(r"^(LINE \d+: \.\.\.).*")  # psql can start it in the middle of a password
 _URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
 
 
@@ -110,6 +111,13 @@ def mask_credentials(text: str, passwords: Sequence[str] = ()) -> str:
     quote = r"\g<double>\g<single>"
     text = _NAMED_SECRET.sub(rf"\g<name>{quote}{MASK}{quote}", mask_passwords(text, passwords))
     return _URL_PASSWORD.sub(rf"\1{MASK}", text)
+
+
+def mask_echoes(command: str, lines: Sequence[str]) -> list[str]:
+    """Mask a command's credentials where its output repeats them without their names."""
+    values = (found[0].removeprefix(found["name"]).strip("\"'\\;") for found in _NAMED_SECRET.finditer(command))
+    typed = list_spellings(values)
+    return [mask_passwords(_SQL_EXCERPT.sub(rf"\1{MASK}", line), typed) if typed else line for line in lines]
 
 
 class MaskedStream:

@@ -41,6 +41,7 @@ ALLOWED = {
         "cluster/runtime/platform/system.py",
         "cluster/processes/exits.py: oom_kill ",
         "cluster/processes/limits.py",
+        "cluster/server_file/passwords.py",
         "cluster/external/lab/crash_logs.py",
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
         "cluster/external/maelstrom/stderr_errors.py",

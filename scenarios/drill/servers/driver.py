@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.server_file.passwords import list_spellings, mask_credentials
+from cluster.server_file.passwords import list_spellings, mask_credentials, mask_echoes
 from cluster.server_file.placeholders import list_passwords
 from cluster.session.commander import LabCommander
 from cluster.session.live import LiveSession
@@ -459,7 +459,7 @@ class ServerDriver:
         index = self._commands.begin(command, self._journal.now_s())
         result = await shells.run_script(self._lab.session.run_dir, command)
         self._commands.end(index, result.exit_code)
-        lines = self._mask(result).lines
+        lines = mask_echoes(command, self._mask(result).lines)
         self._observer.add_output("shell", lines, self._journal.now_s())
         if len(lines) > OUTPUT_LINES_MAX:
             lines = ["… earlier output omitted", *lines[-OUTPUT_LINES_MAX:]]

@@ -8,7 +8,14 @@ from urllib.parse import quote_plus
 
 import pytest
 
-from cluster.server_file.passwords import MaskedStream, list_spellings, mask_credentials, mask_passwords, mask_sentence
+from cluster.server_file.passwords import (
+    MaskedStream,
+    list_spellings,
+    mask_credentials,
+    mask_echoes,
+    mask_passwords,
+    mask_sentence,
+)
 
 PASSWORD = "grün\"a'b\\c &9"
 OUTPUT = b"auth hunter2 ok\nhunter hunter2hunter2 hun"
@@ -87,3 +94,12 @@ def test_password_in_a_command_is_masked(template, value):
 )
 def test_text_without_a_password_is_unchanged(text):
     assert mask_credentials(text) == text
+
+
+def test_output_does_not_repeat_the_password_of_its_command():
+    lines = ["""syntax error at or near "'hunter2'" """, "LINE 1: ...nter2' bogus"]
+    assert mask_echoes("psql -c 'select 1'", lines) == lines
+    assert mask_echoes("psql -c \"alter role a password 'hunter2' bogus\"", lines) == [
+        """syntax error at or near "'***'" """,
+        "LINE 1: ...***",
+    ]
