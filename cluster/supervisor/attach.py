@@ -23,6 +23,7 @@ from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.control import (
+    PYTHON_CLIENT,
     BreakpointReached,
     ControlMessage,
     Goodbye,
@@ -37,6 +38,7 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.events import (
     AttachmentChanged,
+    CommandDone,
     DigestReported,
     Event,
     FaultPlanApplied,
@@ -346,8 +348,13 @@ class LabAttachServer(AttachServer[AttachedClient]):
         return self._event_hub.view
 
     def _broadcast(self, event: Event) -> None:
+        unmasked = self._event_hub.unmasked
         for client in self.clients:
-            client.queue_event(event)
+            if isinstance(unmasked, CommandDone) and client.name == unmasked.client_name == PYTHON_CLIENT:
+                # A test compares the value that it reads, so it needs the real data, as a check does.
+                client.queue_event(replace(event, value=unmasked.value))
+            else:
+                client.queue_event(event)
 
     def forward_breakpoint_hit(self, hit: BreakpointReached) -> None:
         """Notify the attached debuggers that a node has stopped at a breakpoint."""

@@ -28,6 +28,7 @@ class EventHub:
     def __init__(self) -> None:
         self.view: ClusterView = EMPTY
         self.redact: Callable[[Event], Event] = lambda event: event
+        self.unmasked: Event | None = None  # the original of the event that is being delivered
         self._listeners: list[Listener] = []
         self._waiting_events: deque[Event] = deque()
         self._is_dispatching = False
@@ -44,7 +45,8 @@ class EventHub:
         self._is_dispatching = True
         try:
             while self._waiting_events:
-                event = self.redact(self._waiting_events.popleft())
+                self.unmasked = self._waiting_events.popleft()
+                event = self.redact(self.unmasked)
                 self.view = fold(self.view, event)
                 for listener in self._listeners:
                     listener(event)

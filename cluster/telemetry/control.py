@@ -23,6 +23,8 @@ from cluster.telemetry.view import ClusterView
 
 # ---- first frame of a connection ----------------------------------------------------------------------------------
 
+PYTHON_CLIENT = "python"  # the name under which the Python API attaches
+
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
     """Identifies the sender of a new connection."""

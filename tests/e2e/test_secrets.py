@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from faultline import SyncLab
 from tests.e2e.cli_process import faultline
 from tests.programs import needs
 
@@ -85,6 +86,16 @@ def test_real_time_run_checks_the_real_data_and_saves_no_password(runtime, targe
     find_violation(runtime, "check", "out/run.flt", "--json")
     assert_masked(password, "out/run.flt", "out/run.flt.logs/db.log", report["page"])
     assert SCRIPT in Path(report["page"]).read_text()
+
+
+@pytest.mark.parametrize("password", ["Zqx-Wvk9"])
+@pytest.mark.processes
+def test_python_api_reads_the_real_value_and_records_the_masked_one(runtime, target, password):
+    with SyncLab(servers="db.toml", params={"password": password}, workload="lin-kv", record="out/run.flt") as lab:
+        assert f"auth {password}" in lab.get("1")
+    recorded = Path("out/run.flt").read_bytes()
+    assert b"auth ***" in recorded
+    assert password.encode() not in recorded
 
 
 @PASSWORDS

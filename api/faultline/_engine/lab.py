@@ -22,6 +22,7 @@ from cluster.session.driver import READY_TIMEOUT_S
 from cluster.session.journal import check_recording_path
 from cluster.session.live import LiveSession
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.control import PYTHON_CLIENT
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import ServerInfo
@@ -77,7 +78,7 @@ class EngineLab:
         )
         try:
             self._prepare_output_paths()
-            session = await LiveSession.open(self._spec, "python")
+            session = await LiveSession.open(self._spec, PYTHON_CLIENT)
         except OSError as error:
             raise EnvironmentFailed(f"the lab did not start: {error}") from error
         translator = EventTranslator(session.initial)
