@@ -23,6 +23,8 @@ _FAULT_WAIT_MAX_US: Micros = 60 * SECOND
 def default_run_length_us(lines: Sequence[ScriptLine]) -> Micros:
     """Return `base_run_length_us`, extended by up to a minute to outlast the faults that have a `for` clause."""
     base_us = base_run_length_us(lines)
+    if any(_expects_endless_fault(line.command) for line in lines):
+        return base_us
     repairs = [line for line in lines if isinstance(line.command, model.Heal | model.Restart | model.Resume)]
     times = repetition_times([(line.at_us, line.command) for line in lines], base_us)
     length_us = base_us
@@ -35,6 +37,14 @@ def default_run_length_us(lines: Sequence[ScriptLine]) -> Micros:
         if needed_us > length_us and not any(_ends_fault(each, executed_command(line.command)) for each in later):
             length_us = needed_us
     return min(length_us, base_us + _FAULT_WAIT_MAX_US)
+
+
+def _expects_endless_fault(command: BaseCommand) -> bool:
+    """Recognize a line such as `every 1s expect n2 down for 1s`, which a correct system misses once the fault ends."""
+    match command:
+        case model.Repeat(for_us=0, command=model.Expect() as expect):
+            return (expect.condition in ("paused", "down", "suspected")) != expect.is_negated
+    return False
 
 
 def _ends_fault(repair: BaseCommand, fault: BaseCommand) -> bool:

@@ -41,6 +41,8 @@ def sim(tmp_path, monkeypatch, capsys):
         ("at 2 crash n1 for 19s\nat 3 restart n1", 10),
         ("every 5s for 11s pause n1 20s", 33),
         ("every 5s pause n1 20s", 23),
+        ("at 0 crash all for 20s\nevery 1s expect no leader for 1s", 10),
+        ("at 0 crash n1 for 20s\nevery 1s expect leader within 1s", 23),
     ],
 )
 def test_default_length_outlasts_faults(script, length_s):
