@@ -10,6 +10,7 @@ from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.external.sim.dependencies import collect_dependencies
 from cluster.external.sim.determinism import find_divergence
+from cluster.external.sim.driver import record_into
 from cluster.external.sim.experiments import diagnose, skip_experiments
 from cluster.external.sim.outcome import ProgramOutcome
 from cluster.external.sim.plan import SweepPlan
@@ -82,9 +83,19 @@ class SweepRepros:
         for group in waiting:
             group.smallest = group.first  # its file is ready
         for group in totals.groups.values():
-            is_due = totals.interrupted and not totals.divergence and not group.is_repro_current
-            if is_due and (recorded := self._record(group.smallest)):
+            if totals.interrupted and not totals.divergence and not group.is_repro_current:
+                self._save_interrupted(group)
+
+    def _save_interrupted(self, group: FailureGroup) -> None:
+        """Recording a run means repeating it. For servers, that can take a minute, which is too long after Ctrl-C."""
+        if self._program.launcher.servers is None:
+            if recorded := self._record(group.smallest):
                 self._save(group, recorded, skip_experiments(group.finding))
+        elif group.saved is None:
+            self._save(group, (), skip_experiments(group.finding))
+        else:
+            group.is_minimized &= group.smallest is group.saved[0]
+            group.smallest, group.diagnosis = group.saved
 
     def _refine(self, group: FailureGroup, effort: int) -> None:
         totals = self._totals
@@ -118,7 +129,7 @@ class SweepRepros:
     def _record(self, outcome: ProgramOutcome) -> list[Event | HistoryLine]:
         """Return the events of a run. If it does not repeat exactly, set the sweep's divergence and return none."""
         recorded: list[Event | HistoryLine] = []
-        self._totals.divergence = find_divergence(self._program.launcher, outcome, recorded.append)
+        self._totals.divergence = find_divergence(self._program.launcher, outcome, record_into(recorded))
         return [] if self._totals.divergence else recorded
 
     def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:

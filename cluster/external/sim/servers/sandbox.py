@@ -1,12 +1,11 @@
 """`Sandbox`: the ports, paths, account and environment that the programs of a server file see.
 
-Invariant: none of them depends on the run's real directory, or on the account that runs faultline. Even the length of
+Invariant: none of them depends on the run's real directory, the user's account or the time zone. Even the length of
 an unused variable can change when a Go program collects garbage, and so change the run.
 """
 
 from __future__ import annotations
 
-import itertools
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -16,12 +15,9 @@ from cluster.external.lab.target import describe_server
 from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
 from cluster.processes.environment import server_environment
 from cluster.server_file.host import with_search_path
-from cluster.server_file.model import Allocation, ServerFile
-from cluster.server_file.placeholders import expand_servers
+from cluster.server_file.model import ServerFile
+from cluster.server_file.placeholders import allocate_simulated, expand_servers
 
-# Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
-_FIRST_PORT: Final = 10_010
-_PORT_STEP: Final = 10
 _HOSTS_PER_PROGRAM: Final = 5  # itself, its adapter, an action, and two probes at once
 _USER_ID: Final = 65_534
 _HOME: Final = "/faultline-home"
@@ -51,13 +47,7 @@ class Sandbox:
 
     def __init__(self, file: ServerFile, root: Path) -> None:
         self.root = root = root.resolve()
-        numbers = itertools.count(_FIRST_PORT, _PORT_STEP)
-        allocations = {}
-        for program in file.programs:
-            ports = {name: next(numbers) for name in program.ports}
-            allocations[program.node] = Allocation(
-                data_dir=f"/faultline-{program.node}", ports=ports, proxy_ports=ports
-            )
+        allocations = allocate_simulated(file)
         expanded = expand_servers(file, allocations, "sim")
         self.programs = {each.node: with_search_path(each, file.constants) for each in expanded}
         self.servers = tuple(self.programs[node] for node in file.nodes)
@@ -82,8 +72,9 @@ class Sandbox:
         for name, text in _ETC_FILES.items():
             (root / "etc" / name).write_text(text, encoding="utf-8")
             os.utime(root / "etc" / name, (1, 1))
+        (root / "etc" / "localtime").symlink_to("/usr/share/zoneinfo/Etc/UTC")  # a missing file means UTC too
         (root / "home").symlink_to(os.path.expanduser("~"))
-        mounts: dict[str, object] = {f"/etc/{name}": root / "etc" / name for name in _ETC_FILES}
+        mounts: dict[str, object] = {f"/etc/{name}": root / "etc" / name for name in (*_ETC_FILES, "localtime")}
         mounts |= {_HOME: root / "home", "/dev/shm": root / "shm", "/tmp/hsperfdata_nobody": root / "absent" / "file"}
         # An interpreter must be able to list the directory of the user's code.
         return mounts if "/tmp" in (os.getcwd(), file.constants.get("dir")) else mounts | {"/tmp": root / "tmp"}
@@ -94,9 +85,13 @@ def resolve_folder(path: str) -> str:
     return os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
 
 
+def without_time_zone(inherited: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in inherited.items() if name != "TZ"}
+
+
 def build_environment(variables: Mapping[str, str]) -> dict[str, str]:
     """Return the environment of a program whose table sets `variables`."""
     fixed = {"HOME": _HOME, "USER": "nobody", "LOGNAME": "nobody", "TMPDIR": "/tmp", "PYTHONPATH": ""}
-    environment = {**server_environment(), **fixed, **variables}
+    environment = {**without_time_zone(server_environment()), **fixed, **variables}
     environment["PATH"] = f"{environment.get('PATH', os.defpath)}:/nonexistent".ljust(_PATH_BYTES, "/")
     return dict(sorted(environment.items()))
