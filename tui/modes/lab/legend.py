@@ -54,15 +54,17 @@ _CLUSTER_SYMBOLS = [
 ]
 PICTURE_SYMBOLS = [
     Symbol("▶ ◀", "cursor", "selected node"),
-    Symbol("━━▼", "leader", "link from a leader; a thin one is from a candidate", "==v"),
+    Symbol("┏━┳┓┃", "leader", "links from a leader", "+=+"),
+    Symbol("┌─┴┐", "candidate", "links from a candidate", "+-+"),
     Symbol("╌╌▼", "warn", "degraded link, or link to a paused node", "..v"),
     Symbol("╌╌✗", "bad", "cut link, or link to a node that is down", "..X"),
     Symbol("→ ← ↔", "warn", "on a card: a fault affects its messages to, from or with these nodes", "> < -"),
     Symbol("╌╎", "line", "on a border: the elapsed part of a pause or an election timeout", ".:"),
     Symbol("◉ ○", "good", "has the rumor, lacks it", "@ ."),
-    Symbol("──▲", "good", "path of the rumor", "--^"),
+    Symbol("└─┘▲", "good", "path of the rumor", "+-+^"),
     Symbol("■■···", "warn", "an observer's φ, up to the threshold", "##..."),
     Symbol("n9?", "bad", "suspected by most of the running nodes"),
+    Symbol("├ └", "line", "in EVENTS: what followed the action above", "+"),
     Symbol("▾", "text", "in EVENTS: a leader steps down", "v"),
 ]
 REPLAY_SYMBOLS = [

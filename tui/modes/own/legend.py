@@ -70,6 +70,12 @@ _CHECKER_SYMBOLS = [
     Symbol("✗", "bad", "violated"),
     Symbol("?", "dim", "inconclusive, or not checked until the run ends"),
 ]
+_SUMMARY_SYMBOLS = [
+    node_symbol("leader", "leader"),
+    Symbol("φ", "warn", "suspected peers, if they are reported"),
+    Symbol("◉ ○", "good", "spread of a broadcast value, no value to trace", "@ ."),
+    Symbol("✓ ✗ ?", "text", "no violation so far, violation or no writes, safety unknown"),
+]
 PICTURE_LEGEND: Legend = {
     "Messages": [
         Symbol("rv", "candidate+inverse", "message of a rare type; the bottom row expands the initials"),
@@ -150,6 +156,7 @@ def legend(ui: UiState, kind: LabKind) -> Legend:
             "Picture": PICTURE_SYMBOLS,
             "Checker": _CHECKER_SYMBOLS,
         }
+    sections = {**sections, "Summary bar": _SUMMARY_SYMBOLS}
     return {**sections, "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else sections
 
 
@@ -157,6 +164,6 @@ def members_legend(ui: UiState) -> Legend:
     """Return the legend for servers that have a members probe."""
     if ui.screen in ("faults", "raft"):
         return legend(ui, LabKind.SERVERS)
-    sections = {} if ui.screen == "gossip" else legend(ui, LabKind.SERVERS)
+    sections = {"Summary bar": _SUMMARY_SYMBOLS} if ui.screen == "gossip" else legend(ui, LabKind.SERVERS)
     replay = {"Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else {}
     return {"Suspicion": _SERVER_SUSPICION_SYMBOLS, **sections, **replay}
