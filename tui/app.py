@@ -194,7 +194,10 @@ class FaultlineApp(App[None]):
                     if not answer.ok:
                         self.show_toast(answer.message or f"{answer.command} was rejected", bad=True)
                     elif answer.undoable:
-                        self.show_toast(f"{answer.command}   (u to undo)")
+                        # The story shows the command, and a longer toast would cover its effects.
+                        self.show_toast(
+                            "u to undo" if self.visible_panes("story") else f"{answer.command}   (u to undo)"
+                        )
                     elif answer.informative:
                         self.show_toast(answer.line)
         except FaultlineError as error:

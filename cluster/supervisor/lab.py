@@ -39,6 +39,7 @@ from cluster.telemetry.events import CheckStatusChanged, Event, KeepRunningEnabl
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.roster import current_members, find_running_leader
 from cluster.telemetry.specs import LabSpec
+from cluster.telemetry.supervisor_events import STARTED_BY_RESET
 
 _FIRST_ELECTION_TIMEOUT_S = 10  # many election timeouts in every profile
 
@@ -194,7 +195,7 @@ class Lab:
         self.checkers.reset(now_us())
         self.injector.publish_plan()
         for node in self.launcher.nodes:
-            self.launcher.start_node(node, "reset")
+            self.launcher.start_node(node, STARTED_BY_RESET)
         self.launcher.start_clients("reset")
         self.injector.schedule_expiry()
         has_leader = await self._elect_first_leader()

@@ -33,6 +33,7 @@ from cluster.telemetry.roster import current_members
 from cluster.telemetry.series import with_new_sample
 from cluster.telemetry.spreads import fold_spreads
 from cluster.telemetry.story.builder import with_story
+from cluster.telemetry.supervisor_events import STARTED_BY_RESET
 from cluster.telemetry.suspicions import classify_suspicion
 from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.view import (
@@ -45,6 +46,7 @@ from cluster.telemetry.view import (
     UNDOABLE_TUNINGS_MAX,
     VOTES_MAX,
     ClusterView,
+    CommitProgress,
     FaultView,
     NodeView,
     PastFault,
@@ -138,6 +140,10 @@ def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> Clus
         "reason": event.reason,
         "opinions": {},
     }
+    if state != "down" and all(node.process == "down" for node in view.nodes.values()):
+        # With empty disks, the terms start again. The old term would make every new leader look stale.
+        reset_us = event.at_us if event.reason == STARTED_BY_RESET else view.reset_us
+        view = replace(view, commit_progress=CommitProgress(), reset_us=reset_us)
     if event.epoch != known.epoch:
         view = _replace_node(view, event.node, state=None, cpu_percent=0.0, last_pause_us=0, dropped_before=())
         if view.traffic.states.get(event.node, reported_state.ReportedState()).epoch != event.epoch:

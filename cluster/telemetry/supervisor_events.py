@@ -79,6 +79,10 @@ class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
     changes: tuple[TuningChange, ...] = ()
 
 
+# The `ProcessChanged.reason` of a node that `reset` starts. Recordings store it, so it must not be reworded.
+STARTED_BY_RESET = "reset"
+
+
 class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):
     """A node's process is now "starting", "up", "paused" or "down". `reason` is for display: "SIGKILL (crash #3)"."""
 

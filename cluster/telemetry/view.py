@@ -357,6 +357,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     unexplained_elections: tuple[UnexplainedElection, ...] = ()
     write_failures: dict[CommandOutcome, CommandDone] = {}  # why the recording or the history file stopped early
     story: Story = Story()
+    reset_us: Micros = 0  # when the latest `reset` started the nodes with empty disks
 
     @property
     def has_user_nodes(self) -> bool:

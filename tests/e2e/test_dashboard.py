@@ -63,7 +63,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     screen = t.until(preview, r"3 of 5 voters: quorum", r"2 of 5 voters: no quorum")
     minority = " ".join(sorted(re.findall(preview, screen)[0]))
     t.press("Enter")
-    t.until(r"partition n\d,n\d \| rest +\(u to undo\)")  # for a few seconds only
+    t.until(r"partition n\d,n\d \| rest", "u to undo")  # for a few seconds only
     t.until("✓ QUORUM +3 of 5", "✗ NO QUORUM +2 of 5", r"1 fault\b", r"Network partition\.")
     t.press("n")
     reached = 2 if "n1" in minority else 3  # the rumor starts at the selected node

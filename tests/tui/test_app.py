@@ -67,7 +67,7 @@ async def test_command_result_is_shown_with_an_undo_hint() -> None:
         await painted(pilot)
         session.emit(e.CommandDone(ZERO, "me", 1, "isolate n1", True, "#1 isolate n1"))
         await painted(pilot)
-        assert any("isolate n1" in toast and "u to undo" in toast for toast in toasts(app))
+        assert toasts(app) == ["u to undo"]
         assert "last isolate n1" in text_of(app, "status")
 
 

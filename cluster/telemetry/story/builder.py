@@ -39,7 +39,7 @@ from cluster.telemetry.violation_text import describe_check
 _STOPPING_VERBS = frozenset({"pause", "crash", "stop", "power"})
 _REPAIR_REASONS = frozenset({"expired", "undone", "healed"})
 # Other events report what these commands did, with the exact time.
-_REPORTED_VERBS = frozenset({"heal", "undo", "restart", "resume", "rumour", "wipe", "action", "transfer"})
+_REPORTED_VERBS = frozenset({"heal", "undo", "restart", "resume", "rumour", "wipe", "action", "transfer", "reset"})
 # These change only how the user watches the cluster.
 _VIEWING_VERBS = frozenset({"freeze", "thaw", "to", "pace", "step", "keep", "messages"})
 # One command ends its faults one by one, within this time.
@@ -79,10 +79,7 @@ def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterVie
         return view.story
     kind = ActionKind.COMMAND if event.ok else ActionKind.FAILED_COMMAND
     detail = (event.value or "") if event.ok else event.answer
-    at_us = event.at_us
-    if event.ok and verb is not None and verb.verb == "reset":  # it responds only after the election that follows
-        at_us = max((change.at_us for change in view.process_changes if change.state == "down"), default=at_us)
-    return view.story.with_entry(Entry(kind, at_us, truncate_line(event.text), detail=truncate_line(detail)))
+    return view.story.with_entry(Entry(kind, event.at_us, truncate_line(event.text), detail=truncate_line(detail)))
 
 
 # ---- faults and repairs ---------------------------------------------------------------------------------------------
@@ -154,6 +151,9 @@ def _on_process(event: events.ProcessChanged, before: ClusterView, view: Cluster
     node = event.node
     if view is before:
         return story
+    if view.reset_us != before.reset_us:
+        story = story.with_entry(Entry(ActionKind.COMMAND, event.at_us, "reset"))
+        story = replace(story, election_cause=story.last_id)
     if event.state == "down":
         if node == _newest_leader(view) and story.election_cause is None:
             # A crash ends a leader's term, however soon the node restarts.
@@ -239,7 +239,7 @@ def _on_election(event: events.RoleReported, before: ClusterView, view: ClusterV
     for last in before.leader_terms[-1:]:
         if view.has_user_nodes and last.ended_us:  # the election may have had to wait for a repair
             cause = causes.find_repair(view, partial(causes.lacks_quorum, view, event.node), last.ended_us) or cause
-        elif not view.has_user_nodes and event.term <= last.term:  # the cluster was reset, or has a bug
+        elif not view.has_user_nodes and event.term <= last.term and view.reset_us < last.began_us:  # a wipe or a bug
             cause = ALONE
     story = story.with_effect(cause, Effect(EffectKind.ELECTED, event.at_us, (event.node,), term=event.term))
     if before.leader_terms and not view.has_user_nodes:

@@ -292,6 +292,16 @@ ACTIONS: tuple[Action, ...] = (
         role="operator",
         description="Disarm or arm the keyboard. While disarmed, keys cannot inject faults.",
     ),
+    # It has only fallback keys, which a replay and the φ chart take over.
+    Action(
+        name="adjacent-card",
+        scope="lab",
+        keys=(),
+        fallback_keys=("left", "right"),
+        key_label="← →",
+        group="target",
+        label="Card",
+    ),
     Action(
         name="mark",
         scope="lab",

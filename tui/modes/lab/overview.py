@@ -70,12 +70,13 @@ class Overview(NamedTuple):
 
 def build_overview(view: ClusterView, ui: UiState) -> Overview:
     """Describe a lab of built-in nodes, with the rumor that the user has selected."""
-    index = min(ui.mode_state(LabState).rumour_index, len(view.rumours) - 1)
+    rumours = [rumour for rumour in view.rumours if rumour.began_us >= view.reset_us]
+    index = min(ui.mode_state(LabState).rumour_index, len(rumours) - 1)
     return Overview(
         states=display_states(view),
         terms={name: node.state.term for name, node in view.nodes.items() if node.state and node.state.term},
         suspicions=_collect_suspicions(view),
-        spread=_describe_rumour(view, view.rumours[-1 - index]) if view.rumours else None,
+        spread=_describe_rumour(view, rumours[-1 - index]) if rumours else None,
         write_problem=_find_write_problem(view),
     )
 

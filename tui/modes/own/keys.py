@@ -25,7 +25,7 @@ from tui.state import UiState
 _SHARED_ACTION_NAMES = (
     *("create-partition", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
     *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
-    *("all-events", "layout", "command", "look-command"),
+    *("all-events", "adjacent-card", "layout", "command", "look-command"),
 )
 # Help texts that replace the built-in lab's, by action name.
 _DESCRIPTIONS = {

@@ -99,7 +99,9 @@ def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_li
     if node.lacks_rumor:
         tag = Label((f" ○ no {noun} ", f"○ no {noun}", " ○ no "), "warn")
     elif receipt is None:
-        tag = Label((" joined later ", "joined late", "late") if noun and node.state != "dead" else ("",), "dim")
+        tag = Label(
+            (" joined later ", "joined late", "newcomer", "new") if noun and node.state != "dead" else ("",), "dim"
+        )
     elif scene.is_rumor_old:
         tag = Label(plain, "good+tinted")
     elif not receipt.sender:

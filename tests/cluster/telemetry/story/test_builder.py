@@ -103,10 +103,12 @@ def test_clients_measure_the_outage_of_user_nodes():
     assert read(view) == [["pause n1", "no request succeeds", "requests work again"]]
 
 
-def test_reset_precedes_its_election():
+def test_reset_explains_its_election():
     stops = [e.ProcessChanged(2000 * MS, node, "down", 0, 1, "") for node in ("n1", "n2", "n3")]
-    view = lab(*stops, elect(2500, "n2", 1), e.CommandDone(2600 * MS, "user", 1, "reset", True, ""))
-    assert read(view) == [["reset"], ["", "n2 elected in term 1"]]
+    starts = [e.ProcessChanged(2300 * MS, node, "starting", 2, 2, "reset") for node in ("n1", "n2", "n3")]
+    view = lab(*stops, *starts, elect(2500, "n2", 1), e.CommandDone(2600 * MS, "user", 1, "reset", True, ""))
+    assert read(view) == [["reset", "n2 elected in term 1"]]
+    assert view.story.entries[-1].at_us == 2300 * MS
 
 
 def test_floods_displace_neither_an_active_fault_nor_a_violation():

@@ -45,14 +45,14 @@ _LOOKS = {
     EffectKind.QUORUM_LOST: ("✗", "bad", _ESSENTIAL),
     EffectKind.SUSPECTED: ("φ", "warn", _MAJOR),
     EffectKind.MARKED_FAILED: ("φ", "warn", _MAJOR),
-    EffectKind.CLEARED: ("φ", "good", _MAJOR),
+    EffectKind.CLEARED: ("φ", "good", _USEFUL),
     EffectKind.RUMOUR_ARRIVED: ("◉", "good", _MAJOR),
     EffectKind.REQUESTS_STALLED: ("✗", "bad", _USEFUL),
     EffectKind.REQUESTS_BACK: ("✓", "good", _MAJOR),  # outranks the stall, which alone would look current
     EffectKind.WARNED: ("!", "warn", _USEFUL),
     EffectKind.STEPPED_DOWN: ("▾", "", _USEFUL),
     EffectKind.WRITES_BACK: ("✓", "good", _USEFUL),
-    EffectKind.AUDIT_PASSED: ("✓", "good", _USEFUL),
+    EffectKind.AUDIT_PASSED: ("✓", "good", _MAJOR),
     EffectKind.QUORUM_BACK: ("✓", "good", _MINOR),
     EffectKind.LEADER_CUT_OFF: ("✗", "", _MINOR),
 }

@@ -34,10 +34,11 @@ class UserNodeSceneBuilder(SceneBuilder):
     def describe_side(self, index: int, nodes: list[NodeId]) -> Label:
         view = self.view
         if is_partitioned(view) or view.lab is None:
-            share = f"{len(nodes)} of {len(view.nodes)}"
+            running = [node for node in nodes if self.overview.states[node] not in ("paused", "dead")]
+            share = f"{len(running)} of {len(view.nodes)}"
             full = f"{share} {node_noun(view)}s"
-            size = "MAJORITY" if 2 * len(nodes) > len(view.nodes) else "NO MAJORITY"
-            return Label((f"{size}  {full}", f"{size} {len(nodes)}/{len(view.nodes)}", full, share), "heading")
+            size = "MAJORITY" if 2 * len(running) > len(view.nodes) else "NO MAJORITY"
+            return Label((f"{size}  {full}", f"{size} {len(running)}/{len(view.nodes)}", full, share), "heading")
         workload = view.lab.workload or "no workload"
         if view.ops is not None and view.lab.workload:
             workload += f" · {format_number(view.ops.ok)} of {format_number(view.ops.invoked)} operations ok"

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.events import CheckStatusChanged, ProcessChanged, RumourLearned
 from cluster.telemetry.fold import fold_all
 from tests.tui import sample_views as views
 from tests.tui.row_text import joined_text
@@ -47,6 +47,22 @@ def test_cluster_that_cannot_write_says_so(view):
 )
 def test_data_is_safe_only_if_every_check_passes(check, state, cases, answer):
     assert answer in bar_of(fold_all(views.healthy(), [CheckStatusChanged(views.NOW, check, state, "", cases)]))
+
+
+def test_reset_forgets_the_rumor_and_the_stalled_commits():
+    view = views.healthy()
+    stalled = replace(view.nodes["n3"].state, proposals_waiting=3)
+    later_us = views.NOW + 9_000_000
+    events = [
+        stalled,
+        RumourLearned("n1", views.NOW, "r", "n1", 1, "n1", "hi"),
+        *(ProcessChanged(views.NOW, node, "down", 0, 1, "") for node in view.nodes),
+        *(ProcessChanged(later_us, node, "up", 9, 2, "reset") for node in view.nodes),
+        *(replace(node.state, at_us=later_us, epoch=2, term=1) for node in view.nodes.values()),
+    ]
+    bar = bar_of(fold_all(view, events))
+    assert "★ n3 leads term 1 " in bar
+    assert "no rumor yet" in bar
 
 
 def test_data_is_not_safe_before_any_check():

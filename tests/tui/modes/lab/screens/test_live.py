@@ -30,7 +30,7 @@ async def test_mouse_and_arrows_follow_the_order_of_the_cards():
         await pilot.click("#topology", offset=(line.index("n5"), y + 1))
         await painted(pilot)
         assert app.store.ui.mode_state(LabState).selected_node == "n5"
-        await pilot.press("down")
+        await pilot.press("down", "right", "left")
         await painted(pilot)
         assert "▶ n2 term" in text_of(app, "topology")
 

@@ -258,6 +258,8 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
 
 def _rtt_and_cpu_values(node: NodeView) -> dict[str, Span]:
     assert node.state is not None
+    if node.process == "down":
+        return dict.fromkeys(("rtt", "cpu"), ("-", "faint"))
     times = sorted(rtt for _, rtt in node.state.rtt)
     median = times[len(times) // 2] / 1000 if times else None
     rtt = "-" if median is None else f"{median:.1f}ms" if median < 10 else f"{median:.0f}ms"

@@ -75,7 +75,7 @@ class LabSceneBuilder(SceneBuilder):
     def name_role(self, node: NodeId) -> tuple[str, ...]:
         state = self.view.nodes[node].state
         if self.overview.states[node] == "candidate" and state and state.role == "precandidate":
-            return ("pre-candidate", "pre-vote", "cand.")
+            return ("pre-candidate", "pre-cand.", "cand.")
         return super().name_role(node)
 
     def find_election_timer(self, node: NodeId) -> float | None:
@@ -113,6 +113,7 @@ class LabSceneBuilder(SceneBuilder):
         in_flight = self._writes_per_s * (self.view.lab.heartbeat_us if self.view.lab else 0) / SECOND
         if behind > LAG_ENTRIES_MAX + in_flight:
             return Label((f"{behind} behind", f"-{behind}"), "warn")
-        if follower.leader != leader.node or self.view.nodes[follower.node].side != self.view.nodes[leader.node].side:
+        is_walled = self.view.nodes[follower.node].side != self.view.nodes[leader.node].side
+        if is_walled or self.overview.states[follower.node] == "candidate":
             return Label(("no leader", ""), "dim")
         return Label(("in sync", "synced"), "dim")
