@@ -150,8 +150,7 @@ class LabController(Controller):
         elif action.group == TAB_GROUP:
             self.show_screen(action.name)
         elif action.name == "adjacent-card":
-            if self._dashboard.focused_pane() == "topology":
-                self.switch_overlay_item(-1 if key == "left" else 1)
+            self.switch_overlay_item(-1 if key == "left" else 1)
         elif action.role == "operator":
             self._run_operator_action(action)
         else:

@@ -301,6 +301,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="← →",
         group="target",
         label="Card",
+        description="Select the previous or next node.",
     ),
     Action(
         name="mark",

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.freeze import lab_age_us, lab_duration_us
+from cluster.telemetry.script.expectation import WRITES_STOPPED_US
 from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.spreads import find_origin
 from cluster.telemetry.traffic import PHASE_RUNNING
@@ -63,5 +64,13 @@ def _find_write_problem(view: ClusterView, states: dict[NodeId, str]) -> str:
     """Report only what is observed, because the nodes' protocol, and so their quorum, is unknown."""
     if states and all(state in ("paused", "dead") for state in states.values()):
         return "nothing is running"
-    is_failing = view.traffic.phase == PHASE_RUNNING and view.story.outage_cause is not None
-    return "no request succeeds" if is_failing else ""
+    if view.traffic.phase != PHASE_RUNNING:
+        return ""
+    if view.story.outage_cause is not None:
+        return "no request succeeds"
+    # Servers can go on serving reads, as a replica or with a full disk.
+    servers = view.traffic.counts.nodes
+    written_us = max((each.written_us for each in servers), default=0)
+    attempts_us = [each.unwritten_since_us for each in servers if each.unwritten_since_us > written_us]
+    is_failing = bool(attempts_us) and lab_age_us(view, min(attempts_us)) >= WRITES_STOPPED_US
+    return "writes get no acknowledgement" if is_failing else ""

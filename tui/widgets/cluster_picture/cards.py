@@ -150,5 +150,5 @@ def _chip_glyph(node: Node) -> tuple[str, str]:
     if node.state not in _QUIET_STATES:
         return node_glyph(node.state, ascii=False), node.state
     if node.lacks_rumor:
-        return "○", "warn"
+        return "○", "dim"
     return ("◉", "good") if node.receipt else ("●", node.state)

@@ -62,7 +62,7 @@ def test_reset_forgets_the_rumor_and_the_stalled_commits():
     ]
     bar = bar_of(fold_all(view, events))
     assert "★ n3 leads term 1 " in bar
-    assert "no rumor yet" in bar
+    assert "○ no rumor" in bar
 
 
 def test_data_is_not_safe_before_any_check():

@@ -7,9 +7,8 @@ from tests.tui.running_app import dashboard, painted, text_of, visible
 from tui.modes.lab.panes.live import topology
 from tui.modes.lab.state import LabState
 
-pytestmark = pytest.mark.exhaustive
 
-
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("size", [(80, 24), (100, 40), (120, 30), (200, 50)])
 async def test_tables_and_all_events_are_one_key_away(size):
     async with dashboard(view=views.healthy(), size=size) as (app, _, pilot):
@@ -35,6 +34,7 @@ async def test_mouse_and_arrows_follow_the_order_of_the_cards():
         assert "▶ n2 term" in text_of(app, "topology")
 
 
+@pytest.mark.exhaustive
 async def test_fault_keys_target_the_peer_that_the_chart_highlights():
     view = views.build(views.ClusterSpec(paused=("n2",)))
     async with dashboard(view=view) as (app, _, pilot):

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.memoize import memoize_last_per_node
+from cluster.telemetry.memoize import memoize_last, memoize_last_per_node
 from cluster.telemetry.overload import disk_wait_us
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
@@ -215,6 +215,7 @@ def _render_side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, st
     return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
 
 
+@memoize_last
 def _majority_phi_by_node(view: ClusterView) -> dict[NodeId, int]:
     """Return the φ, in tenths, that a majority of each node's running observers has reached."""
     nodes = tuple(view.nodes)
