@@ -27,7 +27,7 @@ _UBIQUITOUS = re.compile(r"\d{1,3}|.")
 _AFTER_NAME = r"""(?i:pass(?:word|wd)?|secret|auth|://\w*:)[\\"'=:, ]{0,8}"""
 _WORD_START = r"(?<!\w)(?<!\d\.)|(?<=[\\-][a-z])|(?<=%\w\w)|(?<=\dm)"  # also after \n, -p, %20 or a color code
 _WORD_END = r"(?!\w|\.\d)"
-_QUOTED = re.compile(rf""""(?:[^"\\\n]|\\.)*+"|(?<!\w)'[^'\n]*'|{_AFTER_NAME}(?<![\w"'])\w+""")
+_QUOTED = re.compile(rf""""(?>[^"\\\n]|\\.)*+"|(?<!\w)'[^'\n]*'|{_AFTER_NAME}(?<![\w"'])\w+""")
 _BACKSLASHES_MAX = 8  # for one character, after three rounds of escaping
 _HELD_BYTES_MAX = 64 * 1024  # longer than any escaped password
 

@@ -33,7 +33,7 @@ _TEXT_FIELDS = {
     *("incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
 }
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
-_JSON_STRING = re.compile(r'"((?:[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
+_JSON_STRING = re.compile(r'"((?>[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
 
 
 class Redactor:
