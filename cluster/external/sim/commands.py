@@ -231,22 +231,22 @@ class CommandRunner(Generic[_StrikerT]):
             return repetition_client_name(self._repetition_ids.get(execution.line_index, execution.line.number))
         return NEMESIS if execution.is_random else _SCRIPT_ISSUER
 
-    def _resolve_id(self, wanted: int, execution: _Execution) -> int:
-        """Return the fault that `heal wanted` ends. If it is not active, count as 0.7.0 did, without repetitions."""
-        former = wanted
+    def _resolve_ids(self, ids: tuple[int, ...], execution: _Execution) -> tuple[int, ...]:
+        """Return the faults that `heal` ends. A line that worked in 0.7.0, where `every` had no ID, is unchanged."""
+        former = ids
         for repetition_id in self._repetition_ids.values():  # in ascending order
-            if repetition_id <= former:
-                former += 1
-        if former == wanted or former not in self.faults:
-            return wanted
-        text = f"'every' has an ID of its own, so the fault that was #{wanted} up to version 0.7.0 is #{former}"
+            former = tuple(each + 1 if each >= repetition_id else each for each in former)
+        if former == ids or not all(each in self.faults for each in former):
+            return ids
+        ended = " ".join(f"#{each}" for each in former)
+        text = f"ended {ended}, as in version 0.7.0, where 'every' had no ID; to avoid the ambiguity, heal by node name"
         self.results.add_note(execution.line_index, "renumbered", text)
-        return wanted if wanted in self.faults else former
+        return former
 
     def _repair(self, command: model.Heal | model.Undo, roster: Roster, execution: _Execution) -> CommandResult:
         issuer = self._name_issuer(execution)
         if isinstance(command, model.Heal):
-            ids = tuple(self._resolve_id(each, execution) for each in command.ids)
+            ids = self._resolve_ids(command.ids, execution)
             heal = replace(command.resolved(roster), ids=ids)
             faults = self.faults.matching(heal, is_repeated=is_repetition(issuer))
             if command == model.Heal():

@@ -89,7 +89,13 @@ def test_older_program_repro_keeps_its_fault_ids(sim):
 def test_heal_accepts_an_id_that_does_not_count_repetitions(sim):
     report = sim("every 1s pause n1 100ms\nat 0.5 pause n2\nat 0.7 heal 2", *ECHO, "--for", "1s")
     assert report["script"][2]["detail"] == "ended #3 pause n2"
-    assert "was #2 up to version 0.7.0 is #3" in report["notes"][0]
+    assert "ended #3, as in version 0.7.0" in report["notes"][0]
+
+
+@pytest.mark.exhaustive
+def test_ambiguous_heal_keeps_its_released_meaning(sim):
+    report = sim("every 9s crash n2\nat 0.2 heal 1\nat 0.3 expect n2 up within 500ms", *ECHO, "--for", "1s")
+    assert report["script"][2]["outcome"] == "met"
 
 
 @pytest.mark.exhaustive
