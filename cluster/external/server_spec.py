@@ -15,8 +15,8 @@ from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.external.maelstrom.nemesis import check_kinds
-from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.nemesis import check_kinds
+from cluster.external.workloads import WORKLOADS
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
 from cluster.runtime.platform import namespaces, sync_calls, volumes

@@ -41,8 +41,8 @@ DETERMINISTIC = (*PURE, "cluster/sim/")
 # Files whose job is to run code that the user names on the command line.
 RUNS_USER_CODE = (
     "cluster/external/router/invariant_files.py",
-    "cluster/external/sim/shims/faultline_shim/watches.py",
-    "tests/cluster/external/sim/native/programs/file_calls.py",  # here, the calls come from its test
+    "cluster/external/sim/runtimes/shims/faultline_shim/watches.py",
+    "tests/cluster/external/sim/runtimes/native/programs/file_calls.py",  # here, the calls come from its test
 )
 # Files that may create a task outside a TaskGroup, with the reason.
 LOOSE_TASKS: dict[str, str] = {

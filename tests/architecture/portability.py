@@ -12,15 +12,15 @@ from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_M
 
 PLATFORM_PACKAGE = "cluster/runtime/platform/"
 # A probe guards these packages, whose /proc paths are those of the simulated host.
-NATIVE_RUNTIME = ("cluster/external/sim/native/", "cluster/external/sim/servers/")
+NATIVE_RUNTIME = ("cluster/external/sim/runtimes/native/", "cluster/external/sim/servers/")
 # These files only report whether the system is supported.
 MAY_NAME_THE_SYSTEM = ("tui/cli/__init__.py", "tui/cli/setup/doctor.py")
 # (file, expression). A shim runs in the user's interpreter, and cannot import the platform package.
 _ALLOWED = {
-    ("cluster/external/sim/shims/faultline_shim/sqlite.py", "ctypes.CDLL"),
-    ("cluster/external/sim/shims/faultline_shim/disk.py", "'/proc/self/fd/'"),
-    ("cluster/external/sim/shims/faultline_shim/disk.py", "os.RWF_SYNC"),
-    ("cluster/external/sim/shims/faultline_shim/disk.py", "os.RWF_DSYNC"),
+    ("cluster/external/sim/runtimes/shims/faultline_shim/sqlite.py", "ctypes.CDLL"),
+    ("cluster/external/sim/runtimes/shims/faultline_shim/disk.py", "'/proc/self/fd/'"),
+    ("cluster/external/sim/runtimes/shims/faultline_shim/disk.py", "os.RWF_SYNC"),
+    ("cluster/external/sim/runtimes/shims/faultline_shim/disk.py", "os.RWF_DSYNC"),
 }
 
 _RELEVANT_NODES = (ast.Attribute, ast.ImportFrom, ast.Call, ast.Constant, ast.BinOp, ast.JoinedStr)

@@ -16,7 +16,7 @@ import psycopg
 import pytest
 
 from cluster.examples.postgres_adapter import Adapter
-from cluster.external.maelstrom.errors import is_definite
+from cluster.external.protocol.errors import is_definite
 from cluster.external.server_spec import build_server_spec
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.roster import find_running_leader

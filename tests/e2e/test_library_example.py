@@ -13,8 +13,8 @@ import pytest
 from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import build_plan, choose_setup
-from cluster.external.sim.state_options import parse_state_options
-from cluster.external.sim.sweep import open_program
+from cluster.external.sim.run.state_options import parse_state_options
+from cluster.external.sim.search.sweep import open_program
 from cluster.telemetry.specs import UserNodeOptions
 from tui.cli.own.examples import EXAMPLES_DIR, copy_examples
 

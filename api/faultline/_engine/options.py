@@ -95,7 +95,7 @@ class LabOptions:
     def _build_program_spec(self, program: str | Sequence[str]) -> LabSpec:
         from cluster.check.workloads.consistency import parse_consistency
         from cluster.external.lab import options
-        from cluster.external.maelstrom.workloads import WORKLOADS
+        from cluster.external.workloads import WORKLOADS
 
         self._reject_other_options(
             "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict", "ordered"

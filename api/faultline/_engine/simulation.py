@@ -14,15 +14,15 @@ from cluster.check.workloads.consistency import parse_consistency
 from cluster.commands.script import ScriptLine
 from cluster.core.types import NODES_MAX, SECOND, NodeId
 from cluster.external.lab.options import parse_clients, parse_nodes
-from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.server_spec import count_default_clients
 from cluster.external.sim.plan import SweepPlan, build_plan
-from cluster.external.sim.report import build_program_report
-from cluster.external.sim.repro import Program
+from cluster.external.sim.repros.repro import Program
+from cluster.external.sim.run.state_options import parse_state_options
+from cluster.external.sim.search.report import build_program_report
+from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
 from cluster.external.sim.servers.files import add_servers, load_simulated_servers, name_nodes
 from cluster.external.sim.setup import parse_commands
-from cluster.external.sim.state_options import parse_state_options
-from cluster.external.sim.sweep import open_program, open_servers, sweep_program
+from cluster.external.workloads import WORKLOADS
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.shrink import RUNS_MAX
 from cluster.sweep.options import build_template

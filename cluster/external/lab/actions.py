@@ -23,7 +23,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.crash_logs import find_error
 from cluster.external.lab.idle_faults import IdleFaults
 from cluster.external.lab.partition_tracker import NEMESIS
-from cluster.external.maelstrom.control import Problem, ProblemKind
+from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.faults.fault_table import ActiveFault, FaultTable
 from cluster.server_file.model import OUTPUT_MARK, PID_MARK, Server
 from cluster.supervisor.event_hub import EventHub

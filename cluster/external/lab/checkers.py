@@ -29,7 +29,7 @@ from cluster.external.lab.missed_clients import MissedClients
 from cluster.external.lab.outages import OutageFinder
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
 from cluster.external.lab.recovery import RecoveryCheck
-from cluster.external.maelstrom.control import Problem, ProblemKind
+from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.control import HistoryBatch

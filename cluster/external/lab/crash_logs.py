@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from cluster.external.lab.options import PYTHON_NAME, add_interpreter, advise_on_typescript
-from cluster.external.maelstrom.stderr_errors import ERROR_LINE
+from cluster.external.protocol.stderr_errors import ERROR_LINE
 
 # These match a fatal JSON log record and its message fields. The record is not parsed as JSON, because a long stack
 # trace at its end may have been truncated.

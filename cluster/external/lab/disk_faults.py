@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.external.maelstrom.control import DiskErrorBeforeExit
+from cluster.external.protocol.control import DiskErrorBeforeExit
 from cluster.faults.fault_table import FaultTable
 from cluster.runtime.platform import namespaces, sync_calls
 from cluster.server_file.model import ServerFile

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.core.types import SECOND, NodeId
-from cluster.external.maelstrom.workloads.durable_kv import SLOTS_MAX
+from cluster.external.workloads.durable_kv import SLOTS_MAX
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 from cluster.text.phrases import format_count, pluralize

@@ -16,8 +16,8 @@ from cluster.core.types import NodeId
 from cluster.external.lab.disk_faults import check_disk_fault
 from cluster.external.lab.lab import UserNodeLab
 from cluster.external.lab.server_commands import NO_WORKLOAD, explain_for_servers
-from cluster.external.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.external.maelstrom.ordering import check_ordered_verbs
+from cluster.external.protocol.control import AwaitQuiescence, Response, RunCommand
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster

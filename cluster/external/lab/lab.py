@@ -27,8 +27,8 @@ from cluster.external.lab.live_actions import LiveActions
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.lab.router_link import RouterLink
 from cluster.external.lab.target import Program
-from cluster.external.maelstrom import control
-from cluster.external.maelstrom.nemesis import Nemesis, add_duration
+from cluster.external.nemesis import Nemesis, add_duration
+from cluster.external.protocol import control
 from cluster.processes.limits import describe_full_disk
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, Refused, Report, Started

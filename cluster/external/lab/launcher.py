@@ -13,7 +13,7 @@ import msgspec
 
 from cluster.core.types import NodeId
 from cluster.external.lab.target import describe_target, find_volumes
-from cluster.external.maelstrom.control import LaunchSpec, RouterSpec
+from cluster.external.protocol.control import LaunchSpec, RouterSpec
 from cluster.external.router.launcher import empty_directory
 from cluster.supervisor.fleet import Launch
 from cluster.supervisor.launcher import ProcessLauncher

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from cluster.external.maelstrom.control import FromRouter, Response, ToRouter
+from cluster.external.protocol.control import FromRouter, Response, ToRouter
 from cluster.net.connection import CallbackConnection
 from cluster.net.framing import Codec
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
-from cluster.external.maelstrom.control import ProblemKind, ServerSetup, adapter_process_name
+from cluster.external.protocol.control import ProblemKind, ServerSetup, adapter_process_name
 from cluster.runtime.platform import sync_calls
 from cluster.server_file.host import switches_user, with_search_path
 from cluster.server_file.model import Allocation, Server, ServerFile

@@ -1,6 +1,5 @@
-"""The pure core of `faultline own`: the Maelstrom protocol, its network, services, clients and workloads.
+"""The engine for message nodes: their network, their handshake and Maelstrom's services. Does no I/O.
 
-`engine.Engine` combines the parts. `cluster.external.router` runs it against the pipes of real processes.
-
-The *final reads* run after the workload has stopped, so that the checker sees the state that the nodes converge to.
+`engine.Engine` combines the parts. `cluster.external.router` runs it against the pipes of real processes, and
+`cluster.external.sim.messages` runs it in virtual time.
 """

@@ -17,7 +17,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Rng
-from cluster.external.maelstrom.message import Header, build_alteration
+from cluster.external.protocol.message import Header, build_alteration
 from cluster.telemetry.traffic import Alteration
 
 # The line is scanned rather than decoded, so that all other values stay byte for byte the same, at any nesting depth.

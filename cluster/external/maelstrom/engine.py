@@ -28,15 +28,19 @@ from cluster.commands.grammar import parse
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, Rng, Role, sorted_by_number
-from cluster.external.maelstrom.clients import SETUP_CLIENT, Clients
-from cluster.external.maelstrom.control import ProblemKind, Response, RouterSpec, RunCommand
-from cluster.external.maelstrom.errors import ErrorCode, error_body
-from cluster.external.maelstrom.generator import FinalReads, Generator
+from cluster.external.clients.generator import FinalReads, Generator
+from cluster.external.clients.operator_requests import build_operation, build_response
+from cluster.external.clients.requests import SETUP_CLIENT, Clients
 from cluster.external.maelstrom.hangs import HangDetector
 from cluster.external.maelstrom.initialization import Initializer, PipeState
 from cluster.external.maelstrom.interception import Interceptor
-from cluster.external.maelstrom.leader import LeaderTracker
-from cluster.external.maelstrom.message import (
+from cluster.external.maelstrom.network import Network
+from cluster.external.maelstrom.ordering import check_ordered_command
+from cluster.external.maelstrom.services import create_services, is_rejection
+from cluster.external.maelstrom.statistics import TrafficSampler
+from cluster.external.protocol.control import ProblemKind, Response, RouterSpec, RunCommand
+from cluster.external.protocol.errors import ErrorCode, error_body
+from cluster.external.protocol.message import (
     LINE_BYTES_MAX,
     TYPE_CHARS_MAX,
     InvalidMessage,
@@ -47,15 +51,11 @@ from cluster.external.maelstrom.message import (
     parse_line,
     quote_value,
 )
-from cluster.external.maelstrom.network import Network
-from cluster.external.maelstrom.node_states import NodeStates
-from cluster.external.maelstrom.operator_requests import build_operation, build_response
-from cluster.external.maelstrom.ordering import check_ordered_command
-from cluster.external.maelstrom.outbox import Clock, Outbox
-from cluster.external.maelstrom.services import create_services, is_rejection
-from cluster.external.maelstrom.statistics import TrafficSampler
-from cluster.external.maelstrom.stderr_errors import LastError
-from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.protocol.outbox import Clock, Outbox
+from cluster.external.protocol.stderr_errors import LastError
+from cluster.external.states.leader import LeaderTracker
+from cluster.external.states.node_states import NodeStates
+from cluster.external.workloads import WORKLOADS
 from cluster.telemetry.traffic import ALL_CLIENTS, TrafficCounted
 
 

@@ -14,12 +14,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.maelstrom.clients import SETUP_CLIENT, decode_response, describe_extra_field, describe_unsupported
-from cluster.external.maelstrom.control import ProblemKind
-from cluster.external.maelstrom.errors import ErrorCode, describe_code
-from cluster.external.maelstrom.message import Body, InvalidMessage, Message, build_line, parse_line, quote, quote_value
+from cluster.external.clients.requests import SETUP_CLIENT, decode_response, describe_extra_field, describe_unsupported
 from cluster.external.maelstrom.network import Network
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.control import ProblemKind
+from cluster.external.protocol.errors import ErrorCode, describe_code
+from cluster.external.protocol.message import Body, InvalidMessage, Message, build_line, parse_line, quote, quote_value
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.telemetry.events import NodeReady
 
 _STDERR_CHARS_MAX = 200

@@ -19,10 +19,10 @@ from cluster.commands.verbs import user_nodes
 from cluster.commands.words import Word
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.core.types import NodeId
-from cluster.external.maelstrom.control import BreakpointHit, ProblemKind
-from cluster.external.maelstrom.message import Message, build_alteration, parse_line
 from cluster.external.maelstrom.network import Network
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.control import BreakpointHit, ProblemKind
+from cluster.external.protocol.message import Message, build_alteration, parse_line
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.telemetry.observed import StateChanged, list_field_names
 from cluster.telemetry.reported_state import ReportedState, StateReported
 from cluster.telemetry.traffic import InterceptionChanged

@@ -11,8 +11,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
-from cluster.external.maelstrom.message import TYPE_CHARS_MAX, Message, raw_body
-from cluster.external.maelstrom.outbox import Clock
+from cluster.external.protocol.message import TYPE_CHARS_MAX, Message, raw_body
+from cluster.external.protocol.outbox import Clock
 from cluster.telemetry.traffic import BODY_CHARS_MAX, MESSAGE_HELD, MESSAGE_IN_FLIGHT, MessageRecord, MessagesLogged
 
 RECORDS_PER_S_MAX: Final = 2_000

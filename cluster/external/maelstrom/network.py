@@ -26,9 +26,9 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.external.maelstrom.corruption import corrupt
-from cluster.external.maelstrom.message import Message
 from cluster.external.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
-from cluster.external.maelstrom.outbox import Clock
+from cluster.external.protocol.message import Message
+from cluster.external.protocol.outbox import Clock
 from cluster.faults.bandwidth import Throttle
 from cluster.faults.plan import FaultPlan, LinkFault, decide
 from cluster.telemetry.traffic import (

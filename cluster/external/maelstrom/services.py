@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Any, Final, Protocol
 
 from cluster.core.types import Rng
-from cluster.external.maelstrom.errors import ErrorCode, error_body
-from cluster.external.maelstrom.message import Body, canonical_json, quote_value
+from cluster.external.protocol.errors import ErrorCode, error_body
+from cluster.external.protocol.message import Body, canonical_json, quote_value
 
 # A read from `SeqKv` sees one of this many most recent states, which bounds how stale it can be.
 SEQ_KV_STATES: Final = 32

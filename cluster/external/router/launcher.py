@@ -14,7 +14,7 @@ from typing import Final, NoReturn
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.external.maelstrom.control import LaunchSpec, ServerSetup
+from cluster.external.protocol.control import LaunchSpec, ServerSetup
 from cluster.external.router.namespaces import Namespaces, find_keeper
 from cluster.processes.accounts import switch_user
 from cluster.processes.environment import server_environment

@@ -6,7 +6,7 @@ import asyncio
 
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
-from cluster.external.maelstrom.outbox import Clock
+from cluster.external.protocol.outbox import Clock
 
 
 class LiveClock(Clock):

@@ -32,8 +32,8 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.maelstrom import control
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.protocol import control
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_DESCRIPTORS_MAX, Handover
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.pipes import NodePipes, PipeDescriptors

@@ -15,7 +15,7 @@ from collections import deque
 from typing import Final, NamedTuple
 
 from cluster.core.types import Micros
-from cluster.external.maelstrom.message import LineSplitter
+from cluster.external.protocol.message import LineSplitter
 from cluster.external.router.launcher import Handover
 
 # The most bytes to transfer per pipe and loop iteration, so that a flooding node delays the others only briefly.

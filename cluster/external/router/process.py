@@ -9,9 +9,9 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
+from cluster.external.protocol import control
 from cluster.external.router.invariant_files import load_invariants
 from cluster.external.router.loop import TICK_US, Router, run_router
 from cluster.external.router.pipes import (

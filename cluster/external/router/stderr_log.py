@@ -13,8 +13,8 @@ from typing import Final
 from cluster.check.states.lines import LINE_BYTES_MAX
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.maelstrom.control import ProblemKind
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.protocol.control import ProblemKind
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.router.pipes import count_reads, read_available
 from cluster.server_file.passwords import MaskedStream, mask_passwords
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged

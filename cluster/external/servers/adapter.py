@@ -11,8 +11,8 @@ import os
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from cluster.external.maelstrom.clients import SETUP_CLIENT, decode_response
-from cluster.external.maelstrom.message import (
+from cluster.external.clients.requests import SETUP_CLIENT, decode_response
+from cluster.external.protocol.message import (
     LINE_BYTES_MAX,
     Body,
     InvalidMessage,

@@ -20,8 +20,8 @@ import psutil
 
 from cluster.commands.targets import is_port
 from cluster.core.types import NodeId
-from cluster.external.maelstrom.control import ProblemKind
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.protocol.control import ProblemKind
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.routes import Route
 from cluster.external.router.process_groups import find_members
 from cluster.faults.plan import FaultPlan

@@ -11,10 +11,9 @@ from msgspec.structs import replace
 from cluster.check.states.custom import CustomInvariant
 from cluster.check.states.server_tracker import ServerStateTracker
 from cluster.core.types import SECOND, Micros, NodeId, Rng
-from cluster.external.maelstrom.control import ProblemKind, RouterSpec
-from cluster.external.maelstrom.generator import Generator
-from cluster.external.maelstrom.node_states import NodeStates
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.clients.generator import Generator
+from cluster.external.protocol.control import ProblemKind, RouterSpec
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.loop import TICK_US
@@ -22,6 +21,7 @@ from cluster.external.servers.link_sampler import LinkSampler
 from cluster.external.servers.monitor import ServerMonitor
 from cluster.external.servers.roles import ShardRoles
 from cluster.external.servers.workload import ServerWorkload
+from cluster.external.states.node_states import NodeStates
 from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.core.types import SECOND, Micros
-from cluster.external.maelstrom import control
+from cluster.external.protocol import control
 from cluster.external.router.loop import Router
 from cluster.faults.plan import FaultPlan, NodeFault, compose
 from cluster.runtime.platform.sync_calls import SyncCall, SyncListener

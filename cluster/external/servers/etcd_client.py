@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.external.maelstrom.message import quote
+from cluster.external.protocol.message import quote
 from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
 from cluster.net import http
 from cluster.net.loopback import Connection, InvalidResponse

@@ -19,10 +19,10 @@ from functools import partial
 from itertools import repeat
 
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.maelstrom.clients import Clients
-from cluster.external.maelstrom.control import ProblemKind
-from cluster.external.maelstrom.errors import ErrorCode, describe_code, error_body
-from cluster.external.maelstrom.message import (
+from cluster.external.clients.requests import Clients
+from cluster.external.protocol.control import ProblemKind
+from cluster.external.protocol.errors import ErrorCode, describe_code, error_body
+from cluster.external.protocol.message import (
     TYPE_CHARS_MAX,
     Body,
     InvalidMessage,
@@ -31,14 +31,14 @@ from cluster.external.maelstrom.message import (
     decode_body,
     parse_line,
 )
-from cluster.external.maelstrom.outbox import Outbox
-from cluster.external.maelstrom.workloads.base import Workload
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.servers.adapter import Adapter, OpenChannel
 from cluster.external.servers.consul_client import ConsulClient
 from cluster.external.servers.etcd_client import EtcdClient
 from cluster.external.servers.kv_client import KvClient, Redirected
 from cluster.external.servers.redis_client import RedisClient
+from cluster.external.workloads.base import Workload
 from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
 from cluster.text.escaping import escape_line

@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from cluster.external.maelstrom.errors import ErrorCode, error_body
-from cluster.external.maelstrom.message import Body
-from cluster.external.maelstrom.workloads.lin_kv import parse_key_or_value
+from cluster.external.protocol.errors import ErrorCode, error_body
+from cluster.external.protocol.message import Body
+from cluster.external.workloads.lin_kv import parse_key_or_value
 from cluster.net.loopback import Connection, InvalidResponse
 from cluster.server_file.model import Client
 

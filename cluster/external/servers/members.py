@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.core.types import Micros, NodeId
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.servers.matching import find_matches, search
 from cluster.server_file.model import MembersProbe
 from cluster.telemetry.events import Opinion, OpinionsReported, PeerState, SuspicionChanged

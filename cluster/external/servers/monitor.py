@@ -15,8 +15,8 @@ from typing import Final
 import psutil
 
 from cluster.core.types import SECOND
-from cluster.external.maelstrom.control import ProblemKind
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.protocol.control import ProblemKind
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.process_groups import find_members
 from cluster.external.servers import probes

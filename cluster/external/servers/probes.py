@@ -16,7 +16,7 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Final, NamedTuple
 
-from cluster.external.maelstrom.message import quote
+from cluster.external.protocol.message import quote
 from cluster.external.servers.matching import search
 from cluster.net import http
 from cluster.net.loopback import Connection

@@ -19,7 +19,7 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros, NodeId
-from cluster.external.maelstrom import control
+from cluster.external.protocol import control
 from cluster.external.proxy.datagrams import FLOWS_MAX
 from cluster.external.proxy.front_end import Refusal
 from cluster.external.proxy.routes import Network, Route

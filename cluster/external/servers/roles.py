@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections import defaultdict
 
 from cluster.core.types import NodeId, Role
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.servers import CANDIDATE, FOLLOWER, LEADER, UNRESPONSIVE
 

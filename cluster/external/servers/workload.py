@@ -8,16 +8,16 @@ from typing import Final
 
 from cluster.commands import model
 from cluster.core.types import SECOND, Micros, NodeId, Rng
-from cluster.external.maelstrom.control import Response, RouterSpec
-from cluster.external.maelstrom.generator import FinalReads, Generator
-from cluster.external.maelstrom.operator_requests import build_operation, build_response
-from cluster.external.maelstrom.outbox import Outbox
-from cluster.external.maelstrom.workloads import WORKLOADS
-from cluster.external.maelstrom.workloads.base import Workload
-from cluster.external.maelstrom.workloads.durable_kv import DurableKv
+from cluster.external.clients.generator import FinalReads, Generator
+from cluster.external.clients.operator_requests import build_operation, build_response
+from cluster.external.protocol.control import Response, RouterSpec
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.servers.gateway import Gateway
 from cluster.external.servers.roles import ShardRoles
+from cluster.external.workloads import WORKLOADS
+from cluster.external.workloads.base import Workload
+from cluster.external.workloads.durable_kv import DurableKv
 from cluster.server_file.addresses import LOOPBACK
 
 # The final reads wait this long for a single leader. Redis Sentinel takes up to 12 s to demote a primary that has

@@ -17,8 +17,8 @@ from cluster.commands.script import ScriptLine
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.maelstrom.nemesis import Nemesis, add_duration
 from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
+from cluster.external.nemesis import Nemesis, add_duration
 from cluster.external.sim.setup import DURATION_MAX_US, PlannedOperation, ProgramSetup, check_setup, explain_unsupported
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import display_fault_kind

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec.structs import replace
@@ -18,10 +18,8 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
 from cluster.external.lab.server_commands import explain_for_servers
 from cluster.external.maelstrom.ordering import check_ordered_script
-from cluster.external.maelstrom.topology import TOPOLOGIES
-from cluster.external.maelstrom.workloads import WORKLOADS
-from cluster.external.sim.loops import LoopStop
-from cluster.external.sim.pins import Pin
+from cluster.external.workloads import WORKLOADS
+from cluster.external.workloads.topology import TOPOLOGIES
 from cluster.server_file.model import ServerFile
 from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
 from cluster.telemetry.script.schedule import executed_command
@@ -31,6 +29,8 @@ from cluster.telemetry.specs import UserNodeOptions
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
 HOP_US: Final[Micros] = 100
 DURATION_MAX_US: Final[Micros] = 3_600 * SECOND
+# When a loop stops a run. Older repros use "at-limit", and "at-once" shortens the repro of a known loop.
+LoopStop = Literal["at-limit", "early", "at-once"]
 _SCRIPT_COMMANDS = model.FaultChange | model.Expect | model.Put | model.Get | user_nodes.Send
 
 
@@ -65,6 +65,23 @@ class FileChange(msgspec.Struct, frozen=True):
     number: int
     at_us: Micros = 0
     text: str = ""
+
+
+class Pin(msgspec.Struct, frozen=True, array_like=True):
+    """A message of the original run.
+
+    Attributes:
+        number: Its position among the messages of its link with the same send time, from 1.
+        delay_us: If not 0, the message is delivered once after this delay, whatever the faults.
+    """
+
+    sender: str
+    dest: str
+    type: str
+    sent_us: Micros
+    number: int
+    in_reply_to: int | None = None
+    delay_us: Annotated[int, msgspec.Meta(ge=0)] = 0
 
 
 class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):

@@ -12,7 +12,7 @@ from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
-from cluster.external.sim import repro
+from cluster.external.sim.repros import repro
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry.events import CheckStatusChanged, SuspicionChanged
 from cluster.telemetry.history_line import HistoryLine

@@ -10,7 +10,7 @@ import pytest
 
 import cluster
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.workloads import WORKLOADS
 from cluster.server_file.config import parse_server_file
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.host import read_host_values, with_search_path

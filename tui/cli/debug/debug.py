@@ -41,7 +41,7 @@ from tui.option_types import Duration, keep_going_option, list_given_options, se
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.commands.script import ScriptLine
-    from cluster.external.sim.repro import Program, ProgramRepro
+    from cluster.external.sim.repros.repro import Program, ProgramRepro
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from cluster.telemetry.skips import RunWarning
@@ -420,8 +420,8 @@ def _open_program_repro(
     ctx: click.Context, repro: ProgramRepro, path: str, argv: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
-    from cluster.external.sim.debugger import ProgramDebugger
-    from cluster.external.sim.repro import check_replay, check_servers, explain_difference
+    from cluster.external.sim.debugger.program import ProgramDebugger
+    from cluster.external.sim.repros.repro import check_replay, check_servers, explain_difference
     from tui.cli.debug.repro_files import open_stored_recording
 
     noun, argument = ("server file", "FILE.toml") if repro.setup.options.servers else ("program", "PROGRAM")
@@ -448,8 +448,8 @@ def _open_program_repro(
 def _open_named_program(
     ctx: click.Context, repro: ProgramRepro, argv: Sequence[str]
 ) -> AbstractContextManager[Program]:
-    from cluster.external.sim.state_options import parse_state_options
-    from cluster.external.sim.sweep import open_program, open_servers
+    from cluster.external.sim.run.state_options import parse_state_options
+    from cluster.external.sim.search.sweep import open_program, open_servers
     from tui.cli.debug.sim_servers import load_server_argument
     from tui.cli.own.lab_spec import parse_param
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from cluster.core.errors import UsageError
-from cluster.external.sim.repro import ProgramRepro, decode_program_repro
+from cluster.external.sim.repros.repro import ProgramRepro, decode_program_repro
 from cluster.session.journal import Journal
 from cluster.session.recording import Recording
 from cluster.session.recording_format import HEADER_PREFIX

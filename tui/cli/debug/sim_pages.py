@@ -11,11 +11,11 @@ import click
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.commands import display_command
 from cluster.external.sim.driver import record_into, run_program
-from cluster.external.sim.outcome import ProgramOutcome
-from cluster.external.sim.redaction import list_secrets
-from cluster.external.sim.repro import Program
+from cluster.external.sim.repros.redaction import list_secrets
+from cluster.external.sim.repros.repro import Program
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.setup import ProgramSetup
-from cluster.external.sim.totals import ProgramTotals
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine

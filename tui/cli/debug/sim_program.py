@@ -20,11 +20,9 @@ from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX
 from cluster.external.lab.options import parse_clients, parse_nodes
-from cluster.external.sim.determinism import find_divergence
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.external.sim.report import build_program_report, derive_sweep_verdict
-from cluster.external.sim.repro import (
+from cluster.external.sim.repros.repro import (
     Program,
     ProgramRepro,
     check_replay,
@@ -33,11 +31,13 @@ from cluster.external.sim.repro import (
     explain_difference,
     find_program_change,
 )
+from cluster.external.sim.run.state_options import parse_state_options
+from cluster.external.sim.search.determinism import find_divergence
+from cluster.external.sim.search.report import build_program_report, derive_sweep_verdict
+from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
+from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.external.sim.setup import parse_commands
-from cluster.external.sim.state_options import parse_state_options
-from cluster.external.sim.sweep import open_program, open_servers, sweep_program
-from cluster.external.sim.totals import ProgramTotals
 from cluster.server_file.model import ServerFile
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine

@@ -12,8 +12,8 @@ import click
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.nodes import Launcher
-from cluster.external.sim.outcome import ProgramOutcome
+from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.servers.files import load_simulated_servers, name_nodes
 from cluster.external.sim.setup import ProgramSetup
 from cluster.server_file.loading import is_server_file

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
-from cluster.external.maelstrom.nemesis import NEMESIS_KINDS
-from cluster.external.maelstrom.topology import TOPOLOGIES
-from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.nemesis import NEMESIS_KINDS
+from cluster.external.workloads import WORKLOADS
+from cluster.external.workloads.topology import TOPOLOGIES
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
 from tui.cli.completers import THEME_OPTION, complete

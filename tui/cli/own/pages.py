@@ -15,7 +15,7 @@ import click
 from msgspec.structs import replace
 
 from cluster.commands import display_command
-from cluster.external.sim.redaction import list_secrets
+from cluster.external.sim.repros.redaction import list_secrets
 from cluster.server_file.arguments import is_address
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_credentials, mask_sentence

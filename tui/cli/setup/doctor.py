@@ -289,7 +289,7 @@ def _check_disk_faults() -> Finding:
 
 
 def _check_native_runtime() -> Finding:
-    from cluster.external.sim.native.build import explain_unavailable
+    from cluster.external.sim.runtimes.native.build import explain_unavailable
 
     if reason := explain_unavailable():
         return Finding(

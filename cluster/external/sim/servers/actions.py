@@ -11,8 +11,8 @@ from cluster.commands import model
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.lab.actions import ActionLab, ActionRunner
 from cluster.external.lab.target import action_process_name
-from cluster.external.sim.native.settings import HOST_FILES, choose_pid
-from cluster.external.sim.process import NodeExited, Turn
+from cluster.external.sim.runtimes.native.settings import HOST_FILES, choose_pid
+from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.programs import Program

@@ -18,14 +18,14 @@ from cluster.commands.grammar import parse
 from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Rng
-from cluster.external.maelstrom import control
-from cluster.external.maelstrom.generator import Generator
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.clients.generator import Generator
+from cluster.external.protocol import control
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.probes import COMMAND_RUNNER
-from cluster.external.sim.native.settings import inherit_variables
-from cluster.external.sim.nodes import save_log
-from cluster.external.sim.process import NodeExited, Turn
+from cluster.external.sim.run.diagnostics import save_log
+from cluster.external.sim.runtimes.native.settings import inherit_variables
+from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.loop import VirtualLoop
 from cluster.external.sim.servers.network import Network
 from cluster.external.sim.servers.programs import Program, Programs

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.external.server_spec import READY_TIMEOUT_US, load_servers
-from cluster.external.sim.native.build import explain_unavailable
-from cluster.external.sim.runtimes import USE_OWN
+from cluster.external.sim.runtimes.base import USE_OWN
+from cluster.external.sim.runtimes.native.build import explain_unavailable
 from cluster.server_file.config import check_addresses
 from cluster.server_file.loading import require_programs
 from cluster.server_file.model import Action, Client, Probe, Server, ServerFile

@@ -13,12 +13,12 @@ from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.crash_logs import explain_startup_error
-from cluster.external.maelstrom.control import ProblemKind
+from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory
-from cluster.external.sim.machine import Machine, list_first
-from cluster.external.sim.nodes import describe_lost_changes, save_log
-from cluster.external.sim.process import NodeExited, Turn
-from cluster.external.sim.runtimes import USE_OWN
+from cluster.external.sim.disk.machine import Machine, list_first
+from cluster.external.sim.run.diagnostics import describe_lost_changes, save_log
+from cluster.external.sim.runtimes.base import USE_OWN
+from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.programs import NANOS_PER_US, MachineClock, Program
 from cluster.external.sim.servers.sandbox import build_environment

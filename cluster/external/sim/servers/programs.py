@@ -14,10 +14,11 @@ from functools import partial
 from typing import Final
 
 from cluster.core.types import MS, Micros
-from cluster.external.sim.machine import Machine
-from cluster.external.sim.native.settings import RUNTIME_VERSION
-from cluster.external.sim.process import NodeDebugger, NodeExited, NodeProcess, Turn
-from cluster.external.sim.runtimes import Runtime
+from cluster.external.sim.disk.machine import Machine
+from cluster.external.sim.runtimes.base import Runtime
+from cluster.external.sim.runtimes.native.settings import RUNTIME_VERSION
+from cluster.external.sim.runtimes.process import NodeProcess
+from cluster.external.sim.runtimes.turns import NodeDebugger, NodeExited, Turn
 from cluster.external.sim.servers.host import Host
 from cluster.external.sim.servers.network import Network
 from cluster.external.sim.servers.sandbox import Sandbox, build_environment, resolve_folder

@@ -13,12 +13,12 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, NodeId, Role
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.target import action_process_name
-from cluster.external.maelstrom import control
-from cluster.external.sim.commands import CommandRunner
-from cluster.external.sim.native.affinity import stay_on_one_cpu
-from cluster.external.sim.outcome import ProgramOutcome, RunStopped
-from cluster.external.sim.process import Turn
-from cluster.external.sim.run import Run
+from cluster.external.protocol import control
+from cluster.external.sim.run.commands import CommandRunner
+from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped
+from cluster.external.sim.run.phases import Run
+from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
+from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.servers.actions import SimulatedActions
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet

@@ -11,9 +11,9 @@ from typing import Final
 
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, Micros, NodeId
-from cluster.external.maelstrom.nemesis import Nemesis
+from cluster.external.nemesis import Nemesis
+from cluster.external.sim.run.strikes import FIRST_ROUND_WRITES, StrikeQueue
 from cluster.external.sim.setup import ProgramSetup, list_verbs
-from cluster.external.sim.strikes import FIRST_ROUND_WRITES, StrikeQueue
 
 _ROUND_WRITES: Final = (1, 2, 4, 12)
 _DELAYS_US: Final = (1, 1, 300, 3 * MS)  # mostly before a sync or replication that the acknowledgement did not await

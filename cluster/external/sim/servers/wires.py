@@ -10,7 +10,7 @@ from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, Micros
 from cluster.external.maelstrom.network import sample_latency
 from cluster.external.proxy.links import Link, LinkTable
-from cluster.external.sim.operations import KeyedRng
+from cluster.external.sim.run.operations import KeyedRng
 from cluster.external.sim.servers.loop import VirtualLoop
 from cluster.external.sim.setup import HOP_US
 from cluster.faults.plan import decide

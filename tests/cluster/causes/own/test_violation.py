@@ -15,7 +15,7 @@ from cluster.causes.own.run import ObservedRun
 from cluster.core.types import MS, SECOND
 from cluster.external.lab.history_checks import create_history_check
 from cluster.external.maelstrom import message_log
-from cluster.external.maelstrom.workloads import WORKLOADS
+from cluster.external.workloads import WORKLOADS
 from cluster.telemetry import events as e
 from cluster.telemetry.traffic import CitedOperation, MessagesLogged, RunChecked, StderrLogged
 from cluster.telemetry.violations import ViolationDetail

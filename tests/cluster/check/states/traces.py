@@ -11,10 +11,10 @@ from unittest.mock import patch
 
 from cluster.core.types import MS
 from cluster.examples import node as library
-from cluster.external.maelstrom import control
-from cluster.external.maelstrom.leader import LeaderTracker
-from cluster.external.maelstrom.node_states import NodeStates
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol import control
+from cluster.external.protocol.outbox import Clock, Outbox
+from cluster.external.states.leader import LeaderTracker
+from cluster.external.states.node_states import NodeStates
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.reported_state import StateViolated
 

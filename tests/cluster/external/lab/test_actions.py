@@ -10,7 +10,7 @@ import faultline
 from cluster.commands import Roster, parse
 from cluster.commands.completion import complete
 from cluster.core.errors import UsageError
-from cluster.external.maelstrom.nemesis import Nemesis, check_kinds
+from cluster.external.nemesis import Nemesis, check_kinds
 from cluster.server_file.config import parse_server_file
 from cluster.telemetry.servers import build_server_dialect
 

@@ -11,7 +11,7 @@ from cluster.core.types import SECOND
 from cluster.external.lab.checkers import SUCCESSES_MIN, UserNodeCheckers
 from cluster.external.lab.crash_logs import find_error, read_last_lines
 from cluster.external.lab.partition_tracker import NEMESIS
-from cluster.external.maelstrom.control import Problem, ProblemKind
+from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry.control import HistoryBatch

@@ -11,8 +11,8 @@ from cluster.commands import model
 from cluster.commands.roster import Roster
 from cluster.core.types import MS, SECOND
 from cluster.external.lab.disk_faults import DiskExits
-from cluster.external.maelstrom.control import DiskErrorBeforeExit
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.control import DiskErrorBeforeExit
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.servers import disks
 from cluster.faults.fault_table import FaultTable
 from cluster.server_file.model import Server

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.core.types import MS, SECOND
 from cluster.external.lab.checkers import SUCCESSES_MIN
-from cluster.external.maelstrom.control import Problem, ProblemKind
+from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import FaultEnded

@@ -6,10 +6,10 @@ import json
 import random
 
 from cluster.core.types import MS, SECOND
-from cluster.external.maelstrom import control
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol import control
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesLogged

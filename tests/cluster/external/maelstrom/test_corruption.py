@@ -13,7 +13,7 @@ from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.external.maelstrom.corruption import corrupt
-from cluster.external.maelstrom.message import parse_line
+from cluster.external.protocol.message import parse_line
 from cluster.faults.fault_table import FaultTable
 from cluster.telemetry.traffic import Alteration
 from tests.cluster.external.maelstrom.harness import Harness

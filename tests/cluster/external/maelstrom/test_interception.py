@@ -11,7 +11,7 @@ from cluster.commands.grammar import parse
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
-from cluster.external.maelstrom.control import BreakpointHit
+from cluster.external.protocol.control import BreakpointHit
 from tests.cluster.external.maelstrom.harness import Harness
 from tests.cluster.external.router.tiny_node import Node
 

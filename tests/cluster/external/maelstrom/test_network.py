@@ -7,9 +7,9 @@ import json
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.external.maelstrom.control import ProblemKind
-from cluster.external.maelstrom.message import LineSplitter
 from cluster.external.maelstrom.network import INBOX_MESSAGES_MAX, STALL_TIMEOUT_US
+from cluster.external.protocol.control import ProblemKind
+from cluster.external.protocol.message import LineSplitter
 from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED
 from tests.cluster.external.maelstrom.harness import Harness

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.hangs import HANG_THRESHOLD_US
 from cluster.external.maelstrom.initialization import PipeState
+from cluster.external.protocol.control import ProblemKind
 from cluster.telemetry.events import NodeReady
 from tests.cluster.external.maelstrom.harness import Harness, acknowledge_setup, reply
 

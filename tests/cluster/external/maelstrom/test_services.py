@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from cluster.external.maelstrom.control import ProblemKind
 from cluster.external.maelstrom.services import SEQ_KV_STATES, create_services
+from cluster.external.protocol.control import ProblemKind
 from tests.cluster.external.maelstrom.harness import Harness
 
 

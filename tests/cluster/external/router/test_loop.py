@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from cluster.external.maelstrom import control
+from cluster.external.protocol import control
 from cluster.external.router.loop import TICK_US, Router
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.runtime.event_loop import loop_factory

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.router import stderr_log
 from cluster.telemetry.user_node_report import list_warnings
 from tests.cluster.external.lab.test_checkers import Run

@@ -9,13 +9,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.external.maelstrom.errors import is_definite
-from cluster.external.maelstrom.outbox import Outbox
-from cluster.external.maelstrom.workloads.lin_kv import LinKv, build_write
+from cluster.external.protocol.errors import is_definite
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.consul_client import ConsulClient
 from cluster.external.servers.etcd_client import EtcdClient
 from cluster.external.servers.gateway import Gateway
 from cluster.external.servers.redis_client import RedisClient
+from cluster.external.workloads.lin_kv import LinKv, build_write
 from cluster.server_file.model import Client, Server
 from cluster.telemetry.specs import UserNodeOptions
 from tests.cluster.external.servers.mock_server import http_response, responding

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.servers import probes
 from cluster.external.servers.members import MemberTracker, explain_no_opinions
 from cluster.server_file.config import parse_server_file

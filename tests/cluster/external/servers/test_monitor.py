@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from cluster.core.types import SECOND
-from cluster.external.maelstrom.outbox import Outbox
+from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers import monitor, probes
 from cluster.external.servers.matching import PatternTimeout
 from cluster.server_file.model import Probe, Server

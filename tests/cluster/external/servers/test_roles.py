@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.external.maelstrom.outbox import Clock, Outbox
+from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.servers.roles import RoleTracker, ShardRoles
 from cluster.telemetry.servers import UNRESPONSIVE
 

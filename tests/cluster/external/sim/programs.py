@@ -6,8 +6,8 @@ import os
 import sys
 import textwrap
 
-from cluster.external.sim.process import NodeProcess
-from cluster.external.sim.runtimes import resolve_runtime
+from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.process import NodeProcess
 
 PYTHON = os.environ.get("NODE_PYTHON", sys.executable)
 

@@ -7,14 +7,14 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
-from cluster.external.sim import determinism, driver, shrink
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.outcome import Finding, Output
 from cluster.external.sim.plan import FAULT_KINDS, build_plan, choose_setup
-from cluster.external.sim.repro import encode_recording
+from cluster.external.sim.repros.repro import encode_recording
+from cluster.external.sim.run.outcome import Finding, Output
+from cluster.external.sim.search import determinism, shrink
+from cluster.external.sim.search.sweep import open_program, sweep_program
+from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.setup import MessageOverride, check_setup, parse_commands
-from cluster.external.sim.sweep import open_program, sweep_program
-from cluster.external.sim.totals import ProgramTotals
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
@@ -140,7 +140,7 @@ def test_uncaught_exception_is_a_protocol_violation_of_its_own_kind():
 
 
 def test_message_storm_stops_the_run_without_a_violation(monkeypatch):
-    monkeypatch.setattr(driver, "_MESSAGES_PER_NODE_S_MAX", 5)
+    monkeypatch.setattr("cluster.external.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 5)
     with open_planted("storm") as program:
         outcome = run_program(program.launcher, choose_setup(make_plan(rate=2), 0))
     assert (outcome.verdict, outcome.findings) == ("unknown", ())
@@ -150,8 +150,8 @@ def test_message_storm_stops_the_run_without_a_violation(monkeypatch):
 
 @pytest.mark.exhaustive
 def test_surge_with_thread_stalls_is_reported_as_the_loop_that_it_is_without_them(monkeypatch):
-    monkeypatch.setattr(driver, "_MESSAGES_PER_NODE_S_MAX", 5)
-    monkeypatch.setattr("cluster.external.sim.sweep._SURGE_MESSAGES_PER_NODE_S", 10)
+    monkeypatch.setattr("cluster.external.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 5)
+    monkeypatch.setattr("cluster.external.sim.search.sweep._SURGE_MESSAGES_PER_NODE_S", 10)
     plan = make_plan(rate=2)
     seed = next(seed for seed in range(20) if choose_setup(plan, seed).stalls_threads)
     with open_planted("storm") as program:
@@ -230,7 +230,7 @@ def test_divergence_names_the_first_difference_and_its_likely_cause(first, secon
 
 
 def test_large_recording_keeps_its_newest_stderr(monkeypatch):
-    monkeypatch.setattr("cluster.external.sim.repro.RECORDING_BYTES_MAX", 15_000)
+    monkeypatch.setattr("cluster.external.sim.repros.repro.RECORDING_BYTES_MAX", 15_000)
     events = [StderrLogged(at, (StderrLine(at, "n0", f"line {at}." + "x" * 300),)) for at in range(100)]
     frames = decompress_recording(encode_recording(events), "repro")
     assert b"line 99." in frames

@@ -14,8 +14,9 @@ import psutil
 import pytest
 
 import faultline
-from cluster.external.sim.process import NodeHung, NodeProcess
-from cluster.external.sim.runtimes import resolve_native
+from cluster.external.sim.runtimes.base import resolve_native
+from cluster.external.sim.runtimes.process import NodeProcess
+from cluster.external.sim.runtimes.turns import NodeHung
 from tests.architecture.source import CHECKOUT
 from tests.cluster.supervisor.labs import ProcessWatcher
 from tests.cluster.sweep.test_dask_engine import farm

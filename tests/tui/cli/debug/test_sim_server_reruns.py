@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.external.sim import sweep_repros
+from cluster.external.sim.search import sweep_repros
 from cluster.external.sim.servers.run import ServerRun
 from tests.programs import needs
 from tui.cli import run

@@ -16,7 +16,7 @@ import psutil
 import pytest
 
 import faultline
-from cluster.external.sim import determinism
+from cluster.external.sim.search import determinism
 from tests.cluster.supervisor.labs import ProcessWatcher
 from tests.cluster.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment

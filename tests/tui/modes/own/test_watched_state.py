@@ -1,7 +1,7 @@
 """The watched state of a simulated run, in LEADERS and in the debugger's RAFT LOGS."""
 
 from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.external.sim.watched_roles import WatchedRoles
+from cluster.external.sim.messages.watched_roles import WatchedRoles
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
 from tests.cluster.causes.own.sample_lab import NODES

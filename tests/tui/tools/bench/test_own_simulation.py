@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import SECOND
-from cluster.external.sim.native.build import explain_unavailable
+from cluster.external.sim.runtimes.native.build import explain_unavailable
 from tests.programs import needs
 from tui.tools.bench.simulated_servers import measure_servers
 from tui.tools.bench.suites.own import measure_simulation

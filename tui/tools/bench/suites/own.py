@@ -26,9 +26,9 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.native.build import explain_unavailable, run_compiler
 from cluster.external.sim.plan import build_plan, choose_setup
-from cluster.external.sim.sweep import open_program
+from cluster.external.sim.runtimes.native.build import explain_unavailable, run_compiler
+from cluster.external.sim.search.sweep import open_program
 from cluster.processes.cleaner import remove_on_exit
 from cluster.runtime.platform import namespaces, sync_calls
 from cluster.session.live import LiveSession

@@ -18,9 +18,9 @@ import click
 import msgspec
 
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.outcome import ProgramOutcome
 from cluster.external.sim.plan import choose_setup, choose_timed_setup
-from cluster.external.sim.sweep import open_program
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.search.sweep import open_program
 from cluster.processes.cleaner import remove_on_exit
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine

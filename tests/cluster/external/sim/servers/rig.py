@@ -7,6 +7,7 @@ from contextlib import closing, contextmanager
 from cluster.core.types import SECOND
 from cluster.external.server_spec import count_default_clients
 from cluster.external.sim.plan import build_plan
+from cluster.external.sim.search.sweep import open_servers
 from cluster.external.sim.servers.files import add_servers, load_simulated_servers
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
 from cluster.external.sim.servers.network import Network
@@ -14,7 +15,6 @@ from cluster.external.sim.servers.programs import Programs
 from cluster.external.sim.servers.sandbox import Sandbox, build_environment
 from cluster.external.sim.servers.wires import Wires
 from cluster.external.sim.setup import ProgramSetup, parse_commands
-from cluster.external.sim.sweep import open_servers
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.specs import UserNodeOptions
 

@@ -9,7 +9,7 @@ import pytest
 import cluster
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
-from cluster.external.sim.shrink import shrink
+from cluster.external.sim.search.shrink import shrink
 from cluster.telemetry.traffic import StderrLogged
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.programs import needs

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.external.sim.native.test_conformance import C_FLAGS
+from tests.cluster.external.sim.runtimes.native.test_conformance import C_FLAGS
 from tests.cluster.external.sim.servers.rig import run_alone
 from tests.programs import needs
 

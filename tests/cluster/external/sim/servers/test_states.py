@@ -6,7 +6,7 @@ import pytest
 
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
-from cluster.external.sim.state_options import parse_state_options
+from cluster.external.sim.run.state_options import parse_state_options
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.programs import needs
 

@@ -1,0 +1,1 @@
+"""What a target, the router and the supervisor say to each other. Does no I/O."""

@@ -1,0 +1,186 @@
+"""`Machine`: the part of a simulated node that outlives its processes. It owns the disk, and chooses crash points.
+
+A *crash point* lies before each send and each file operation, and at the end of a step that had any.
+
+Invariant: a random choice depends on the time of its step, not on earlier steps, which shrinking may remove.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.protocol.outbox import Clock
+from cluster.external.sim.disk.model import Disk, FileOperation, OutsideFile
+from cluster.external.sim.disk.native import NativeDisk
+from cluster.external.sim.setup import FileChange, ProgramSetup
+from cluster.sim.rng import SeededRng
+from cluster.text.phrases import format_count
+
+_KEEP_CHANCES: Final = (0.0, 0.5, 0.5, 0.9)  # for each unsynced change
+_TEAR_CHANCE: Final = 0.75
+_RARE_STEP_CHANCE: Final = 0.2
+_ROUTINE_CALLS: Final = ("write", "fsync", "sql")
+_NAMES_MAX: Final = 3
+_PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
+
+
+class CrashAim(NamedTuple):
+    """The chance that a waiting crash strikes at each kind of point."""
+
+    send: float
+    file: float
+
+
+# The last aim leaves only the steps that do more than write and sync, such as a compaction.
+CRASH_AIMS: Final = (CrashAim(send=0.25, file=0.25), CrashAim(send=0, file=0.4), CrashAim(send=0, file=0))
+
+
+class Machine:
+    """Follows the steps of one node. Call `begin_step` before each.
+
+    Attributes:
+        aim: Set while a crash waits for a crash point of this node.
+        is_struck: Whether the process has stopped at a crash point, and its fault has yet to begin.
+        details: Sentences about crash points and lost data, with their times.
+    """
+
+    def __init__(
+        self,
+        node: NodeId,
+        setup: ProgramSetup,
+        data_dir: Path,
+        clock: Clock,
+        can_lose_power: bool,
+        *,
+        is_native: bool = False,
+    ) -> None:
+        data_dir.mkdir()
+        self._data_dir = data_dir
+        self._node = node
+        self._seed = setup.seed
+        self._is_server = setup.options.servers is not None
+        self._clock = clock
+        self._kept = {change.number for change in setup.kept_changes if change.node == node}
+        self._operation_count = 0
+        self._first_numbers: dict[Micros, int] = {}  # of the operations at each time
+        self._sent_count = 0
+        self._point_count = 0
+        self._is_rare_step = False
+        self.disk: Disk | None = None
+        if can_lose_power:
+            self.disk = NativeDisk(data_dir) if is_native else Disk(data_dir, follows_moves=setup.simulates_directories)
+        self.aim: CrashAim | None = None
+        self.is_struck = False
+        self.lost_changes: list[FileChange] = []
+        self.details: list[tuple[Micros, str]] = []
+
+    def mark_durable(self) -> None:
+        """Make the files of a stopped server durable, and follow them from now on by the lenient rules for servers."""
+        if self.disk is not None:
+            pinned_paths = self.disk.pinned_paths
+            self.disk = NativeDisk(self._data_dir, is_lenient=True)
+            self.disk.pinned_paths = pinned_paths
+
+    def write_back_all(self) -> None:
+        """Make a running server's changes durable, as the kernel does after a while."""
+        if isinstance(self.disk, NativeDisk):
+            self.disk.write_back(sys.maxsize)
+
+    def write_back(self) -> None:
+        """Make all changes so far durable, as the kernel may at any time."""
+        if isinstance(self.disk, NativeDisk):
+            self.disk.write_back(sys.maxsize)
+
+    def begin_step(self) -> None:
+        self._sent_count = 0
+        self._point_count = 0
+        self._is_rare_step = False
+
+    def find_crash(self, sent_count: int, operation: FileOperation | None) -> int | None:
+        """Visit the crash points up to the next operation, or up to the end of the step if that is None.
+
+        If the node crashes, return how many of the step's messages it has sent.
+        """
+        if self.aim is None:
+            return None
+        for count in range(self._sent_count, sent_count):
+            if self._try_strike(self.aim.send, count, "before its next send"):
+                return count
+        self._sent_count = sent_count
+        if operation is not None:
+            self._is_rare_step |= operation.call not in _ROUTINE_CALLS
+            self._try_strike(self.aim.file, sent_count, f"before '{operation}'")
+        elif self._point_count:
+            self._try_strike(self.aim.send, sent_count, "at the end of the step")
+        return sent_count if self.is_struck else None
+
+    def _try_strike(self, chance: float, sent_count: int, place: str) -> bool:
+        if self.disk is not None and self.disk.can_tear:
+            chance = _TEAR_CHANCE
+        elif self._is_rare_step:
+            chance = _RARE_STEP_CHANCE  # low enough to reach the end of a long step
+        self._point_count += 1
+        self.is_struck = SeededRng(self._seed, self._node, self._clock.lab_us, self._point_count).chance(chance)
+        if self.is_struck:
+            sent = f"after sending {format_count(sent_count, 'message')}, " if sent_count else ""
+            self._add_detail(f"stopped {sent}{place}")
+        return self.is_struck
+
+    def begin_operation(self, operation: FileOperation) -> None:
+        if self.disk is not None:
+            self.disk.begin(operation)
+
+    def finish_operation(self, operation: FileOperation) -> None:
+        if self.disk is None:
+            return
+        now_us = self._clock.lab_us
+        self._operation_count += 1
+        self._first_numbers.setdefault(now_us, self._operation_count)
+        self.disk.finish(operation, FileChange(self._node, self._operation_count, now_us, str(operation)))
+        if self._operation_count in self._kept:
+            self.disk.keep(operation)
+        if self.disk.is_outside_move(operation):
+            self.finish_operation(FileOperation("write", operation.paths))
+        if self._operation_count % _PRUNE_OPERATIONS == 0 and isinstance(self.disk, NativeDisk):
+            times = {now_us, *(change.at_us for change in self.disk.list_unsynced())}
+            self._first_numbers = {at_us: self._first_numbers[at_us] for at_us in times}
+
+    def complete_sync(self, thread: int) -> None:
+        if isinstance(self.disk, NativeDisk):
+            self.disk.complete_sync(thread)
+
+    def record_outside(self, file: OutsideFile | None) -> None:
+        if self.disk is not None and file is not None:
+            self.disk.record_outside(file)
+
+    def lose_power(self, fault_key: int) -> list[FileChange]:
+        """Discard unsynced data, and return the lost changes. `fault_key` varies their share between faults."""
+        assert self.disk is not None, "the setup has a power fault"
+        keep_chance = SeededRng(self._seed, "power", fault_key).choice(_KEEP_CHANCES)
+        if isinstance(self.disk, NativeDisk):
+            self.disk.write_back(self._clock.lab_us)
+        lost = self.disk.lose_power(keep_chance, self._create_rng)
+        self.lost_changes += lost
+        if lost:
+            # A server has many old ones that do not matter, such as its lock files.
+            texts = dict.fromkeys(change.text for change in (reversed(lost) if self._is_server else lost))
+            self._add_detail(f"lost {format_count(len(lost), 'unsynced change')}: {list_first(texts)}")
+        return lost
+
+    def _create_rng(self, change: FileChange) -> SeededRng:
+        index = change.number - self._first_numbers[change.at_us]
+        return SeededRng(self._seed, "disk", self._node, change.at_us, index)
+
+    def _add_detail(self, text: str) -> None:
+        now_us = self._clock.lab_us
+        self.details.append((now_us, f"at {now_us / SECOND:.3f} s, {self._node} {text}"))
+
+
+def list_first(names: Collection[str]) -> str:
+    """Return `a, b` or `a, b, c and 2 more`."""
+    more = f" and {len(names) - _NAMES_MAX:,} more" if len(names) > _NAMES_MAX else ""
+    return ", ".join(list(names)[:_NAMES_MAX]) + more

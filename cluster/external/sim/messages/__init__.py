@@ -1,0 +1,1 @@
+"""Runs message nodes in virtual time: `faultline sim node.py`."""

@@ -1,0 +1,317 @@
+"""Writes and reads the repro file of a user's program: a setup, what it found, and a recording of the run.
+
+Invariants:
+- Nothing in a repro is ever executed. The user names the program for every replay.
+- A field that an older format lacks has a default that leaves the older run unchanged.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+import zlib
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.causes.own.diagnosis import Diagnosis
+from cluster.check.states.raft import NO_CASE_GAPS
+from cluster.core.errors import UsageError
+from cluster.core.types import FRAME_BYTES_MAX
+from cluster.external.sim.disk.machine import list_first
+from cluster.external.sim.plan import SweepPlan, check_plan
+from cluster.external.sim.repros.dependencies import (
+    Dependencies,
+    collect_dependencies,
+    list_params,
+    list_program_changes,
+    list_system_changes,
+)
+from cluster.external.sim.repros.state_trimming import trim_states
+from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.outcome import Finding, ProgramOutcome
+from cluster.external.sim.runtimes.base import Runtime, list_arguments
+from cluster.external.sim.servers.files import outline_servers
+from cluster.external.sim.setup import ProgramSetup, check_setup
+from cluster.net.wire import encode_event_frames, encode_history_frames
+from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
+from cluster.sim.repro import PROGRAM_VERSIONS, read_version
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.traffic import BODY_CHARS_MAX, STDERR_CHARS_MAX, MessagesLogged, StderrLogged
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.plaintext import decode_text
+
+_FORMAT = "faultline repro 9"
+_SERVER_FORMAT = "faultline repro 10"
+_REPETITIONS_FORMAT = "faultline repro 11"
+_ITEMS_PER_FRAME = 64
+
+
+class ProgramIdentity(msgspec.Struct, frozen=True):
+    """Describes the program of a run. `hash` covers only the program's main file.
+
+    `options` has the `--watch`, `--invariant` and `--param` arguments. Like `command`, they are never run.
+    """
+
+    command: str
+    hash: str
+    runtime: str
+    runtime_version: str
+    shim_version: int
+    options: tuple[str, ...] = ()
+
+    @property
+    def runtime_choice(self) -> str:
+        """The value of `--runtime` for a replay."""
+        return "native" if self.runtime == "native" else "auto"
+
+
+class Program(NamedTuple):
+    launcher: Launcher
+    identity: ProgramIdentity
+
+
+class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
+    """The contents of a repro file.
+
+    Attributes:
+        imports: The result of `hash_imports`, or None in an older format.
+        dependencies: For servers, this replaces `imports`.
+        plan, seeds: The options, and the first and last seed, of the sweep that found the failure.
+        recording: The frames of the run's recording, compressed.
+    """
+
+    format: str = _FORMAT
+    program: ProgramIdentity
+    imports: dict[str, str] | None = None
+    dependencies: Dependencies | None = None
+    finding: Finding
+    diagnosis: Diagnosis | None = None
+    trace_hash: str
+    plan: SweepPlan
+    seeds: tuple[int, int]
+    setup: ProgramSetup
+    recording: bytes = b""
+
+
+def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
+    content = Path(runtime.program).read_bytes() if runtime.program else b""
+    command = shlex.join(argv).encode(errors="replace").decode()
+    return ProgramIdentity(command, _hash(content), runtime.name, runtime.version, runtime.shim_version)
+
+
+def _hash(content: bytes) -> str:
+    return hashlib.blake2b(content, digest_size=16).hexdigest()
+
+
+def hash_imports(runtime: Runtime, outcome: ProgramOutcome) -> dict[str, str]:
+    """Return the hash of each file that a run imported, by its path from the main file's directory."""
+    folder = os.path.dirname(os.path.realpath(runtime.program)) if runtime.program else runtime.cwd
+    hashes = {}
+    for path in filter(os.path.isfile, outcome.imports):  # a device such as /dev/urandom has no end
+        name = os.path.relpath(os.path.realpath(path), folder).encode(errors="replace").decode()
+        with suppress(OSError):  # generated code can have any file name
+            hashes[name] = _hash(Path(path).read_bytes())
+    return hashes
+
+
+def check_servers(repro: ProgramRepro, program: Program) -> None:
+    """Raise `UsageError` unless a replay has the repro's servers, if any, and a value for each of its `--param`s."""
+    file = program.launcher.servers
+    outline = repro.setup.options.servers
+    if file is None and outline is None:
+        return
+    if file is None or outline is None:
+        kind = "server file" if outline else "program"
+        raise UsageError(f"this repro needs the {kind} {repro.program.command}, not {program.identity.command}")
+    if outline_servers(file) != outline.servers:
+        raise UsageError(
+            f"{file.path} does not match the repro, which needs the servers {', '.join(outline.names)} "
+            f"with the ports, clients, role probes and actions that they had in {outline.path}"
+        )
+    given = {word.partition("=")[0] for word in program.identity.options}
+    defaults = {name: value for name, value in list_params(file).items() if name not in given}
+    for word in repro.program.options:
+        name, _, value = word.partition("=")
+        if defaults.get(name, value) != value:
+            raise UsageError(
+                f"the failure was found with {shlex.join(repro.program.options)}, which a repro never applies by "
+                f"itself; add that to this command, or give {name} another value to test a fix"
+            )
+
+
+def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> None:
+    """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
+    options = repro.program.options
+    check = repro.finding.check
+    # In a shrunk run, an expression of the sweep may have nothing to read.
+    if outcome.unusable_code and options != program.identity.options:
+        raise UsageError(outcome.unusable_code)
+    is_omitted = options and options != program.identity.options and repro.finding.is_of_state
+    caseless = (name for name, gap in outcome.state_gaps.items() if gap in NO_CASE_GAPS)  # as after a fix
+    checks = (*outcome.state_checks, *caseless, *program.launcher.state_options.invariant_names)
+    if is_omitted and check not in checks and not outcome.find(repro.finding.kind):
+        raise UsageError(
+            f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "
+            f"read them, and add them to this command: {shlex.join(options)}"
+        )
+
+
+def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:
+    """Return how the program of a replay differs from the stored one, or "" if no change is known."""
+    stored, current = repro.program, program.identity
+    if file := program.launcher.servers:
+        names = ["the server file"] if current.hash != stored.hash else []
+        if repro.dependencies:
+            names += list_program_changes(repro.dependencies, collect_dependencies(file, outcome.imports))
+        return _describe_changes(names)
+    # A Go program's hash is that of its build, which another compiler changes too.
+    is_rebuilt = current.runtime == stored.runtime == "go" and current.runtime_version != stored.runtime_version
+    if current.hash != stored.hash and not is_rebuilt:
+        return "the program has changed"
+    runtime = program.launcher.runtime
+    with suppress(ValueError):  # an edited command may not parse
+        if list_arguments(shlex.split(stored.command), runtime) != list_arguments(
+            shlex.split(current.command), runtime
+        ):
+            return "the program's arguments have changed"
+    before, after = repro.imports or {}, hash_imports(runtime, outcome)
+    # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It counts
+    # only if it takes the place of another file with the same name.
+    missing = {os.path.basename(name) for name, digest in before.items() if digest not in after.values()}
+    for name, digest in after.items():
+        is_replacement = os.path.basename(name) in missing and digest not in before.values()
+        if before.get(name, digest) != digest or is_replacement:
+            return f"the imported file {name} has changed"
+    return ""
+
+
+def _describe_changes(names: Sequence[str]) -> str:
+    return f"{list_first(names)} {'has' if len(names) == 1 else 'have'} changed" if names else ""
+
+
+def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:
+    """Return why `outcome`, a replay with `program`, differs from the stored run. Return "" if it does not."""
+    stored, current = repro.program, program.identity
+    if outcome.trace_hash == repro.trace_hash:
+        return ""
+    changes = []
+    if change := find_program_change(repro, program, outcome):
+        changes.append(change)
+    if current.runtime != stored.runtime:
+        changes.append(f"the runtime has changed from {stored.runtime} to {current.runtime}")
+    elif current.runtime_version != stored.runtime_version:
+        changes.append(
+            f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {current.runtime_version}"
+        )
+    if current.shim_version != stored.shim_version:
+        changes.append("the simulator has changed")
+    if repro.dependencies and (file := program.launcher.servers):
+        names = list_system_changes(repro.dependencies, collect_dependencies(file, outcome.imports))
+        changes.append(_describe_changes(names))
+    unrecorded = "an imported file, " if repro.imports is None else ""
+    return ", and ".join(filter(None, changes)) or f"{unrecorded}the environment or the repro's setup has changed"
+
+
+def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
+    """Return the compressed frames of a run.
+
+    If it is too large, truncate the long bodies, and then omit the oldest states, stderr, messages and history.
+    """
+    if not items:
+        return b""
+    items = [_truncate_lines(item) if isinstance(item, StderrLogged) else item for item in items]
+    batches = (item.records for item in items if isinstance(item, MessagesLogged))
+    sizes = [sum(len(record.body.encode()) for record in records) for records in batches]
+    if sum(sizes) > RECORDING_BYTES_MAX // 2 or max(sizes, default=0) > FRAME_BYTES_MAX // 2:
+        items = [_truncate_bodies(item) if isinstance(item, MessagesLogged) else item for item in items]
+    if len(frames := _encode_frames(items)) <= RECORDING_BYTES_MAX:
+        return zlib.compress(frames)
+    if isinstance(items[0], LabOpened) and items[0].servers:  # packets say less than logs, states and the history
+        items = list(_omit_oldest_packets(items, len(frames) - RECORDING_BYTES_MAX))
+    items = trim_states(items, RECORDING_BYTES_MAX // 2)
+    for stderr_share, share in ((1, 1), (1 / 4, 1), (1 / 16, 1), (1 / 16, 1 / 4), (0, 1 / 16), (0, 0)):
+        kept = [
+            _omit(item)
+            if index < len(items) * (1 - (stderr_share if isinstance(item, StderrLogged) else share))
+            else item
+            for index, item in enumerate(items)
+        ]
+        frames = _encode_frames([item for item in kept if item is not None])
+        if len(frames) <= RECORDING_BYTES_MAX:
+            return zlib.compress(frames)
+    return b""
+
+
+def _truncate_lines(event: StderrLogged) -> StderrLogged:
+    return replace(event, lines=tuple(replace(each, text=each.text[:STDERR_CHARS_MAX]) for each in event.lines))
+
+
+def _omit_oldest_packets(items: Sequence[Event | HistoryLine], excess_bytes: int) -> Iterator[Event | HistoryLine]:
+    for item in items:
+        if excess_bytes > 0 and isinstance(item, MessagesLogged):
+            count = MessagesLogged(item.at_us, (), item.skipped + len(item.records))
+            excess_bytes -= len(_encode_frames([item])) - len(_encode_frames([count]))
+            yield count
+        else:
+            yield item
+
+
+def _truncate_bodies(event: MessagesLogged) -> MessagesLogged:
+    return replace(event, records=tuple(replace(each, body=each.body[:BODY_CHARS_MAX]) for each in event.records))
+
+
+def _omit(item: Event | HistoryLine) -> Event | None:
+    """Replace the bulk of an event by a count, from which a reader learns that the recording has a gap."""
+    match item:
+        case StderrLogged():
+            return StderrLogged(item.at_us, (), len(item.lines))
+        case MessagesLogged():
+            return MessagesLogged(item.at_us, (), item.skipped + len(item.records))
+    return None if isinstance(item, HistoryLine) else item
+
+
+def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
+    frames = []
+    for start in range(0, len(items), _ITEMS_PER_FRAME):
+        batch = items[start : start + _ITEMS_PER_FRAME]
+        if events := tuple(item for item in batch if not isinstance(item, HistoryLine)):
+            frames += encode_event_frames(events)
+        if lines := tuple(item for item in batch if isinstance(item, HistoryLine)):
+            frames += encode_history_frames(lines)
+    return b"".join(frames)
+
+
+def encode_program_repro(repro: ProgramRepro) -> bytes:
+    """Encode a repro in the current format, even if it was read from an older one."""
+    repro = replace(repro, format=_SERVER_FORMAT if repro.setup.options.servers else _FORMAT)
+    if repro.setup.numbers_repetitions:
+        repro = replace(repro, format=_REPETITIONS_FORMAT)
+    return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
+
+
+def decode_program_repro(data: bytes, name: str) -> ProgramRepro | None:
+    """Decode a repro, or return None if it is one of the built-in cluster. Raise `UsageError` if it is invalid."""
+    if read_version(data, name) not in PROGRAM_VERSIONS:
+        return None
+    try:
+        repro = decode_json(decode_text(data), ProgramRepro)
+    except DocumentError as error:
+        raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
+    try:
+        check_setup(repro.setup)
+        check_plan(repro.plan)
+        if repro.plan.options.servers != repro.setup.options.servers:
+            raise UsageError("the plan and the setup have different servers")
+        if not 0 <= repro.seeds[0] <= repro.seeds[1]:
+            raise UsageError("the range of seeds is invalid")
+    except UsageError as error:
+        raise UsageError(f"{name}: {error}") from error
+    return repro

@@ -1,0 +1,48 @@
+"""What a run tells the user about its nodes: a failed start, lost file changes and untested durability."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Iterator, Sequence
+from typing import Final
+
+from cluster.core.types import SECOND
+from cluster.external.sim.disk.machine import Machine, list_first
+from cluster.external.sim.disk.model import FILE_BYTES_MAX
+from cluster.external.sim.runtimes.base import Runtime
+from cluster.external.sim.setup import FileChange
+from cluster.processes.state_dir import state_home
+from cluster.text.output_files import write_atomically
+
+FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
+
+
+def save_log(node: str, lines: Sequence[str]) -> str:
+    """Save the stderr of a node that failed to start, and return an error suffix with the path, if any."""
+    if not lines or (home := state_home()) is None:
+        return ""
+    path = home / "sim" / f"{node}.log"
+    try:
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        write_atomically(path, "\n".join([*lines, ""]).encode())
+    except OSError as error:
+        return f" (cannot write {path}: {error.strerror})"
+    return f" (see {path})"
+
+
+def describe_lost_changes(lost: Iterable[FileChange]) -> Iterator[str]:
+    return (f"lost: {change.text}, from {change.at_us / SECOND:.4f} s" for change in lost)
+
+
+def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Container[str]) -> dict[str, str]:
+    """Return what the injected faults, which have these verbs, did not test. The keys identify the notes."""
+    if "crash" not in verbs and "power" not in verbs:
+        return {}
+    if runtime.name == "go":
+        return {"go": "a Go node keeps all written data, even after a power loss, so fsync was not tested"}
+    if "power" not in verbs:
+        return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
+    paths = sorted({path for each in machines if each.disk for path in each.disk.pinned_paths})
+    reason = f"written by native code, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
+    if runtime.name == "native":
+        reason = "mapped, or changed indirectly"
+    return {"pinned": f"power loss left these files intact ({reason}): {list_first(paths)}"} if paths else {}

@@ -1,0 +1,139 @@
+"""The result of one simulated run, and the ways to observe or stop a run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+import msgspec
+
+from cluster.causes.own.diagnosis import UNRECOVERED, VACUOUS
+from cluster.check.violation import UNKNOWN
+from cluster.commands.script import ScriptLine
+from cluster.core.types import Micros, NodeId
+from cluster.external.lab.recovery import RECOVERY_MAX_US
+from cluster.external.sim.runtimes.turns import Turn
+from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.traffic import ClientOutage
+
+BREAKPOINT_NOTE: Final = "breakpoint"
+
+RunListener = Callable[[Event | HistoryLine], None]
+TurnWatcher = Callable[[Micros, NodeId, Turn], None]
+
+
+class Output(NamedTuple):
+    """A line that a node wrote to stdout."""
+
+    at_us: Micros
+    node: NodeId
+    line: bytes
+
+
+class Finding(msgspec.Struct, frozen=True):
+    """A violated check. `code` distinguishes the ways to violate it, such as "lost" or "crash KeyError"."""
+
+    check: str
+    code: str
+    evidence: str
+    witness: tuple[str, ...] = ()
+    node: NodeId = ""  # that hung
+    is_of_state: bool = False  # whether the check reads the state that the nodes report
+
+    @property
+    def kind(self) -> tuple[str, str]:
+        return self.check, self.code
+
+
+class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one run.
+
+    Attributes:
+        verdict: "pass", "violation", "vacuous" or "unknown", by the rules of `faultline own`.
+        reason: Why the history is vacuous or could not be checked, or "".
+        undecided: Why the run was stopped or a check could not decide, as a finding of the check `UNKNOWN`. Only a
+            stopped run has a code.
+        trace_hash: A hash of the time, node and bytes of all output.
+        began_us: When the workload began, which is 0 on the setup's time scale.
+        ended_us: When the faults were healed, on the setup's time scale. A violation can end the workload early.
+        cost: An estimate of the real time that the run took, in steps. It is the same on every machine.
+        started: The planned operations that were started.
+        cited: Those of them that the witness shows.
+        related: The cited ones, and the other writes to their keys that may have taken effect.
+        violated_us: When each check was first violated, on the setup's time scale.
+        injected: The faults that began, with their targets resolved to nodes.
+        warnings, notes: The first text of each kind, by a code for that kind.
+        lost_changes: The file operations that a power loss discarded or tore.
+        crash_details: Where each crash inside a step struck, and what each power loss discarded.
+        imports: The paths of the files that the nodes imported, apart from the standard library.
+        downtime_us: See `RecoveryCheck.downtime_us`.
+        state_checks: The checks of the nodes' reported state that examined anything.
+        state_gaps: What each of the others lacked.
+        unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
+        invariant_mistakes, incomplete_invariants: Each invariant's error of that kind, or "", by its name.
+        key_notes, known_keys: See `list_key_notes` and `known_literals` of `CustomInvariant`.
+        has_changed_leader: None unless several servers have a role probe.
+        actions: How often each named action succeeded.
+    """
+
+    setup: ProgramSetup
+    verdict: str
+    reason: str
+    findings: tuple[Finding, ...]
+    undecided: Finding | None = None
+    fails_if_strict: bool = False
+    trace_hash: str
+    virtual_us: Micros
+    began_us: Micros = 0
+    ended_us: Micros
+    turns: int
+    messages: int
+    cost: int
+    dropped: int
+    succeeded: int
+    started: tuple[PlannedOperation, ...]
+    cited: tuple[PlannedOperation, ...]
+    related: tuple[PlannedOperation, ...] = ()
+    violated_us: dict[str, Micros] = {}
+    injected: tuple[ScriptLine, ...]
+    script_results: tuple[LineResult, ...]
+    warnings: dict[str, str]
+    notes: dict[str, str]
+    stalls: tuple[Stall, ...] = ()
+    lost_changes: tuple[FileChange, ...] = ()
+    crash_details: tuple[str, ...] = ()
+    imports: tuple[str, ...] = ()
+    downtime_us: Micros = 0
+    outages: tuple[ClientOutage, ...] = ()
+    state_checks: tuple[str, ...] = ()
+    state_gaps: dict[str, str] = {}
+    unusable_code: str = ""
+    invariant_mistakes: dict[str, str] = {}
+    incomplete_invariants: dict[str, str] = {}
+    key_notes: dict[str, str] = {}
+    known_keys: frozenset[str] = frozenset()
+    has_changed_leader: bool | None = None
+    actions: dict[str, int] = {}
+
+    def find(self, kind: tuple[str, str]) -> Finding | None:
+        """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
+        is_unrecovered = kind == (UNKNOWN, UNRECOVERED) and self.downtime_us >= RECOVERY_MAX_US
+        if (kind == (UNKNOWN, VACUOUS) or is_unrecovered) and self.verdict == VACUOUS:
+            return Finding(*kind, self.reason)
+        return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
+
+
+def format_hang(seed: int, finding: Finding) -> str:
+    """Return the error message for a hung node, followed by its stack."""
+    return "\n  ".join((f"seed {seed}, {finding.evidence}", *finding.witness))
+
+
+class RunStopped(Exception):
+    """Ends a run early. The message is the reason for its unknown verdict."""
+
+    def __init__(self, reason: str, code: str = "stopped", witness: tuple[str, ...] = ()) -> None:
+        super().__init__(reason)
+        self.finding = Finding(UNKNOWN, code, reason, witness)

@@ -1,0 +1,72 @@
+"""What a run needs from its two parts: the engine, with the network and the clients, and the nodes' processes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Protocol
+
+from cluster.commands import model
+from cluster.core.types import Micros, NodeId
+from cluster.external.protocol.control import RunCommand
+from cluster.external.protocol.outbox import Outbox
+from cluster.external.sim.disk.machine import Machine
+from cluster.external.states.node_states import NodeStates
+from cluster.faults.fault_table import ActiveFault, FaultTable
+from cluster.telemetry.command_outcome import CommandResult
+from cluster.telemetry.traffic import TrafficCounted
+
+
+class Scheduled(Protocol):
+    @property
+    def next_due_us(self) -> Micros | None: ...
+
+    def advance(self) -> None: ...
+
+
+class RunEngine(Scheduled, Protocol):
+    """See `cluster.external.maelstrom.engine`."""
+
+    outbox: Outbox
+    states: NodeStates
+    unconfirmed_finish_request: int | None
+
+    def set_rate(self, rate: float) -> None: ...
+
+    def execute(self, request: RunCommand) -> None: ...
+
+    def count_traffic(self) -> TrafficCounted: ...
+
+    def confirm_finish(self) -> None: ...
+
+
+class Nodes(Scheduled, Protocol):
+    """See `cluster.external.sim.messages.nodes`."""
+
+    machines: dict[NodeId, Machine]
+    is_starting: bool
+
+    @property
+    def are_ready(self) -> bool: ...
+
+    @property
+    def start_count(self) -> int: ...
+
+    def start(self, nodes: Iterable[NodeId]) -> None: ...
+
+    def mark_ready(self, node: NodeId) -> None: ...
+
+    def save_log(self, node: NodeId) -> str: ...
+
+    def apply_faults(self, faults: FaultTable) -> None: ...
+
+    def lose_power(self, fault: model.Power) -> None: ...
+
+
+class Actions(Protocol):
+    """See `cluster.external.sim.servers.actions`."""
+
+    def check(self, command: model.Action, issuer: str) -> None: ...
+
+    def begin(self, fault: ActiveFault, respond: Callable[[CommandResult], None]) -> None: ...
+
+    def wipe(self, wipe: model.Wipe, issuer: str) -> None: ...

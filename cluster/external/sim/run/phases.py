@@ -1,0 +1,419 @@
+"""`Run`: the phases and steps of one setup in virtual time, with the checkers of `faultline own`.
+
+Each step advances the clock to the next moment at which a command, a message, an operation or a node's timer is due.
+
+Invariants:
+- A run depends only on its setup and the program. Listening to its events does not change it.
+- The final checks run only after complete final reads. A truncated history would show false violations.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable
+from functools import partial
+from pathlib import Path
+from typing import Any, ClassVar
+
+from msgspec.structs import replace
+
+from cluster.causes.own.diagnosis import HANG
+from cluster.check.states.custom import InvariantTimeout
+from cluster.check.violation import UNKNOWN, VIOLATED
+from cluster.clock.lab_clock import LabClock
+from cluster.commands.verbs.user_nodes import Finish
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.policy import Policy
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
+from cluster.external.lab.final_result import FinalResult
+from cluster.external.protocol import control
+from cluster.external.protocol.outbox import Clock
+from cluster.external.router.invariant_files import load_invariants
+from cluster.external.sim.run.commands import CommandRunner
+from cluster.external.sim.run.diagnostics import list_disk_notes
+from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.operations import Invocations, KeyedRngs, PlannedGenerator
+from cluster.external.sim.run.outcome import (
+    BREAKPOINT_NOTE,
+    Finding,
+    Output,
+    ProgramOutcome,
+    RunListener,
+    RunStopped,
+    TurnWatcher,
+    format_hang,
+)
+from cluster.external.sim.run.parts import Nodes, RunEngine
+from cluster.external.sim.runtimes.turns import NodeHung, Turn
+from cluster.external.sim.setup import PlannedOperation, ProgramSetup, Stall
+from cluster.sim.trace_hash import TraceHasher
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.opened_event import build_opened_event
+from cluster.telemetry import traffic
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.control import HistoryBatch
+from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOpened, NodeReady
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
+from cluster.telemetry.reported_state import StateReported, format_facts
+from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings, verdict_name
+
+_START_US: Micros = 1 * MS  # events use a time of 0 for "never"
+_TICK_US: Micros = 50 * MS
+_TICKS_PER_REPORT = 10
+_FORK_COST = 100
+_START_COST = 500  # of a node that cannot be forked
+_HANG_COST = 40_000
+_HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
+_FINISH_REQUEST = -1  # the script's requests are numbered from 0
+
+
+class Run(ABC):
+    """The arguments are those of `run_program`. A subclass supplies message nodes or servers."""
+
+    clock_type: ClassVar[type[Clock]] = Clock
+    _engine: RunEngine
+    _nodes: Nodes
+    _commands: CommandRunner[Any]
+
+    def __init__(
+        self,
+        launcher: Launcher,
+        setup: ProgramSetup,
+        listener: RunListener | None,
+        outputs: list[Output] | None,
+        watch: TurnWatcher | None,
+    ) -> None:
+        self._launcher = launcher
+        self._setup = setup
+        self._listener = listener
+        self._outputs = outputs
+        self._watch = watch
+        self.clock = clock = self.clock_type()
+        clock.lab_us = clock.machine_us = _START_US
+        self._rngs = KeyedRngs(setup.seed)
+        self._started: list[PlannedOperation] = []
+        self._create_generator = partial(PlannedGenerator, setup.operations, self._started, self._rngs.open("workload"))
+        self._invariants = load_invariants(launcher.state_options.invariant_paths, setup.nodes)
+        for invariant in self._invariants:
+            invariant.is_in_sweep = launcher.is_in_sweep
+        self._events = EventHub()
+        self._checkers = UserNodeCheckers(
+            setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us
+        )
+        self._events.listen(self._checkers.handle_event)
+        self._events.listen(self._record_violation)
+        if listener is not None:
+            self._events.listen(listener)
+        self._hasher = TraceHasher()
+        self._problems: dict[tuple[control.ProblemKind, str], str] = {}  # the first text of each kind and code
+        self._invocations = Invocations(self._started)
+        self._violated_us: dict[str, Micros] = {}
+        self._stalls: list[Stall] = []
+        self._imports: set[str] = set()
+        self._notes: dict[str, str] = {}
+        self._ticks = 0
+        self._turns = 0
+        self._began_us: Micros = 0
+        self._ended_us: Micros = setup.duration_us
+        self._are_final_reads_done = False
+
+    @abstractmethod
+    def run(self, data_dir: Path) -> ProgramOutcome:
+        """Create the engine, the nodes and the commands, call `_run_phases`, and end all processes."""
+
+    @abstractmethod
+    def _tick_engine(self) -> None:
+        """Do the engine's periodic work."""
+
+    # ---- phases -----------------------------------------------------------------------------------------------------
+
+    def _run_phases(self, opened: LabOpened) -> ProgramOutcome:
+        self._events.emit(opened)
+        result = None
+        try:
+            self._start_nodes()
+            self._run_workload()
+            self._heal()
+            self._run_final_reads()
+            result = self._checkers.finish_blocking()
+            self._enter_phase(traffic.PHASE_FINISHED)
+            undecided = self._find_undecided(result)
+        except (RunStopped, NodeHung) as error:
+            undecided = error.finding if isinstance(error, RunStopped) else self._report_hang(error)
+            self._tick(must_report=True)
+        stop_reason = undecided.evidence if undecided and undecided.code else ""
+        self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
+        return self._build_outcome(result, stop_reason, undecided)
+
+    def _report_hang(self, error: NodeHung) -> Finding:
+        finding = Finding(UNKNOWN, HANG, f"at {self.clock.lab_us / SECOND:.3f} s: {error}", error.stack, error.node)
+        if self._nodes.is_starting:
+            raise EnvironmentFailed(format_hang(self._setup.seed, finding)) from None
+        self._log(error.node, error.turn.stderr[:_HANG_STDERR_LINES_MAX])
+        return finding
+
+    def _describe_lab(self) -> LabOpened:
+        setup = self._setup
+        opened = build_opened_event(run="sim", seed=setup.seed, nodes=setup.nodes, voters=setup.nodes, policy=Policy())
+        runtime = self._launcher.runtime
+        return replace(
+            opened,
+            at_us=0,
+            tuning=None,
+            kind=traffic.KIND_USER_NODES,
+            workload=setup.options.workload,
+            consistency=setup.options.consistency,
+            program=(os.path.basename(runtime.program) or shlex.join(runtime.command))[:LINE_CHARS_MAX],
+        )
+
+    def _start_nodes(self) -> None:
+        self._nodes.start(self._setup.nodes)
+        self._run_until(lambda: self._nodes.are_ready)
+
+    def _run_workload(self) -> None:
+        self._nodes.is_starting = False
+        self._began_us = self.clock.lab_us
+        self._enter_phase(traffic.PHASE_RUNNING)
+        self._engine.set_rate(1)
+        self._commands.begin()
+        self._run_until(self._is_history_violated, self._began_us + self._setup.duration_us)
+        self._ended_us = self.clock.lab_us - self._began_us
+
+    def _is_history_violated(self) -> bool:
+        # Other violations do not end the run, so that a frequent, harmless one cannot hide this one.
+        check = self._events.view.checks.get("linearizable")
+        return check is not None and check.state == VIOLATED and not self._setup.script
+
+    def _heal(self) -> None:
+        self._enter_phase(traffic.PHASE_FINISHING)
+        self._engine.set_rate(0)
+        self._commands.stop()
+        self._await_recovery()
+
+    def _await_recovery(self) -> None:
+        self._run_until(lambda: self._nodes.are_ready, self.clock.lab_us + self._setup.options.init_timeout_us)
+
+    def _run_final_reads(self) -> None:
+        self._engine.execute(control.RunCommand(_FINISH_REQUEST, Finish().canonical()))
+        self._run_until(lambda: self._are_final_reads_done)
+
+    def _enter_phase(self, phase: str) -> None:
+        self._events.emit(traffic.PhaseChanged(self.clock.lab_us, phase))
+
+    # ---- steps ------------------------------------------------------------------------------------------------------
+
+    def _run_until(self, is_done: Callable[[], bool], deadline_us: Micros = sys.maxsize) -> None:
+        clock = self.clock
+        while not is_done() and clock.lab_us < deadline_us:
+            tick_us = (self._ticks + 1) * _TICK_US
+            due = (tick_us, deadline_us, self._commands.next_due_us, self._engine.next_due_us, self._nodes.next_due_us)
+            now_us = min(each for each in due if each is not None)
+            if now_us > clock.lab_us:
+                self._set_time(now_us)
+            self._commands.advance()
+            self._engine.advance()
+            self._nodes.advance()
+            self._handle_reports()
+            if now_us >= tick_us:
+                self._ticks += 1
+                self._tick(must_report=self._ticks % _TICKS_PER_REPORT == 0)
+
+    def _set_time(self, now_us: Micros) -> None:
+        self.clock.lab_us = self.clock.machine_us = now_us
+
+    def _tick(self, *, must_report: bool) -> None:
+        for invariant in self._invariants:
+            if isinstance(invariant.error, InvariantTimeout):  # every other seed and rerun would wait as long
+                raise UsageError(invariant.describe_failure())
+        self._tick_engine()
+        self._handle_reports()
+        if must_report or self._engine.unconfirmed_finish_request is not None:
+            self._events.emit(self._engine.count_traffic(), self._checkers.stats.build_event(self.clock.lab_us))
+            self._checkers.tick(self.clock.lab_us)
+            self._engine.confirm_finish()
+            self._handle_reports()
+
+    def _record_turn(self, node: NodeId, turn: Turn) -> None:
+        now_us = self.clock.lab_us
+        self._turns += 1
+        if turn.lines:
+            self._hasher.add((now_us, node, turn.lines))
+            if self._outputs is not None:
+                self._outputs += [Output(now_us, node, line) for line in turn.lines]
+        for feature in turn.unsimulated:
+            text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
+            self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
+        for feature in turn.missing:
+            self._notes.setdefault(feature, f"{node} tried {feature}, which the simulated host does not have")
+        if turn.skipped_breakpoint:
+            text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
+            self._notes.setdefault(BREAKPOINT_NOTE, text)
+        self._stalls += turn.stalls
+        self._imports.update(turn.imports)
+        self._log(node, turn.stderr)
+        if self._watch is not None:
+            self._watch(now_us, node, turn)
+
+    def _log(self, node: NodeId, texts: Iterable[str]) -> None:
+        if self._listener is None:
+            return
+        now_us = self.clock.lab_us
+        chars_max = None if self._launcher.servers else traffic.STDERR_CHARS_MAX  # servers' log files need whole lines
+        if lines := tuple(traffic.StderrLine(now_us, node, text[:chars_max]) for text in texts):
+            self._listener(traffic.StderrLogged(now_us, lines))
+
+    def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:
+        self._log(node, (f"{traffic.DISK_TAG} {entry}" for entry in entries))
+
+    def _record_violation(self, event: Event) -> None:
+        if isinstance(event, CheckStatusChanged) and event.state == VIOLATED:
+            self._violated_us.setdefault(event.check_name, self.clock.lab_us - self._began_us)
+
+    def _record_line(self, line: HistoryLine) -> None:
+        self._invocations.record(line, line.at_us - self._began_us)
+        if self._listener is not None:
+            self._listener(line)
+
+    def _handle_reports(self) -> None:
+        for report in self._engine.outbox.take():
+            match report:
+                case control.Operations(lines=lines, latencies_us=latencies_us):
+                    self._checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), self.clock.lab_us)
+                # The view must not see a watched state, because it decides the targets of faults.
+                case control.Telemetry(event=traffic.MessagesLogged() | StateReported() as event):
+                    if self._listener is not None:
+                        self._listener(event)
+                case control.Telemetry(event=event):
+                    self._events.emit(event)
+                    if isinstance(event, NodeReady):
+                        self._nodes.mark_ready(event.node)
+                case control.Problem():
+                    self._handle_problem(report)
+                case control.Response() if report.request_id == _FINISH_REQUEST:
+                    self._are_final_reads_done = True
+                case control.Response():
+                    self._commands.handle_response(report)
+
+    def _handle_problem(self, problem: control.Problem) -> None:
+        if problem.kind is control.ProblemKind.FATAL:
+            raise EnvironmentFailed(problem.text + self._nodes.save_log(problem.node))
+        self._problems.setdefault((problem.kind, problem.code), problem.text)
+        self._checkers.report_problem(problem)
+
+    # ---- the outcome ------------------------------------------------------------------------------------------------
+
+    def _build_outcome(self, result: FinalResult | None, stop_reason: str, undecided: Finding | None) -> ProgramOutcome:
+        view = self._events.view
+        verdict = derive_user_node_verdict(view, ())  # the sweep merges the script's results over all seeds
+        findings = self._list_findings(result)
+        vacuous_reason = view.traffic.result.vacuous_reason if view.traffic.result else ""
+        cited = {each.request_id for each in (result.cited if result else ())} | self._checkers.durability.cite_lost()
+        notes = _index_remarks(view.traffic.result.notes if view.traffic.result else (), {})
+        warnings = self._list_warnings()
+        machines = self._nodes.machines.values()
+        details = [detail for machine in machines for detail in machine.details]
+        state_checks, state_gaps = self._engine.states.summarize()
+        return ProgramOutcome(
+            setup=self._commands.striker.resolve_setup(),
+            verdict=verdict_name(view, verdict.code),
+            reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
+            findings=findings,
+            undecided=undecided,
+            fails_if_strict=not findings and bool(warnings) and bool(list_warnings(view)),
+            trace_hash=self._hasher.digest(),
+            virtual_us=self.clock.lab_us,
+            began_us=self._began_us,
+            ended_us=self._ended_us,
+            turns=self._turns,
+            messages=view.traffic.counts.messages,
+            cost=self._estimate_cost(has_hung=undecided is not None and undecided.code == HANG),
+            dropped=view.traffic.counts.dropped,
+            succeeded=self._checkers.stats.counts["ok"],
+            started=tuple(self._started),
+            cited=self._invocations.select(cited),
+            related=self._invocations.select(cited | self._invocations.find_writes(cited)),
+            violated_us=self._violated_us,
+            injected=tuple(self._commands.injected),
+            script_results=tuple(self._commands.results.snapshot()),
+            warnings=warnings,
+            notes=notes
+            | self._notes
+            | list_disk_notes(
+                self._launcher.runtime, machines, {line.command.verb for line in self._commands.injected}
+            ),
+            stalls=tuple(self._stalls),
+            lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
+            crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
+            imports=tuple(sorted(self._imports)),
+            downtime_us=self._checkers.recovery.downtime_us,
+            outages=view.traffic.result.outages if view.traffic.result else (),
+            state_checks=tuple(state_checks),
+            state_gaps=state_gaps,
+            unusable_code=self._engine.states.describe_unusable_code(),
+            invariant_mistakes={each.name: each.describe_mistake() for each in self._invariants},
+            incomplete_invariants={each.name: each.describe_incompleteness() for each in self._invariants},
+            key_notes={key: text for each in self._invariants for key, text in each.list_key_notes().items()},
+            known_keys=frozenset(key for each in self._invariants for key in each.known_literals if key),
+        )
+
+    def _estimate_cost(self, *, has_hung: bool) -> int:
+        steps = max(self._turns, self._events.view.traffic.counts.messages)
+        start_cost = _FORK_COST if self._launcher.runtime.name == "python" else _START_COST
+        return steps + self._nodes.start_count * start_cost + (_HANG_COST if has_hung else 0)
+
+    def _find_undecided(self, result: FinalResult) -> Finding | None:
+        if result.status.state != UNKNOWN or result.vacuous_reason:
+            return None
+        return Finding(UNKNOWN, "", f"{self._setup.options.workload}: {result.status.evidence}")
+
+    def _list_findings(self, result: FinalResult | None) -> tuple[Finding, ...]:
+        # A wrong state comes before the wrong responses that it causes.
+        of_states = {each.check_name: each for each in self._events.view.traffic.state_violations}
+        findings = [
+            Finding(name, _name_state_check(name), each.evidence, format_facts(each.facts), is_of_state=True)
+            for name, each in of_states.items()
+        ]
+        for name, check in self._events.view.checks.items():
+            if check.state != VIOLATED or name in of_states:
+                continue
+            if result is not None and name in ("linearizable", self._setup.options.workload):
+                witness = self._events.view.traffic.result.witness if self._events.view.traffic.result else ()
+                findings.append(Finding(name, result.anomaly, check.evidence, witness))
+                continue
+            problems = [
+                Finding(name, code, text)
+                for (kind, code), text in self._problems.items()
+                if name == PROTOCOL and kind is control.ProblemKind.VIOLATION
+            ]
+            findings += problems or [Finding(name, "", check.evidence)]
+        return tuple(findings)
+
+    def _list_warnings(self) -> dict[str, str]:
+        warnings = {code: text for (kind, code), text in self._problems.items() if kind is control.ProblemKind.WARNING}
+        if self._checkers.leader_warning:
+            warnings["two leaders"] = self._checkers.leader_warning
+        texts = [each.text for each in list_warnings(self._events.view) if not each.node]
+        others = [text for text in texts if text not in warnings.values()]
+        return warnings | _index_remarks(others, self._checkers.idle_faults.index_commands())
+
+
+def _name_state_check(check: str) -> str:
+    """Return the code of a state check's finding. It names the repro file, if the check's stored name is unsuitable."""
+    return "" if display_check(check) == check else display_check(check).replace(" ", "-")
+
+
+def _index_remarks(texts: Iterable[str], known_keys: dict[str, str]) -> dict[str, str]:
+    """Give each remark of the final checks its own key, by which a sweep groups it with those of other seeds."""
+    remarks: dict[str, str] = {}
+    for text in dict.fromkeys(texts):
+        # Between seeds, a remark differs in its numbers and in the error that it quotes at its end.
+        key = known_keys.get(text) or "".join(filter(str.isalpha, text))[:20]
+        while key in remarks:
+            key += "+"
+        remarks[key] = text
+    return remarks

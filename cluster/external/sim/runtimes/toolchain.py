@@ -1,0 +1,44 @@
+"""Runs the compilers and interpreters that a simulation needs, and provides the cache for what they build."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import platformdirs
+
+from cluster.external.sim.runtimes.children import GuardedProcess
+from cluster.processes.rundir import base_dir
+from cluster.processes.state_dir import user_dir
+
+
+def create_build_cache(name: str) -> Path:
+    """Return a directory that only this user can change."""
+    if (home := user_dir(platformdirs.user_cache_path)) is not None:
+        with suppress(OSError):
+            (home / name).mkdir(mode=0o700, parents=True, exist_ok=True)
+        if os.access(home / name, os.W_OK):
+            return home / name
+    return base_dir(purpose=name)
+
+
+def capture_output(
+    command: Sequence[str], cwd: str | None = None, variables: Mapping[str, str] | None = None
+) -> tuple[int, str, str]:
+    """Run a command, and return its exit status, its stdout and its stderr."""
+    tool = GuardedProcess(
+        command,
+        cwd=cwd,
+        env={**os.environ, **(variables or {})},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
+    try:
+        output, errors = map(os.fsdecode, tool.popen.communicate())
+    finally:
+        status = tool.kill()
+    return status, output, errors

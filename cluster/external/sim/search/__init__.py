@@ -1,0 +1,1 @@
+"""Runs many setups: `sweep` finds failures, `shrink` minimizes them, and `experiments` finds their causes."""

@@ -1,0 +1,229 @@
+"""Runs a user's program for a range of seeds, groups the failures by kind, and shrinks and explains one of each.
+
+Invariants:
+- The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
+  processes. After Ctrl-C, a failure of servers is saved without that check.
+- A vacuous seed never counts as a pass.
+- Each kind of failure has one repro file. It is named after the first seed that failed, and is only ever replaced.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Container, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from cluster.causes.own.diagnosis import UNRECOVERED, VACUOUS
+from cluster.check.violation import UNKNOWN
+from cluster.commands.script import ScriptLine
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.messages.loops import LOOP
+from cluster.external.sim.plan import SweepPlan, choose_setup
+from cluster.external.sim.repros.dependencies import list_params
+from cluster.external.sim.repros.repro import Program, identify_program
+from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped, TurnWatcher
+from cluster.external.sim.run.state_options import StateOptions
+from cluster.external.sim.runtimes.base import Runtime
+from cluster.external.sim.runtimes.children import stop_fork_servers
+from cluster.external.sim.runtimes.choice import choose_runtime
+from cluster.external.sim.runtimes.native.settings import RUNTIME_VERSION
+from cluster.external.sim.runtimes.turns import Turn
+from cluster.external.sim.search.determinism import find_divergence
+from cluster.external.sim.search.experiments import wait_for_recovery
+from cluster.external.sim.search.sweep_repros import SweepRepros
+from cluster.external.sim.search.totals import VACUOUS_KINDS, FailureGroup, ProgramTotals, was_stopped
+from cluster.external.sim.search.watch_typos import WatchTypos
+from cluster.processes.cleaner import temporary_directory
+from cluster.server_file.model import ServerFile
+from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
+from cluster.sweep.seeds import collect_outcomes
+from cluster.telemetry.script.results import LineResult
+
+_NO_STATE_OPTIONS = StateOptions()
+_SURGE_MESSAGES_PER_NODE_S = 500
+
+
+@contextmanager
+def open_program(
+    argv: Sequence[str], state_options: StateOptions = _NO_STATE_OPTIONS, runtime_choice: str = "auto"
+) -> Iterator[Program]:
+    """Find the runtime of a command line. The nodes' data is removed afterwards, even if this process is killed."""
+    with temporary_directory("faultline-sim-") as work_dir:
+        runtime = choose_runtime(argv, runtime_choice, work_dir)
+        if state_options.watches and runtime.name in ("node", "go", "native"):
+            needed = "the Python shim" if runtime_choice == "native" else "a Python program"
+            raise UsageError(f"--watch needs {needed}; other programs write faultline-state lines to stderr")
+        identity = replace(identify_program(argv, runtime), options=state_options.list_arguments())
+        try:
+            yield Program(Launcher(runtime, work_dir=work_dir, state_options=state_options), identity)
+        finally:
+            stop_fork_servers()
+
+
+@contextmanager
+def open_servers(
+    file: ServerFile, given_params: Container[str] = (), state_options: StateOptions = _NO_STATE_OPTIONS
+) -> Iterator[Program]:
+    """Like `open_program`, for the result of `load_simulated_servers` and the names of its `params`."""
+    with temporary_directory("faultline-sim-") as work_dir:
+        runtime = Runtime("native", "", RUNTIME_VERSION, (file.path,), os.path.abspath(file.path), os.getcwd())
+        params = (f"{name}={value}" for name, value in list_params(file).items() if name in given_params)
+        options = tuple(word for param in params for word in ("--param", param)) + state_options.list_arguments()
+        identity = replace(identify_program([os.path.basename(file.path)], runtime), options=options)
+        yield Program(Launcher(runtime, work_dir=work_dir, state_options=state_options, servers=file), identity)
+
+
+def sweep_program(
+    program: Program,
+    plan: SweepPlan,
+    seeds: range,
+    engine: Engine = serial_engine,
+    *,
+    stop_after: int = 0,
+    out: Path | None = None,
+    effort: int = 1,
+    file_suffix: str = "",
+    script: Sequence[ScriptLine] = (),
+    progress: Callable[[ProgramTotals], None] = lambda _: None,
+    notify: Callable[[str], None] = lambda _: None,
+) -> ProgramTotals:
+    """Run the seeds. If `out` is set, shrink and diagnose one failure of each kind, and save it in that directory.
+
+    `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
+    start and after each seed, always with the same object. `effort` multiplies the budgets for each failure.
+    With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
+    """
+    program = program._replace(launcher=program.launcher._replace(is_in_sweep=True))
+    totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
+    repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify)
+    latest: ProgramOutcome
+    is_verified = False
+
+    def add(outcome: ProgramOutcome) -> None:
+        nonlocal latest
+        _reject_unusable_code(outcome, totals, is_first=not is_verified)
+        latest = outcome
+        totals.add(outcome)
+        _announce_incomplete_invariants(totals, seeds, notify)
+
+    def follow_up() -> None:
+        nonlocal is_verified
+        seed = latest.setup.seed
+        # Whether a vacuous seed is a failure depends on the other seeds.
+        found = [group for kind, group in totals.groups.items() if group.first is latest and kind not in VACUOUS_KINDS]
+        if found and repros is not None:
+            repros.save_early(found)
+            is_verified |= not was_stopped(latest)
+        elif not is_verified and not was_stopped(latest):
+            totals.begin(f"repeating seed {seed}")
+            totals.divergence = find_divergence(program.launcher, latest)
+            is_verified = True
+        totals.begin(f"running seed {min(seed + 1, seeds[-1])}")
+        progress(totals)
+
+    def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
+        totals.detail = f"at {now_us / SECOND:.3f} s"
+
+    run_seed = partial(_run_seed, program.launcher, plan, watch if engine is serial_engine else None, seeds[0])
+    chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
+    try:
+        progress(totals)
+        collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=follow_up)
+        _reject_incomplete_invariants(totals)
+        vacuous = _settle_vacuous_seeds(program.launcher, totals)
+        if repros is not None:
+            if vacuous is not None and vacuous.finding.code == UNRECOVERED:
+                repros.save_early([vacuous])
+            repros.finish(effort)
+        if vacuous is not None:
+            totals.quote_vacuous(vacuous.smallest)
+    except KeyboardInterrupt:
+        totals.interrupted = True
+    if totals.hang:
+        totals.interrupted = True
+        totals.error_message = totals.hang
+    return totals
+
+
+def _reject_unusable_code(outcome: ProgramOutcome, totals: ProgramTotals, *, is_first: bool) -> None:
+    """Raise `UsageError` for a broken watch or invariant, unless there is a failure to report."""
+    if outcome.findings or was_stopped(outcome):
+        return
+    if is_first and outcome.unusable_code:
+        raise UsageError(outcome.unusable_code)
+    # A mistake in a rare branch of an invariant would only make a few seeds vacuous, and the sweep would pass.
+    mistakes = list(filter(None, outcome.invariant_mistakes.values()))
+    if mistakes and not totals.failing_seeds:
+        raise UsageError(f"seed {outcome.setup.seed}: {'; '.join(mistakes)}")
+
+
+def _announce_incomplete_invariants(totals: ProgramTotals, seeds: range, notify: Callable[[str], None]) -> None:
+    if totals.seed_count == 1 and seeds[1:]:  # the end of a long sweep would be the first sign of a typo
+        for error in totals.incomplete_invariants.values():
+            notify(f"seed {seeds[0]}: {error}; trying the other seeds")
+
+
+def _reject_incomplete_invariants(totals: ProgramTotals) -> None:
+    if totals.incomplete_invariants and not (totals.failing_seeds or totals.interrupted or totals.divergence):
+        raise UsageError("; ".join(totals.incomplete_invariants.values()))
+
+
+def _settle_vacuous_seeds(launcher: Launcher, totals: ProgramTotals) -> FailureGroup | None:
+    """Keep and return one group of vacuous seeds if they decide the verdict. A correct program has some too."""
+    groups = [totals.groups.pop(kind) for kind in VACUOUS_KINDS if kind in totals.groups]
+    if not groups or totals.groups or totals.interrupted or totals.divergence:
+        return None
+    group = groups[0]
+    for setup in totals.outages if group.finding.code == VACUOUS else ():
+        totals.begin(f"testing whether seed {setup.seed} recovers")
+        longer = wait_for_recovery(launcher, setup)
+        if finding := longer.find((UNKNOWN, UNRECOVERED)):
+            group = FailureGroup(finding.kind, longer, longer, seeds=[setup.seed], count=1)
+            break
+    totals.quote_vacuous(group.first)
+    if not totals.is_mostly_vacuous:
+        return None
+    totals.groups[group.kind] = group
+    return group
+
+
+def _run_seed(
+    launcher: Launcher, plan: SweepPlan, watch: TurnWatcher | None, first_seed: int, seed: int
+) -> ProgramOutcome:
+    """Run a seed. If its traffic surges with thread stalls, and it has a message loop without them, return that run.
+
+    Stalls make a loop slow to simulate, and hide which message caused which.
+    """
+    setup = replace(choose_setup(plan, seed), loop_stop="early")
+    messages = 0
+    loop: ProgramOutcome | None = None
+    should_probe = launcher.servers is None
+    typos = WatchTypos(launcher.runtime.program)
+
+    def probe(now_us: Micros, node: NodeId, turn: Turn) -> None:
+        nonlocal messages, loop, should_probe
+        if watch is not None:
+            watch(now_us, node, turn)
+        if seed == first_seed:
+            typos.check(now_us, turn)
+        messages += len(turn.lines)
+        if (
+            should_probe
+            and turn.stalls
+            and messages > _SURGE_MESSAGES_PER_NODE_S * len(setup.nodes) * (1 + now_us / SECOND)
+        ):
+            should_probe = False
+            other = run_program(launcher, replace(setup, stalls_threads=False), watch=watch)
+            if other.find((UNKNOWN, LOOP)):
+                loop = other
+                raise RunStopped(LOOP)
+
+    outcome = run_program(launcher, setup, watch=probe)
+    return outcome if loop is None else loop

@@ -1,0 +1,170 @@
+"""`SweepRepros`: saves, shrinks and explains the failures of a sweep of a user's program."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
+from cluster.check.violation import UNKNOWN
+from cluster.external.sim.driver import record_into
+from cluster.external.sim.plan import SweepPlan
+from cluster.external.sim.repros.dependencies import collect_dependencies
+from cluster.external.sim.repros.redaction import list_secrets, redact
+from cluster.external.sim.repros.repro import (
+    Program,
+    ProgramRepro,
+    encode_program_repro,
+    encode_recording,
+    hash_imports,
+)
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.search.determinism import find_divergence
+from cluster.external.sim.search.experiments import diagnose, skip_experiments
+from cluster.external.sim.search.shrink import shrink
+from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
+from cluster.external.sim.servers.files import name_nodes
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.server_names import substitute_names
+from cluster.text.output_files import write_atomically
+from cluster.text.phrases import format_count
+
+
+class SweepRepros:
+    """Saves the first run of each kind of failure, and later replaces it with a shrunk and explained one."""
+
+    def __init__(
+        self,
+        program: Program,
+        plan: SweepPlan,
+        seeds: range,
+        totals: ProgramTotals,
+        out: Path,
+        file_suffix: str,
+        notify: Callable[[str], None],
+    ) -> None:
+        self._program = program
+        self._plan = plan
+        self._seeds = seeds
+        self._totals = totals
+        self._out = out
+        self._file_suffix = file_suffix
+        self._notify = notify
+
+    def save_early(self, groups: Sequence[FailureGroup]) -> None:
+        """Report and save new groups, which must have the same run."""
+        outcome = groups[0].first
+        seed = outcome.setup.seed
+        names = name_nodes(self._plan.options)
+        for group in groups:
+            check = group.kind[0]
+            result = "" if check == UNKNOWN else f" failed: {display_check(check)}"
+            self._notify(f"seed {seed}{result}: {substitute_names(names, group.finding.evidence)}")
+        self._totals.begin(f"repeating seed {seed}")
+        if recorded := self._record(outcome):
+            for group in groups:
+                self._save(group, recorded, skip_experiments(group.finding))
+                self._notify(
+                    f"saved {group.repro} (not yet shrunk)" if group.repro else f"cannot save {group.write_error}"
+                )
+
+    def finish(self, effort: int) -> None:
+        """Shrink and explain each group. After an interrupt, only save what has been achieved."""
+        totals = self._totals
+        waiting = list(totals.groups.values())
+        try:
+            while waiting and not totals.interrupted and not totals.divergence:
+                self._refine(waiting.pop(0), effort)
+        except KeyboardInterrupt:
+            totals.interrupted = True
+        for group in waiting:
+            group.smallest = group.first  # its file is ready
+        for group in totals.groups.values():
+            if totals.interrupted and not totals.divergence and not group.is_repro_current:
+                self._save_interrupted(group)
+
+    def _save_interrupted(self, group: FailureGroup) -> None:
+        """Recording a run means repeating it. For servers, that can take a minute, which is too long after Ctrl-C."""
+        if self._program.launcher.servers is None:
+            if recorded := self._record(group.smallest):
+                self._save(group, recorded, skip_experiments(group.finding))
+        elif group.saved is None:
+            self._save(group, (), skip_experiments(group.finding))
+        else:
+            group.is_minimized &= group.smallest is group.saved[0]
+            group.smallest, group.diagnosis = group.saved
+
+    def _refine(self, group: FailureGroup, effort: int) -> None:
+        totals = self._totals
+        launcher = self._program.launcher
+        seed = group.smallest.setup.seed
+
+        def keep(best: ProgramOutcome) -> None:
+            group.smallest = best
+            setup = best.setup
+            totals.detail = (
+                f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
+            )
+
+        def count_rerun(number: int, runs_max: int) -> None:
+            totals.detail = f"rerun {number}/{runs_max}"
+
+        if group.finding.code != VACUOUS:  # any run becomes vacuous when its operations are removed
+            totals.begin(f"shrinking seed {seed}")
+            search = shrink(launcher, group.smallest, group.kind, keep, effort)
+            group.smallest = search.best
+            group.is_budget_spent = search.is_finished
+            group.is_minimized = True
+        if not (recorded := self._record(group.smallest)):
+            return
+        self._save(group, recorded, skip_experiments(group.finding))
+        if group.finding.code not in (VACUOUS, HANG):
+            totals.begin(f"explaining seed {seed}")
+            diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
+            self._save(group, recorded, diagnosis)
+
+    def _record(self, outcome: ProgramOutcome) -> list[Event | HistoryLine]:
+        """Return the events of a run. If it does not repeat exactly, set the sweep's divergence and return none."""
+        recorded: list[Event | HistoryLine] = []
+        self._totals.divergence = find_divergence(self._program.launcher, outcome, record_into(recorded))
+        return [] if self._totals.divergence else recorded
+
+    def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:
+        group.diagnosis = diagnosis
+        file = self._program.launcher.servers
+        secrets = list_secrets(file) if file else ()
+        repro = ProgramRepro(
+            program=self._program.identity,
+            imports={} if file else hash_imports(self._program.launcher.runtime, group.smallest),
+            dependencies=collect_dependencies(file, group.smallest.imports) if file else None,
+            finding=group.finding,
+            diagnosis=diagnosis,
+            trace_hash=group.smallest.trace_hash,
+            plan=self._plan,
+            seeds=(self._seeds[0], self._seeds[-1]),
+            setup=group.smallest.setup,
+            recording=encode_recording(redact(recorded, secrets)),
+        )
+        path = Path(group.repro) if group.repro else self._choose_path(group)
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            write_atomically(path, encode_program_repro(redact(repro, secrets)))
+        except OSError as error:
+            group.write_error = f"{path}: {error.strerror}"
+        else:
+            group.repro = str(path)
+            group.saved = (group.smallest, diagnosis)
+            group.recorded = recorded
+            group.write_error = ""
+
+    def _choose_path(self, group: FailureGroup) -> Path:
+        check, code = group.kind
+        stem = Path(self._program.launcher.runtime.program).stem[:40]
+        name = f"repro {stem} {code or check} {group.first.setup.seed} {self._file_suffix}"
+        path = self._out / ("-".join(re.findall(r"\w+", name, re.ASCII)) + ".json")
+        while any(str(path) == other.repro for other in self._totals.groups.values()):
+            path = path.with_stem(f"{path.stem}-2")  # two kinds can differ only in the characters that a name omits
+        return path

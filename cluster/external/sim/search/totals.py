@@ -1,0 +1,221 @@
+"""`ProgramTotals`: the running totals of a sweep of a user's program, with its failures grouped by kind."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+import msgspec
+
+from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, Diagnosis
+from cluster.check.violation import UNKNOWN
+from cluster.commands import display_command
+from cluster.external.sim.run.outcome import Finding, ProgramOutcome, format_hang
+from cluster.external.sim.search.determinism import Divergence
+from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.sweep.seeds import FAILURES_MAX
+from cluster.sweep.totals import BaseTotals
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.script.schedule import executed_command
+from cluster.telemetry.traffic import ClientOutage
+
+_GROUPS_MAX = 20
+_WARNINGS_MAX = 50
+_OUTAGES_TESTED_MAX = 3
+_FAILOVER_VERBS = ("isolate", "partition", "pause", "crash", "stop", "power")
+VACUOUS_KINDS = ((UNKNOWN, UNRECOVERED), (UNKNOWN, VACUOUS))  # the more specific one first
+
+
+class FailureGroup(msgspec.Struct):
+    """The seeds with one kind of finding.
+
+    Attributes:
+        first, smallest: The first run that had the finding, and the simplest one.
+        repro, saved: The path of the repro file, and the run and the diagnosis that it holds.
+    """
+
+    kind: tuple[str, str]
+    first: ProgramOutcome
+    smallest: ProgramOutcome
+    seeds: list[int] = []
+    count: int = 0
+    is_minimized: bool = False
+    is_budget_spent: bool = False  # by shrinking
+    diagnosis: Diagnosis | None = None
+    repro: str = ""
+    saved: tuple[ProgramOutcome, Diagnosis | None] | None = None
+    recorded: Sequence[Event | HistoryLine] = ()  # of the saved run
+    write_error: str = ""
+
+    @property
+    def is_repro_current(self) -> bool:
+        return self.saved == (self.smallest, self.diagnosis)
+
+    @property
+    def finding(self) -> Finding:
+        finding = self.smallest.find(self.kind)
+        assert finding is not None
+        return finding
+
+
+class SeedsWith(msgspec.Struct):
+    """How many seeds have something in common, such as a warning, and its text in the first of them."""
+
+    first_seed: int
+    text: str
+    count: int = 0
+
+
+class ProgramTotals(BaseTotals):
+    """The running totals of a sweep. `steps` counts the nodes' turns.
+
+    Attributes:
+        stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
+        hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
+        state_checks: The checks of the nodes' reported state that examined anything.
+        state_gaps: What each check that ran in no seed lacked in the first.
+        known_keys: The keys in the invariants' files that any seed reported.
+        incomplete_invariants: The error of each invariant that was incomplete in the first seed, until it has a result.
+        outages: The first vacuous runs that ended while the service was down.
+        worst_outages, outage_seed: The outages of the seed in which they lasted longest.
+        strict_seed: The first seed that only `--strict` would fail.
+        leader_changes: The number of seeds that changed the leader, or None if the probes cannot show that.
+        has_struck_leader: Whether a fault was meant to cause a failover.
+        activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
+    """
+
+    operations: int = 0
+    succeeded: int = 0
+    dropped: int = 0
+    verdicts: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    notes: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
+    groups: dict[tuple[str, str], FailureGroup] = msgspec.field(default_factory=dict)
+    divergence: Divergence | None = None
+    stopped_seeds: int = 0
+    hang: str = ""
+    outages: list[ProgramSetup] = msgspec.field(default_factory=list)
+    worst_outages: tuple[ClientOutage, ...] = ()
+    outage_seed: int | None = None
+    strict_seed: int | None = None
+    state_checks: tuple[str, ...] = ()
+    state_gaps: dict[str, str] = msgspec.field(default_factory=dict)
+    known_keys: set[str] = msgspec.field(default_factory=set)
+    incomplete_invariants: dict[str, str] = msgspec.field(default_factory=dict)
+    leader_changes: int | None = None
+    has_struck_leader: bool = False
+    activity: str = ""
+    detail: str = ""
+
+    @property
+    def failing_seeds(self) -> int:
+        return self.violating_seeds + self.stopped_seeds
+
+    @property
+    def write_error(self) -> str:
+        return next((group.write_error for group in self.groups.values() if group.write_error), "")
+
+    @property
+    def is_mostly_vacuous(self) -> bool:
+        return VACUOUS in self.verdicts and 2 * self.verdicts[VACUOUS].count >= self.seed_count
+
+    def should_stop(self, stop_after: int) -> bool:
+        return bool(self.hang or self.divergence) or 0 < stop_after <= self.failing_seeds
+
+    def list_groups(self, *, are_unknown: bool) -> list[FailureGroup]:
+        return [group for (check, _), group in self.groups.items() if (check == UNKNOWN) == are_unknown]
+
+    def quote_vacuous(self, outcome: ProgramOutcome) -> None:
+        """Make this run the report's example of the vacuous seeds."""
+        self.verdicts[VACUOUS] = SeedsWith(outcome.setup.seed, outcome.reason, self.verdicts[VACUOUS].count)
+
+    def begin(self, activity: str) -> None:
+        self.activity = activity
+        self.detail = ""
+
+    def add(self, outcome: ProgramOutcome) -> None:
+        seed = outcome.setup.seed
+        self.seed_count += 1
+        self.steps += outcome.turns
+        self.messages += outcome.messages
+        self.virtual_us += outcome.virtual_us
+        self.violating_seeds += bool(outcome.findings)
+        self.operations += len(outcome.started)
+        self.succeeded += outcome.succeeded
+        self.dropped += outcome.dropped
+        self.verdicts.setdefault(outcome.verdict, SeedsWith(seed, outcome.reason)).count += 1
+        if _sum_durations(outcome.outages) > _sum_durations(self.worst_outages):
+            self.worst_outages, self.outage_seed = outcome.outages, seed
+        verbs = (display_command(line.command.verb) for line in outcome.injected)
+        self.faults.update("partition" if verb == "isolate" else verb for verb in verbs if verb != "action")
+        self.faults.update(outcome.actions)
+        if outcome.has_changed_leader is not None:
+            self.leader_changes = (self.leader_changes or 0) + outcome.has_changed_leader
+            self.has_struck_leader |= _strikes_leader(outcome.setup)
+        self.state_checks = tuple(dict.fromkeys((*self.state_checks, *outcome.state_checks)))
+        gaps = outcome.state_gaps | self.state_gaps
+        self.state_gaps = {check: gap for check, gap in gaps.items() if check not in self.state_checks}
+        self._merge_invariants(outcome)
+        self.merge_script_results(outcome.script_results)
+        for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
+            for code, text in remarks.items():
+                if code in known or len(known) < _WARNINGS_MAX:
+                    known.setdefault(code, SeedsWith(seed, text)).count += 1
+        if self.strict_seed is None and outcome.fails_if_strict:
+            self.strict_seed = seed
+        findings = outcome.findings
+        if outcome.verdict == UNKNOWN and outcome.undecided is not None:
+            findings = (outcome.undecided,)
+            self.stopped_seeds += was_stopped(outcome)
+        elif vacuous := next(filter(None, map(outcome.find, VACUOUS_KINDS)), None):
+            findings = (vacuous,)
+            if outcome.downtime_us and len(self.outages) < _OUTAGES_TESTED_MAX:
+                self.outages.append(outcome.setup)
+        if hang := outcome.find((UNKNOWN, HANG)):
+            self.hang = format_hang(seed, hang)
+            findings = (*outcome.findings, hang)
+        self._group(outcome, findings)
+
+    def _merge_invariants(self, outcome: ProgramOutcome) -> None:
+        errors = outcome.incomplete_invariants if self.seed_count == 1 else self.incomplete_invariants
+        self.incomplete_invariants = {name: text for name, text in errors.items() if text and name in self.state_gaps}
+        for key, text in outcome.key_notes.items():
+            self.notes.setdefault(f"key {key}", SeedsWith(outcome.setup.seed, text)).count += 1
+        self.known_keys |= outcome.known_keys
+        for key in self.known_keys:
+            self.notes.pop(f"key {key}", None)
+
+    def _group(self, outcome: ProgramOutcome, findings: Sequence[Finding]) -> None:
+        has_new_kind = False
+        for finding in findings:
+            kind = finding.kind
+            if kind not in self.groups:
+                if len(self.groups) >= _GROUPS_MAX:
+                    continue
+                self.groups[kind] = FailureGroup(kind, outcome, outcome)
+                has_new_kind = True
+            elif has_new_kind:  # keep the order of the findings, because an earlier one often causes the later ones
+                self.groups[kind] = self.groups.pop(kind)
+            group = self.groups[kind]
+            group.count += 1
+            group.seeds += [outcome.setup.seed] * (group.count <= FAILURES_MAX)
+            # The verdict quotes the first vacuous seed.
+            if finding.code != VACUOUS and outcome.messages <= group.first.messages:
+                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
+
+
+def _strikes_leader(setup: ProgramSetup) -> bool:
+    return any(
+        display_command(executed_command(line.command).verb) in _FAILOVER_VERBS and "leader" in line.text.split()
+        for line in parse_lines(setup, setup.faults) + parse_lines(setup, setup.script)
+    )
+
+
+def was_stopped(outcome: ProgramOutcome) -> bool:
+    return outcome.undecided is not None and bool(outcome.undecided.code)
+
+
+def _sum_durations(outages: Sequence[ClientOutage]) -> int:
+    return sum(each.ended_us - each.began_us for each in outages)

@@ -1,0 +1,38 @@
+"""Which changes to the files that servers read can count as a fix."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.external.sim.repros import dependencies
+from cluster.server_file.model import Server, ServerFile
+
+
+@pytest.mark.parametrize(
+    ("name", "is_program"),
+    [
+        ("project/settings.ini", True),
+        ("project/store.py", True),
+        ("elsewhere/named.conf", True),
+        ("elsewhere/store.jar", True),
+        ("env/lib/python3.11/site-packages/raft.py", True),
+        ("env/lib/python3.11/socket.py", False),
+        ("project/env/bin/python3.11", False),
+        ("env/lib/libssl.so", False),
+        ("elsewhere/zoneinfo", False),
+    ],
+)
+def test_changed_file_belongs_to_the_program_or_to_the_system(tmp_path, monkeypatch, name, is_program):
+    monkeypatch.setattr(dependencies, "describe_machine", dict)
+    server = Server(node="n1", name="db", group="db", command=("db", f"--config={tmp_path}/elsewhere/named.conf"))
+    file = ServerFile(path=str(tmp_path / "project/db.toml"), servers=(server,))
+    path = tmp_path / name
+    path.parent.mkdir(parents=True)
+    imports = [str(path).replace("store.py", "__pycache__/store.cpython-311.pyc"), "/dev/null"]
+    runs = []
+    for text in ("old", "newer"):
+        path.write_text(text)
+        runs.append(dependencies.collect_dependencies(file, imports))
+    assert dependencies.list_program_changes(*runs) == [path.name] * is_program
+    assert dependencies.list_system_changes(*runs) == [path.name] * (not is_program)
+    assert "null" not in runs[0].system

@@ -1,0 +1,53 @@
+"""A replay that misses the stored failure shows a fix only if the program has changed."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.external.sim.repros import repro
+
+
+def is_changed(stored, current, main="node.py", runtime="python", imports=None):
+    before, after = (repro.ProgramIdentity(command, "hash", runtime, "1", 1) for command in (stored, current))
+    launcher = SimpleNamespace(runtime=SimpleNamespace(name=runtime, program=main, cwd="/"), servers=None)
+    saved = SimpleNamespace(program=before, imports=imports)
+    return bool(repro.find_program_change(saved, repro.Program(launcher, after), SimpleNamespace(imports=())))
+
+
+@pytest.mark.parametrize(
+    ("stored", "current", "main", "runtime"),
+    [
+        ("./node.py", "python3.12 -X dev /src/node.py", "/src/node.py", "python"),
+        ("python3 -u old.py a/peers.py", "new.py b/peers.py", "new.py", "python"),
+        ("python3 old", "python3 new", "new", "python"),
+        ("./old", "python3 new", "new", "python"),
+        ("python3 -u -m node", "python3 -m node", "", "python"),
+        ("node --no-warnings old.js", "new.cjs", "new.cjs", "node"),
+        ("go run a.go b.go", "src/", "build.wasm", "go"),
+        ("./old -v", "./new -v", "new", "protocol"),
+    ],
+)
+def test_only_the_arguments_of_a_command_count(stored, current, main, runtime):
+    assert not is_changed(stored, current, main, runtime)
+    assert is_changed(f"{stored} 'no retry'", current, main, runtime)
+    assert is_changed(stored, f"{current} --retry", main, runtime)
+
+
+@pytest.mark.parametrize("stored", ["", "node.py 'unclosed"])
+def test_damaged_command_shows_no_change(stored):
+    assert not is_changed(stored, "node.py")
+
+
+@pytest.mark.parametrize(
+    ("current", "expected"),
+    [
+        ({"v1/log.py": "new"}, True),
+        ({"v2/log.py": "new"}, True),
+        ({"../v1/log.py": "old"}, False),
+        ({"v1/log.py": "old", "late/log.py": "new"}, False),
+        ({"late.py": "new"}, False),
+    ],
+)
+def test_import_counts_if_it_was_edited_or_replaced(current, expected, monkeypatch):
+    monkeypatch.setattr(repro, "hash_imports", lambda *_: current)
+    assert is_changed("node.py", "node.py", imports={"v1/log.py": "old"}) is expected
