@@ -22,8 +22,8 @@ from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.lab.options import user_python_path
-from cluster.external.maelstrom.workloads import WORKLOADS
 from cluster.external.server_spec import build_server_spec
+from cluster.external.workloads import WORKLOADS
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.host import build_search_path
 from cluster.server_file.loading import load_server_file
