@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.runtimes.turns import NodeRefused
 from tests.cluster.external.sim.programs import run
 from tests.e2e import cli_process

@@ -18,7 +18,7 @@ from tui.cli.exits import GOOD, UNKNOWN, print_error
 
 def stop_at_breakpoints(launcher: Launcher, setups: Iterable[ProgramSetup]) -> int:
     """Debug the first of the runs that reaches a breakpoint, and return the exit code."""
-    if launcher.runtime.name in ("node", "go", "native"):
+    if not launcher.runtime.can_run_python:
         raise UsageError("--pdb needs a Python program; for others, use the pdb command of faultline debug")
     setup = next((setup for setup in setups if BREAKPOINT_NOTE in run_program(launcher, setup).notes), None)
     if setup is None:

@@ -22,7 +22,7 @@ def format_sim_command(spec: LabSpec) -> str:
         return ""
     if own.servers is not None:
         return _format_for_servers(own, own.servers)
-    from cluster.external.sim.runtimes.base import has_shim
+    from cluster.external.sim.runtimes.choice import has_shim
 
     argv = [os.fsdecode(word) for word in own.command]
     if not has_shim(argv) and not is_x86_64_linux():

@@ -202,7 +202,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
 
     def find_stop(self) -> Stop:
         """Return where `pdb` would stop. Raise `UsageError` if it cannot stop at the current step."""
-        if self._launcher.runtime.name == "go":
+        if self._launcher.runtime.debugger is None:
             raise UsageError(UNAVAILABLE)
         # `to m7` leaves the debugger just before the delivery.
         step = self.step if self._current_match is None else self._current_match.step
@@ -211,7 +211,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
 
     def _open_pdb(self, _request: debug_commands.OpenPdb) -> CommandResult:
         assert self.console is not None, "the UI layer has set it"
-        debugger_type = NativeDebugger if self._launcher.runtime.name == "native" else SourceDebugger
+        debugger_type = NativeDebugger if self._launcher.runtime.debugger == "gdb" else SourceDebugger
         if self._launcher.servers:
             debugger: SourceDebugger = ServerDebugger(self.find_stop(), self.console, self.run)
         else:

@@ -89,7 +89,7 @@ class SourceDebugger:
 
         Raise `UsageError` if the node cannot be stopped there.
         """
-        if launcher.runtime.name == "node" and not self._stop.node:
+        if launcher.runtime.debugger == "inspector" and not self._stop.node:
             raise UsageError("the inspector opens in one node: go to a step at which that node receives a message")
         launcher = launcher._replace(debugger=self)
         with suppress(RerunEnded, KeyboardInterrupt, EOFError), self._console.open():
@@ -117,7 +117,7 @@ class SourceDebugger:
             run_program(launcher, setup, outputs=outputs, watch=watch)
         self._is_searching = False
         self._check_rerun(outputs, expected)
-        if not self._place and launcher.runtime.name == "protocol":
+        if not self._place and launcher.runtime.is_guess:
             raise UsageError(UNAVAILABLE)
         if not self._place:
             raise UsageError(f"{self._stop.node} runs none of your code from this step on: go to an earlier step")

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId
@@ -65,7 +67,7 @@ class SimulatedNodes:
         self._plan_version = 0
         verbs = list_verbs(setup)
         self._can_crash = bool(verbs & {"crash", "power"}) or "crash" in setup.strike_kinds
-        is_native = launcher.runtime.name == "native"
+        is_native = launcher.runtime.reports_byte_ranges
         self.machines = {
             node: Machine(node, setup, data_dir / node, clock, "power" in verbs, is_native=is_native)
             for node in setup.nodes
@@ -160,7 +162,7 @@ class SimulatedNodes:
         if turn.watched is not None:
             states.read_watches(node, *turn.watched)
         if turn.stderr:
-            turn = turn._replace(stderr=[line for line in turn.stderr if not states.read_line(node, line)])
+            turn = replace(turn, stderr=[line for line in turn.stderr if not states.read_line(node, line)])
             self._stderr_tails[node] = (self._stderr_tails[node] + turn.stderr)[-_STDERR_TAIL_LINES:]
             for line in turn.stderr:
                 self._engine.receive_stderr(node, line)

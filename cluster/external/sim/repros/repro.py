@@ -35,7 +35,7 @@ from cluster.external.sim.repros.dependencies import (
 from cluster.external.sim.repros.state_trimming import trim_states
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome
-from cluster.external.sim.runtimes.base import Runtime, list_arguments
+from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.servers.files import outline_servers
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.net.wire import encode_event_frames, encode_history_frames
@@ -172,15 +172,12 @@ def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramO
         if repro.dependencies:
             names += list_program_changes(repro.dependencies, collect_dependencies(file, outcome.imports))
         return _describe_changes(names)
-    # A Go program's hash is that of its build, which another compiler changes too.
-    is_rebuilt = current.runtime == stored.runtime == "go" and current.runtime_version != stored.runtime_version
+    runtime = program.launcher.runtime
+    is_rebuilt = runtime.is_built and current.runtime == stored.runtime and runtime.version != stored.runtime_version
     if current.hash != stored.hash and not is_rebuilt:
         return "the program has changed"
-    runtime = program.launcher.runtime
     with suppress(ValueError):  # an edited command may not parse
-        if list_arguments(shlex.split(stored.command), runtime) != list_arguments(
-            shlex.split(current.command), runtime
-        ):
+        if runtime.list_arguments(shlex.split(stored.command)) != runtime.list_arguments(shlex.split(current.command)):
             return "the program's arguments have changed"
     before, after = repro.imports or {}, hash_imports(runtime, outcome)
     # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It counts

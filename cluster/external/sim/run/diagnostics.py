@@ -7,7 +7,6 @@ from typing import Final
 
 from cluster.core.types import SECOND
 from cluster.external.sim.disk.machine import Machine, list_first
-from cluster.external.sim.disk.model import FILE_BYTES_MAX
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.setup import FileChange
 from cluster.processes.state_dir import state_home
@@ -37,12 +36,10 @@ def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Contai
     """Return what the injected faults, which have these verbs, did not test. The keys identify the notes."""
     if "crash" not in verbs and "power" not in verbs:
         return {}
-    if runtime.name == "go":
-        return {"go": "a Go node keeps all written data, even after a power loss, so fsync was not tested"}
+    if runtime.untested_fsync_note:
+        return {runtime.name: runtime.untested_fsync_note}
     if "power" not in verbs:
         return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
     paths = sorted({path for each in machines if each.disk for path in each.disk.pinned_paths})
-    reason = f"written by native code, mapped, or over {FILE_BYTES_MAX >> 20} MiB"
-    if runtime.name == "native":
-        reason = "mapped, or changed indirectly"
+    reason = runtime.pinning_reasons
     return {"pinned": f"power loss left these files intact ({reason}): {list_first(paths)}"} if paths else {}

@@ -65,8 +65,6 @@ from cluster.telemetry.user_node_report import derive_user_node_verdict, list_wa
 _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
 _TICKS_PER_REPORT = 10
-_FORK_COST = 100
-_START_COST = 500  # of a node that cannot be forked
 _HANG_COST = 40_000
 _HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
@@ -363,8 +361,7 @@ class Run(ABC):
 
     def _estimate_cost(self, *, has_hung: bool) -> int:
         steps = max(self._turns, self._events.view.traffic.counts.messages)
-        start_cost = _FORK_COST if self._launcher.runtime.name == "python" else _START_COST
-        return steps + self._nodes.start_count * start_cost + (_HANG_COST if has_hung else 0)
+        return steps + self._nodes.start_count * self._launcher.runtime.start_cost + (_HANG_COST if has_hung else 0)
 
     def _find_undecided(self, result: FinalResult) -> Finding | None:
         if result.status.state != UNKNOWN or result.vacuous_reason:

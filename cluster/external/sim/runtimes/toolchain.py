@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import platformdirs
 
+from cluster.core.errors import EnvironmentFailed
 from cluster.external.sim.runtimes.children import GuardedProcess
 from cluster.processes.rundir import base_dir
 from cluster.processes.state_dir import user_dir
@@ -42,3 +44,20 @@ def capture_output(
     finally:
         status = tool.kill()
     return status, output, errors
+
+
+def require_tool(name: str, subject: str, requirement: str) -> str:
+    path = shutil.which(name)
+    if path is None:
+        raise EnvironmentFailed(f"{name} was not found; install {requirement} to simulate {subject}")
+    return os.path.abspath(path)
+
+
+def run_tool(command: list[str], cwd: str | None = None, variables: dict[str, str] | None = None) -> str:
+    """Return a command's output. Raise `EnvironmentFailed` with its first error message if it fails."""
+    status, output, errors = capture_output(command, cwd, variables)
+    if status != 0:
+        messages = (line.strip() for line in errors.splitlines() if not line.startswith(("#", "go: downloading")))
+        name = f"{os.path.basename(command[0])} {command[1]}"
+        raise EnvironmentFailed(f"{name} failed: {next(filter(None, messages), f'exit code {status}')}")
+    return output.strip()

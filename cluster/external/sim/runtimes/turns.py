@@ -20,25 +20,25 @@ class Watched(NamedTuple):
     errors: dict[str, str]
 
 
-class Turn(NamedTuple):
+class Turn(msgspec.Struct):
     """The complete lines that a node wrote before it became idle, and the time of its next timer.
 
     `unsimulated` names the features that the shim let run for real, each once per process. `is_settled` is false
-    if the node stopped in the middle of its work.
+    if the node stopped in the middle of its work. The dictionaries are ordered sets.
     """
 
-    lines: list[bytes]
-    stderr: list[str]
-    wake: Micros | None
+    lines: list[bytes] = []
+    stderr: list[str] = []
+    wake: Micros | None = None
     unsimulated: tuple[str, ...] = ()
-    operations: Sequence[FileOperation] = ()
-    stalls: Sequence[Stall] = ()
-    imports: Sequence[str] = ()  # absolute paths
+    operations: list[FileOperation] = []
+    stalls: list[Stall] = []
+    imports: list[str] = []  # absolute paths
     watched: Watched | None = None
     is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
-    missing: tuple[str, ...] = ()  # the optional system calls and the /proc files that the native runtime does not have
-    disk_effects: tuple[str, ...] = ()  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
+    missing: dict[str, None] = {}  # the optional system calls and the /proc files that the native runtime does not have
+    disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     had_input: bool = False
 
 

@@ -30,10 +30,9 @@ from cluster.external.sim.repros.repro import Program, identify_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped, TurnWatcher
 from cluster.external.sim.run.state_options import StateOptions
-from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.runtimes.children import stop_fork_servers
 from cluster.external.sim.runtimes.choice import choose_runtime
-from cluster.external.sim.runtimes.native.settings import RUNTIME_VERSION
+from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import wait_for_recovery
@@ -57,7 +56,7 @@ def open_program(
     """Find the runtime of a command line. The nodes' data is removed afterwards, even if this process is killed."""
     with temporary_directory("faultline-sim-") as work_dir:
         runtime = choose_runtime(argv, runtime_choice, work_dir)
-        if state_options.watches and runtime.name in ("node", "go", "native"):
+        if state_options.watches and not runtime.can_run_python:
             needed = "the Python shim" if runtime_choice == "native" else "a Python program"
             raise UsageError(f"--watch needs {needed}; other programs write faultline-state lines to stderr")
         identity = replace(identify_program(argv, runtime), options=state_options.list_arguments())
@@ -73,7 +72,7 @@ def open_servers(
 ) -> Iterator[Program]:
     """Like `open_program`, for the result of `load_simulated_servers` and the names of its `params`."""
     with temporary_directory("faultline-sim-") as work_dir:
-        runtime = Runtime("native", "", RUNTIME_VERSION, (file.path,), os.path.abspath(file.path), os.getcwd())
+        runtime = ServerRuntime((file.path,), os.path.abspath(file.path))
         params = (f"{name}={value}" for name, value in list_params(file).items() if name in given_params)
         options = tuple(word for param in params for word in ("--param", param)) + state_options.list_arguments()
         identity = replace(identify_program([os.path.basename(file.path)], runtime), options=options)

@@ -15,8 +15,7 @@ from typing import Final
 
 from cluster.core.types import MS, Micros
 from cluster.external.sim.disk.machine import Machine
-from cluster.external.sim.runtimes.base import Runtime
-from cluster.external.sim.runtimes.native.settings import RUNTIME_VERSION
+from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeDebugger, NodeExited, Turn
 from cluster.external.sim.servers.host import Host
@@ -118,9 +117,10 @@ class Programs:
         server = self._sandbox.programs.get(name)
         if self.debugger is not None and server:
             settings = {**settings, "holds_first_write": 1}
+        overrides = {**self._settings, "first_port": ports.start, "port_count": len(ports), **settings}
         launch = partial(
             NodeProcess,
-            Runtime("native", "", RUNTIME_VERSION, command, command[0], self._cwd),
+            ServerRuntime(command, command[0], cwd=self._cwd, overrides=overrides, inherited=environment),
             name,
             self._setup.seed,
             stall_threads=self._setup.stalls_threads and machine == name,
@@ -130,8 +130,6 @@ class Programs:
             now_us=clock.read(self._clock.lab_us),
             busy_limit_s=_BUSY_LIMIT_S,
             debugger=self.debugger,
-            overrides={**self._settings, "first_port": ports.start, "port_count": len(ports), **settings},
-            environment=environment,
             label=server.name if server else name,
         )
         host = Host(self._network, machine)

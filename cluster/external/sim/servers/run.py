@@ -139,10 +139,10 @@ class ServerRun(Run):
         states = self._engine.states
         is_server = node in self._setup.nodes
         if node.endswith(action_process_name("")):  # pkill tries many files, and a failed action is reported anyway
-            turn = turn._replace(missing=())
+            turn = replace(turn, missing=())
         if turn.stderr:
-            turn = turn._replace(
-                stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
+            turn = replace(
+                turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
         super()._record_turn(node, turn)
         if is_server and states.is_active:

@@ -6,7 +6,7 @@ import os
 import sys
 import textwrap
 
-from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.runtimes.process import NodeProcess
 
 PYTHON = os.environ.get("NODE_PYTHON", sys.executable)

@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 import faultline
-from cluster.external.sim.runtimes.base import resolve_native
+from cluster.external.sim.runtimes.choice import resolve_native
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeHung
 from tests.architecture.source import CHECKOUT

@@ -16,7 +16,7 @@ import psutil
 import pytest
 
 from cluster.external.sim.messages import loops
-from cluster.external.sim.runtimes import process
+from cluster.external.sim.runtimes import pipes, process
 from cluster.external.sim.search import experiments, shrink
 from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
@@ -281,7 +281,7 @@ def test_hang_warning_shows_the_exception_of_a_dead_thread(tmp_path, command):
 
 @pytest.mark.exhaustive
 def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeypatch, capsys):
-    monkeypatch.setattr(process, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
+    monkeypatch.setattr(pipes, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
     monkeypatch.setitem(process.NodeProcess.__init__.__kwdefaults__, "busy_limit_s", 2)
     monkeypatch.setattr(shrink, "RUNS_MAX", 1)
     code, out, err = sim(*NODE, "spin", *SMALL, "--seeds", "3..9", "--json")

@@ -13,8 +13,8 @@ from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro, identify_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Finding
-from cluster.external.sim.runtimes.base import resolve_runtime
 from cluster.external.sim.runtimes.children import stop_fork_servers
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.telemetry.specs import UserNodeOptions
 from tests.e2e.cli_process import faultline
 

@@ -20,8 +20,8 @@ from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Finding
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.sim.runtimes import process
-from cluster.external.sim.runtimes.base import resolve_runtime
 from cluster.external.sim.runtimes.children import stop_fork_servers
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.telemetry.specs import UserNodeOptions
 from tests.programs import needs
 
@@ -182,7 +182,7 @@ def test_time_at_the_prompt_is_not_a_hang(tmp_path, monkeypatch):
 
     debugger = open_debugger(write_node(tmp_path))
     go_to_third_echo(debugger)
-    monkeypatch.setattr(process, "_BusyTime", SlowClock)
+    monkeypatch.setattr(process, "BusyTime", SlowClock)
     debugger.console = ScriptedConsole(think())
     assert debugger.execute("pdb").text[0].endswith("without reaching another breakpoint")
 

@@ -12,8 +12,8 @@ from cluster.core.types import MS, SECOND
 from cluster.external.sim.debugger.program import ProgramBranch
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.run.launcher import Launcher
-from cluster.external.sim.runtimes.base import resolve_runtime
 from cluster.external.sim.runtimes.children import stop_fork_servers
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 from tests.cluster.causes.own.test_violation import explain

@@ -17,7 +17,7 @@ from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.disk.machine import CrashAim, Machine
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
-from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.search.sweep import open_program
 from cluster.sim.rng import SeededRng
 from tests.cluster.external.sim.disk import storage_node

@@ -5,11 +5,13 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.external.sim.repros import repro
+from cluster.external.sim.runtimes.go import GoRuntime
+from cluster.external.sim.runtimes.interpreters import NodeJsRuntime, ProtocolRuntime, PythonRuntime
 
 
-def is_changed(stored, current, main="node.py", runtime="python", imports=None):
-    before, after = (repro.ProgramIdentity(command, "hash", runtime, "1", 1) for command in (stored, current))
-    launcher = SimpleNamespace(runtime=SimpleNamespace(name=runtime, program=main, cwd="/"), servers=None)
+def is_changed(stored, current, main="node.py", runtime=PythonRuntime, imports=None):
+    before, after = (repro.ProgramIdentity(command, "hash", runtime.name, "1", 1) for command in (stored, current))
+    launcher = SimpleNamespace(runtime=runtime((), main, "1", "/"), servers=None)
     saved = SimpleNamespace(program=before, imports=imports)
     return bool(repro.find_program_change(saved, repro.Program(launcher, after), SimpleNamespace(imports=())))
 
@@ -17,14 +19,14 @@ def is_changed(stored, current, main="node.py", runtime="python", imports=None):
 @pytest.mark.parametrize(
     ("stored", "current", "main", "runtime"),
     [
-        ("./node.py", "python3.12 -X dev /src/node.py", "/src/node.py", "python"),
-        ("python3 -u old.py a/peers.py", "new.py b/peers.py", "new.py", "python"),
-        ("python3 old", "python3 new", "new", "python"),
-        ("./old", "python3 new", "new", "python"),
-        ("python3 -u -m node", "python3 -m node", "", "python"),
-        ("node --no-warnings old.js", "new.cjs", "new.cjs", "node"),
-        ("go run a.go b.go", "src/", "build.wasm", "go"),
-        ("./old -v", "./new -v", "new", "protocol"),
+        ("./node.py", "python3.12 -X dev /src/node.py", "/src/node.py", PythonRuntime),
+        ("python3 -u old.py a/peers.py", "new.py b/peers.py", "new.py", PythonRuntime),
+        ("python3 old", "python3 new", "new", PythonRuntime),
+        ("./old", "python3 new", "new", PythonRuntime),
+        ("python3 -u -m node", "python3 -m node", "", PythonRuntime),
+        ("node --no-warnings old.js", "new.cjs", "new.cjs", NodeJsRuntime),
+        ("go run a.go b.go", "src/", "build.wasm", GoRuntime),
+        ("./old -v", "./new -v", "new", ProtocolRuntime),
     ],
 )
 def test_only_the_arguments_of_a_command_count(stored, current, main, runtime):

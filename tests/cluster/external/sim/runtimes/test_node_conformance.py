@@ -8,7 +8,7 @@ import subprocess
 import pytest
 from msgspec.structs import replace
 
-from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeExited, NodeRefused
 from tests.cluster.external.sim.programs import list_unsimulated, run

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeExited, NodeHung
 from tests.cluster.external.sim.programs import run, write_program

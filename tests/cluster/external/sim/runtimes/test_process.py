@@ -12,8 +12,8 @@ import psutil
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.external.sim.runtimes.base import resolve_runtime
 from cluster.external.sim.runtimes.children import stop_fork_servers
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeExited, NodeHung, NodeRefused, Turn
 from tests.cluster.external.sim.programs import PYTHON, run, write_program
@@ -113,7 +113,7 @@ def test_hung_thread_is_reported_with_its_stack(tmp_path, statement):
 SIMULATOR = """
 import sys, threading
 from cluster.external.sim.runtimes.process import NodeProcess
-from cluster.external.sim.runtimes.base import resolve_runtime
+from cluster.external.sim.runtimes.choice import resolve_runtime
 spin = "import os; input(); os.write(os.open(%r, os.O_WRONLY), b'x')\\nwhile True: pass" % sys.argv[1]
 wrapper = resolve_runtime(["sh", "-c", '"$0" -c "$1"; true', sys.executable, spin])
 python = resolve_runtime([sys.executable, "-c", spin])

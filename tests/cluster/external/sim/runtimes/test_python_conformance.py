@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.external.sim.runtimes import process
-from cluster.external.sim.runtimes.base import build_environment, resolve_runtime
+from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.runtimes.children import stop_fork_servers
+from cluster.external.sim.runtimes.choice import resolve_runtime
 from cluster.external.sim.runtimes.turns import NodeExited, NodeRefused
 from tests.cluster.external.sim.programs import list_unsimulated, run
 from tests.cluster.external.sim.runtimes.python_programs import PRELUDE, PROGRAMS, READERS, REFUSED
@@ -35,9 +35,8 @@ def runtime(request, tmp_path_factory):
 @pytest.fixture(autouse=True)
 def _keep_environment_constant(monkeypatch):
     """Hide the test's name from the nodes, because each environment needs its own fork server."""
-    monkeypatch.setattr(
-        process, "build_environment", lambda *args: build_environment(*args) | {"PYTEST_CURRENT_TEST": ""}
-    )
+    build = Runtime.build_environment
+    monkeypatch.setattr(Runtime, "build_environment", lambda *args: build(*args) | {"PYTEST_CURRENT_TEST": ""})
 
 
 def write(runtime, source, ending=""):

@@ -86,7 +86,9 @@ def assert_checks_pass(lines):
 
 
 def use_build(monkeypatch, **changes):
-    monkeypatch.setattr("cluster.external.sim.runtimes.process.find_build", lambda: find_build()._replace(**changes))
+    monkeypatch.setattr(
+        "cluster.external.sim.runtimes.native.launch.find_build", lambda: find_build()._replace(**changes)
+    )
 
 
 @pytest.mark.parametrize("linking", ["dynamic", "static"])
@@ -251,7 +253,7 @@ def test_failure_after_a_missing_proc_file_is_not_blamed_on_the_program(ending):
 def test_tolerated_proc_file_is_named_unless_every_runtime_tries_it():
     runtime = resolve_native(["sh", "-c", "cat /proc/uptime /proc/self/mountinfo 2>/dev/null; cat"])
     with NodeProcess(runtime, "n0", 0) as node:
-        assert node.start().missing == ("/proc/uptime",)
+        assert list(node.start().missing) == ["/proc/uptime"]
 
 
 def test_kill_from_outside_is_not_blamed_on_the_program():

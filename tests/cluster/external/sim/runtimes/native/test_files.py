@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.types import SECOND
 from cluster.external.protocol.outbox import Clock
@@ -36,8 +37,9 @@ class Node:
 
     @contextmanager
     def running(self, **overrides):
-        options = {"data_dir": str(self.folder), "machine": self.machine, "overrides": overrides}
-        with NodeProcess(resolve_native(COMMAND), "n0", 0, now_us=self.clock.lab_us, **options) as self.process:
+        options = {"data_dir": str(self.folder), "machine": self.machine}
+        runtime = replace(resolve_native(COMMAND), overrides=overrides)
+        with NodeProcess(runtime, "n0", 0, now_us=self.clock.lab_us, **options) as self.process:
             self.turn = self.process.start()
             self.run()
             assert self.run(OPEN) == ["3"]
@@ -227,16 +229,16 @@ def test_sync_does_not_cover_changes_during_it(node, call):
 def test_failed_sync_makes_nothing_durable(node):
     with node.running(disk_fails=1):
         assert node.run(NEW, *SYNCS, "sync()") == ["3", "EIO", "EIO", "EIO", "None"]
-        assert node.turn.disk_effects == ("fail",)
+        assert tuple(node.turn.disk_effects) == ("fail",)
     assert node.lose_power() == {"a": b"old"}
 
 
 @pytest.mark.parametrize(("setting", "effect", "wait_s"), [("disk_hangs", "hang", None), ("disk_delay", "slow", 3)])
 def test_sync_waits_until_its_fault_ends(node, setting, effect, wait_s):
     with node.running(**{setting: 3 * 10**9}):
-        assert (node.tick(NEW, "fsync(fd)"), node.turn.disk_effects) == (["3"], (effect,))
+        assert (node.tick(NEW, "fsync(fd)"), tuple(node.turn.disk_effects)) == (["3"], (effect,))
         assert (node.turn.wake and (node.turn.wake - node.clock.lab_us) // SECOND) == wait_s
-        assert (node.tick(f"!{setting} 0"), node.turn.disk_effects) == (["None"], ())
+        assert (node.tick(f"!{setting} 0"), tuple(node.turn.disk_effects)) == (["None"], ())
     assert node.lose_power() == {"a": b"new"}
 
 
@@ -244,7 +246,7 @@ def test_full_disk_rejects_only_calls_that_need_space(node):
     growing = ["pwrite(fd, b'x', 4096)", "posix_fallocate(fd, 0, 9000)", "create('b')", "mkdir('d')"]
     free = ["statvfs(getcwd()).f_bavail", "statvfs('.').f_bavail", "fstatvfs(fd).f_bfree"]
     with node.running(disk_is_full=1):
-        assert (node.run(*growing), node.turn.disk_effects) == (["ENOSPC"] * 4, ("full",))
+        assert (node.run(*growing), tuple(node.turn.disk_effects)) == (["ENOSPC"] * 4, ("full",))
         assert node.run(NEW, "mkdir('a')", "write(create('../outside'), b'x')", *free) == ["3", "EEXIST", *"1000"]
         node.tick("!disk_is_full 0")
         assert {"ENOSPC", "0"}.isdisjoint(node.run(*growing, *free))

@@ -1,0 +1,60 @@
+"""The native runtime as a `Runtime`, for message nodes and for the programs of a server file."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Mapping, Sequence
+
+from cluster.external.lab.crash_logs import find_error
+from cluster.external.sim.disk.file_times import stamp_changes
+from cluster.external.sim.disk.model import FileOperation
+from cluster.external.sim.runtimes.base import USE_OWN, Runtime
+from cluster.external.sim.runtimes.children import list_tree
+from cluster.external.sim.runtimes.native.build import find_build
+from cluster.external.sim.runtimes.native.hangs import HANG_MARK, describe_stack
+from cluster.external.sim.runtimes.native.settings import RUNTIME_VERSION, build_launch, is_program_code
+from cluster.processes.exits import describe_exit
+
+
+class NativeRuntime(Runtime, frozen=True):
+    """`overrides` replace settings of the C runtime, and `inherited` the variables that its program inherits."""
+
+    overrides: Mapping[str, object] = {}
+    inherited: Mapping[str, str] | None = None
+
+    name = "native"
+    shim_version = RUNTIME_VERSION
+    debugger = "gdb"
+    reports_exit = True
+    reports_byte_ranges = True
+    buffers_stderr = True
+    stack_request = (signal.SIGUSR1, HANG_MARK)
+    pinning_reasons = "mapped, or changed indirectly"
+
+    def build_launch(self, node: str, settings: dict[str, str]) -> tuple[Sequence[str], dict[str, str]]:
+        return build_launch(find_build(), self.command, node, settings, self.overrides, self.inherited)
+
+    def is_dependency(self, path: str) -> bool:
+        return is_program_code(path)
+
+    def stamp_files(self, data_dir: str, operations: Sequence[FileOperation], now_ns: int) -> None:
+        stamp_changes(data_dir, operations, now_ns)  # the next start stamps any other file
+
+    @staticmethod
+    def advise_on_refusal(feature: str) -> str:
+        return USE_OWN
+
+    def describe_exit(self, status: int, stderr: list[str]) -> str:
+        if status == -signal.SIGABRT:  # a failed assertion, or an uncaught exception
+            return f"was killed by {describe_exit(status, (find_error(stderr),)).description}"
+        return super().describe_exit(status, [find_error(stderr)])
+
+    def parse_stack(self, stderr: bytes, pid: int) -> tuple[str, ...]:
+        return describe_stack(stderr, [process.pid for process in list_tree(pid)])
+
+
+class ServerRuntime(NativeRuntime, frozen=True):
+    has_network = True
+
+    def is_dependency(self, path: str) -> bool:
+        return True  # a repro of servers also records the system's files

@@ -1,0 +1,138 @@
+"""`TurnReader`: separates a node's messages from its reports, and collects both in a `Turn`."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Final
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import Micros
+from cluster.external.sim.disk.machine import Machine
+from cluster.external.sim.disk.model import FileOperation
+from cluster.external.sim.runtimes.base import Runtime
+from cluster.external.sim.runtimes.native.settings import OPTIONAL_HOST_FILE
+from cluster.external.sim.runtimes.turns import Report, Turn, Watched
+from cluster.external.sim.setup import Stall
+
+# The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
+_REPORT_START: Final = b'{"dest":"clock",'
+
+
+class _Envelope(msgspec.Struct):
+    dest: str
+    body: msgspec.Raw
+
+
+_decode_envelope: Final = msgspec.json.Decoder(_Envelope).decode
+_decode_body: Final = msgspec.json.Decoder(Report).decode
+
+
+class InvalidReport(Exception):
+    """The node broke the tick/idle protocol."""
+
+
+class TurnReader:
+    """Fills in `turn`, and passes the file operations on to `machine`."""
+
+    def __init__(self, runtime: Runtime, node: str, machine: Machine | None) -> None:
+        self._runtime = runtime
+        self._node = node
+        self._machine = machine
+        self.turn = Turn()
+
+    def take_report(self, buffer: bytearray, now_us: Micros) -> Report | None:
+        """Move complete lines from `buffer` to the turn, up to a report after which the node waits."""
+        lines = bytes(buffer).split(b"\n")
+        buffer[:] = lines.pop()
+        partial = b""
+        for index, line in enumerate(lines):
+            start = max(0, line.rfind(_REPORT_START))
+            report = _decode_report(line[start:]) if b'"clock"' in line else None
+            if report is None:
+                self.turn.lines.append(partial + line)
+                partial = b""
+                continue
+            partial += line[:start]
+            if report.type == "unsimulated":
+                self.turn.unsimulated += (_name_unsimulated(report),)
+            elif report.type == "stall":
+                location = report.location or f"{report.call}() in thread {report.thread.decode(errors='replace')!r}"
+                self.turn.stalls.append(Stall(self._node, now_us, report.number, location))
+            elif report.type == "missing":
+                self._record_missing(report)
+            elif report.type == "breakpoint":
+                self.turn.skipped_breakpoint = report.location
+            elif report.type == "import":
+                self.turn.imports += filter(self._runtime.is_dependency, map(os.fsdecode, report.paths))
+            elif report.type == "watch":
+                self.turn.watched = Watched(report.values, report.errors)
+            elif report.type in ("outside", "finished", "synced", "disk_effect"):
+                self._record_disk_report(report)
+            elif report.type == "file" and self._machine is None:
+                self.turn.operations.append(_decode_operation(report))
+            else:
+                buffer[:0] = partial + b"".join(later + b"\n" for later in lines[index + 1 :])
+                return report
+        buffer[:0] = partial
+        return None
+
+    def follow_step(self, report: Report) -> bool:
+        """Pass a report after which the node waits to the machine. Return whether the turn is over."""
+        if self._machine is None:
+            return True
+        if report.type == "done":
+            if not self.turn.operations:
+                raise InvalidReport("its type is 'done'")
+            self._machine.finish_operation(self.turn.operations[-1])
+            return False
+        operation = _decode_operation(report) if report.type == "file" else None
+        sent_count = self._machine.find_crash(len(self.turn.lines), operation)
+        if sent_count is not None:
+            del self.turn.lines[sent_count:]
+        if sent_count is not None or operation is None:
+            return True
+        self.turn.operations.append(operation)
+        self._machine.begin_operation(operation)
+        return False
+
+    def _record_disk_report(self, report: Report) -> None:
+        if report.type == "disk_effect":
+            self.turn.disk_effects[report.text] = None
+        elif self._machine is None:
+            return
+        elif report.type == "outside":
+            self._machine.record_outside(report.file)
+        elif report.type == "synced":
+            self._machine.complete_sync(report.number)
+        elif self.turn.operations:
+            self._machine.finish_operation(self.turn.operations[-1])
+
+    def _record_missing(self, report: Report) -> None:
+        if not report.paths:
+            self.turn.missing[f"the system call {report.call or report.number}"] = None
+        elif not OPTIONAL_HOST_FILE.fullmatch(path := report.paths[0].decode(errors="replace")):
+            self.turn.missing[re.sub(r"(?<=/)\d+(?=/)", "PID", path)] = None
+
+
+def _decode_report(line: bytes) -> Report | None:
+    try:
+        envelope = _decode_envelope(line)
+    except UNDECODABLE:  # the engine reports malformed messages
+        return None
+    try:
+        return _decode_body(envelope.body) if envelope.dest == "clock" else None
+    except UNDECODABLE as error:
+        raise InvalidReport(error) from None
+
+
+def _name_unsimulated(report: Report) -> str:
+    if not report.paths:
+        return report.feature
+    return f"a writable file in {os.path.dirname(report.paths[0]).decode(errors='replace')} instead of {{data}}"
+
+
+def _decode_operation(report: Report) -> FileOperation:
+    return FileOperation(report.call, tuple(map(os.fsdecode, report.paths)), report.target)
