@@ -123,7 +123,7 @@ MODULES: Final[dict[str, str]] = {
     "cluster.external.sim.parts": "cluster.external.sim.run.parts",
     "cluster.external.sim.pins": "cluster.external.sim.messages.pins",
     "cluster.external.sim.process": "cluster.external.sim.runtimes.process",
-    "cluster.external.sim.redaction": "cluster.external.sim.repros.redaction",
+    "cluster.external.sim.redaction": "cluster.external.targets",
     "cluster.external.sim.report": "cluster.external.sim.search.report",
     "cluster.external.sim.repro": "cluster.external.sim.repros.repro",
     "cluster.external.sim.runtime_choice": "cluster.external.sim.runtimes.choice",

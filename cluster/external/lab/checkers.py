@@ -30,6 +30,7 @@ from cluster.external.lab.outages import OutageFinder
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
 from cluster.external.lab.recovery import RecoveryCheck
 from cluster.external.protocol.control import Problem, ProblemKind
+from cluster.external.targets import kind_of
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.control import HistoryBatch
@@ -85,7 +86,8 @@ class UserNodeCheckers(Checkers):
         self._read_time_us = read_time_us
         self._options = options
         self._check = create_history_check(options)
-        self._servers = options.servers.servers if options.servers else ()
+        self._kind = kind_of(options.servers)
+        self._servers = self._kind.servers
         self._server_names = {server.node: server.name for server in self._servers}
         self.durability = DurabilityCheck(self._server_names)
         self._overlaps = LeaderOverlaps()
@@ -104,7 +106,7 @@ class UserNodeCheckers(Checkers):
         self._traffic = TrafficCounted(0)
         self._active_fault_ids: set[int] = set()
         # The proxies between servers attribute a drop to every partition that blocks the link.
-        self._partitions = PartitionTracker(blames_one_partition=options.servers is None)
+        self._partitions = PartitionTracker(blames_one_partition=self._kind.has_messages)
         self._healthy_timeouts = 0
         self._recovered_us: Micros = 0  # in lab time
         self.recovery = RecoveryCheck()
@@ -230,7 +232,7 @@ class UserNodeCheckers(Checkers):
 
     def _count_checked(self) -> dict[str, int]:
         """Return how many items (messages, servers, requests or terms) each check has examined."""
-        checked = {} if self._servers else {PROTOCOL: self._traffic.messages}
+        checked = {PROTOCOL: self._traffic.messages} if self._kind.has_messages else {}
         if started := sum(not server.is_attached for server in self._servers):  # no other exit can be observed
             checked[NO_CRASHES] = started
         if any(server.client and server.client.kind == "adapter" for server in self._servers):
@@ -290,7 +292,7 @@ class UserNodeCheckers(Checkers):
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)
         self._emit_final_statuses(now)
-        if self._servers:
+        if not self._kind.has_messages:
             result = omit_message_ids(result)
         if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
             notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
@@ -392,7 +394,7 @@ class UserNodeCheckers(Checkers):
     def _compute_metrics(self) -> dict[str, float]:
         metrics = {}
         invoked = self.stats.counts["invoke"]
-        if invoked and not self._servers:  # a byte stream has no messages to count
+        if invoked and self._kind.has_messages:
             metrics["server_messages_per_op"] = round(self._traffic.non_client_messages / invoked, 2)
         if latencies := sorted(self._all_latencies_us):
             for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1.0)):

@@ -18,6 +18,7 @@ from cluster.external.lab.lab import UserNodeLab
 from cluster.external.lab.server_commands import NO_WORKLOAD, explain_for_servers
 from cluster.external.maelstrom.ordering import check_ordered_verbs
 from cluster.external.protocol.control import AwaitQuiescence, Response, RunCommand
+from cluster.external.targets import kind_of
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
@@ -57,7 +58,7 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Put | model.Get):
             self._check_client_operation(parsed)
             return self._await_operation(self._send_to_router(parsed))
-        built_in_conditions = ("voter",) if self._lab.target.servers else ("suspected", "voter")
+        built_in_conditions = kind_of(self._lab.options.servers).unsupported_conditions
         if isinstance(parsed, model.Expect) and parsed.condition in built_in_conditions:
             raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:

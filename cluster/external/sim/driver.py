@@ -17,7 +17,6 @@ from cluster.external.sim.servers.run import ServerRun
 from cluster.external.sim.setup import ProgramSetup
 from cluster.processes.limits import describe_full_disk
 from cluster.server_file.passwords import mask_sentence
-from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
@@ -65,7 +64,7 @@ def run_program(
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
-        passwords = list_passwords(launcher.servers) if launcher.servers else ()
+        passwords = launcher.kind.list_passwords()
         redact = Redactor(passwords).redact
         forward = None if listener is None else lambda item: listener(redact(item))
         run = (MessageRun if launcher.servers is None else ServerRun)(launcher, setup, forward, outputs, watch)

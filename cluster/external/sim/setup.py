@@ -18,6 +18,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
 from cluster.external.lab.server_commands import explain_for_servers
 from cluster.external.maelstrom.ordering import check_ordered_script
+from cluster.external.targets import kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES
 from cluster.server_file.model import ServerFile
@@ -163,7 +164,7 @@ def explain_unsupported(command: BaseCommand, workload: str, servers: ServerFile
         return f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead"
     if isinstance(command, model.Get) and command != model.Get(command.key):
         return f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
-    if isinstance(command, model.Expect) and command.condition in (("voter",) if servers else ("suspected", "voter")):
+    if isinstance(command, model.Expect) and command.condition in kind_of(servers).unsupported_conditions:
         return f"'{command.condition}' is supported only by the built-in nodes"
     return ""
 

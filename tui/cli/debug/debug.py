@@ -422,9 +422,10 @@ def _open_program_repro(
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
     from cluster.external.sim.debugger.program import ProgramDebugger
     from cluster.external.sim.repros.repro import check_replay, check_servers, explain_difference
+    from cluster.external.targets import kind_of
     from tui.cli.debug.repro_files import open_stored_recording
 
-    noun, argument = ("server file", "FILE.toml") if repro.setup.options.servers else ("program", "PROGRAM")
+    kind = kind_of(repro.setup.options.servers)
     debugger: ReadOnlyDebugger[Any]
     warning = ""
     if argv:
@@ -435,11 +436,11 @@ def _open_program_repro(
         if difference := explain_difference(repro, program, debugger.run.outcome):
             warning = f"{path}: this run differs from the stored one, because {difference}"
     elif rerun:
-        raise UsageError(f"--rerun needs the {noun}: faultline debug {quote_path(path)} {argument}")
+        raise UsageError(f"--rerun needs the {kind.noun}: faultline debug {quote_path(path)} {kind.argument}")
     else:
         debugger, _ = _open_recording(open_stored_recording(repro, path), path, is_repro=True)
         debugger.run.set_diagnosis(repro.diagnosis)
-        debugger.read_only_reason = f"branches need the {noun}: faultline debug {quote_path(path)} {argument}"
+        debugger.read_only_reason = f"branches need the {kind.noun}: faultline debug {quote_path(path)} {kind.argument}"
     if debugger.run.violation is not None:
         debugger.go_to_violation()
     return debugger, warning

@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 
 from cluster.core.errors import UsageError
 from cluster.external.sim.repros.repro import ProgramRepro, decode_program_repro
+from cluster.external.targets import kind_of
 from cluster.session.journal import Journal
 from cluster.session.recording import Recording
 from cluster.session.recording_format import HEADER_PREFIX
@@ -70,8 +71,8 @@ def divergence_note(repro: Repro, path: str, *, shows_recording: bool) -> str:
 def open_stored_recording(repro: Repro | ProgramRepro, path: str) -> Recording:
     """Open the recording inside a repro. Raise `UsageError` if it is missing or damaged."""
     if not repro.recording:
-        has_servers = isinstance(repro, ProgramRepro) and repro.setup.options.servers
-        command = f"debug {quote_path(path)} {'FILE.toml' if has_servers else 'PROGRAM'}"
+        servers = repro.setup.options.servers if isinstance(repro, ProgramRepro) else None
+        command = f"debug {quote_path(path)} {kind_of(servers).argument}"
         raise UsageError(f"{path} contains no recording; to run it again: faultline {command}")
     frames = decompress_recording(repro.recording, path)
     with TemporaryDirectory(prefix="faultline-") as folder:

@@ -11,7 +11,6 @@ import click
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.commands import display_command
 from cluster.external.sim.driver import record_into, run_program
-from cluster.external.sim.repros.redaction import list_secrets
 from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.totals import ProgramTotals
@@ -72,7 +71,7 @@ def _build_page(
     repro: str = "",
 ) -> Page:
     file, identity = program.launcher.servers, program.identity
-    secrets = list_secrets(file) if file else ()
+    secrets = program.launcher.kind.list_secrets()
     command = format_command(["sim", *remove_options(ctx.meta["arguments"], ("--page", "--out"))], secrets)
     if repro:
         replay = format_command(["sim", "--repro", repro, *identity.options, "--", *ctx.params["program"]], secrets)

@@ -29,7 +29,6 @@ from cluster.external.sim.repros.repro import (
     check_servers,
     decode_program_repro,
     explain_difference,
-    find_program_change,
 )
 from cluster.external.sim.run.state_options import parse_state_options
 from cluster.external.sim.search.determinism import find_divergence
@@ -38,6 +37,7 @@ from cluster.external.sim.search.sweep import open_program, open_servers, sweep_
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.external.sim.setup import parse_commands
+from cluster.external.targets import kind_of
 from cluster.server_file.model import ServerFile
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
@@ -141,10 +141,8 @@ def _build_plan(ctx: click.Context, file: ServerFile | None = None) -> tuple[Swe
         raise UsageError(f"a simulated cluster must have 1 to {NODES_MAX} nodes, not {node_count}")
     nodes = file.nodes if file else parse_nodes(node_count, "")
     node_options = parse_shared_options(options, command=())
-    with_client = len(nodes)
     if file:
         node_options = add_servers(node_options, file, options["init_timeout"] or 0)
-        with_client = max(1, sum(server.client is not None for server in file.servers))
     own.warn_about_unused_options(options, node_options)
     if _is_given(ctx, "latency_dist") and not _is_given(ctx, "latency"):
         print_error("ignoring --latency-dist: it needs --latency", GOOD)
@@ -158,7 +156,7 @@ def _build_plan(ctx: click.Context, file: ServerFile | None = None) -> tuple[Swe
     plan = build_plan(
         node_options,
         nodes,
-        parse_clients(options["clients"], with_client),
+        parse_clients(options["clients"], kind_of(file).count_client_nodes(node_count)),
         rate=options["rate"] if _is_given(ctx, "rate") else None,
         varies_latency=not (options["calm"] or _is_given(ctx, "latency")),
         duration_us=options["for_us"],
@@ -196,7 +194,7 @@ def _sweep(
             plan,
             seeds,
             engine,
-            stop_after=1 if plan.options.servers and not _is_given(ctx, "stop_after") else options["stop_after"],
+            stop_after=options["stop_after"] if program.launcher.kind.is_quick or _is_given(ctx, "stop_after") else 1,
             effort=options["effort"],
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
@@ -250,7 +248,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
             outcome, verdict="unknown", reason=outcome.undecided.evidence
         )  # shrinking left few operations
     totals = ProgramTotals(trace_hash=outcome.trace_hash)
-    if not program.launcher.servers or outcome.trace_hash != repro.trace_hash:
+    if program.launcher.kind.may_be_forked or outcome.trace_hash != repro.trace_hash:
         totals.divergence = find_divergence(program.launcher, outcome)
     totals.add(outcome)
     difference = explain_difference(repro, program, outcome)
@@ -268,7 +266,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     report = build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
     if totals.hang:
         return report | {"exit_code": int(ENVIRONMENT), "reason": totals.hang}
-    if not is_reproduced and totals.divergence is None and not find_program_change(repro, program, outcome):
+    if not is_reproduced and totals.divergence is None and not program.find_change(repro, outcome):
         return _search(ctx, program, repro, engine, report)
     if not replay["swept"]:
         return report

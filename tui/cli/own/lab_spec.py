@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.external.targets import kind_of
 from cluster.server_file.addresses import PORT_MAX
 from cluster.server_file.arguments import is_address
 from cluster.server_file.loading import is_server_file
@@ -79,9 +80,8 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
         options=_add_invariants(parse_shared_options(options, command=()), options["invariants"]),
     )
     assert spec.user_nodes is not None
-    assert spec.user_nodes.servers is not None
-    with_client = sum(server.client is not None for server in spec.user_nodes.servers.servers)
-    return replace(spec, clients=parse_clients(options["clients"], max(1, with_client)))
+    with_client = kind_of(spec.user_nodes.servers).count_client_nodes(spec.nodes)
+    return replace(spec, clients=parse_clients(options["clients"], with_client))
 
 
 def _add_invariants(own: UserNodeOptions, paths: tuple[str, ...]) -> UserNodeOptions:

@@ -15,7 +15,7 @@ import click
 from msgspec.structs import replace
 
 from cluster.commands import display_command
-from cluster.external.sim.repros.redaction import list_secrets
+from cluster.external.targets import kind_of
 from cluster.server_file.arguments import is_address
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_credentials, mask_sentence
@@ -51,7 +51,7 @@ def format_command(words: Sequence[str], secrets: Sequence[str]) -> str:
 def read_server_file(file: ServerFile | None) -> dict[str, str]:
     if file is None or not os.path.isfile(file.path):  # the servers may be addresses
         return {}
-    text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), list_secrets(file))
+    text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), kind_of(file).list_secrets())
     return {f"Server file: {os.path.basename(file.path)}": text}
 
 
@@ -116,7 +116,7 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
     whole = _index_long_lines(logs)
     run.logs = [line._replace(text=whole.get(line.text, line.text)) for line in run.logs]
     file = spec.user_nodes.servers if spec.user_nodes else None
-    secrets = list_secrets(file) if file else ()
+    secrets = kind_of(file).list_secrets()
     ctx = click.get_current_context()
     words = remove_options(ctx.meta["arguments"], ("--seed", "--record", "--page", "--test-count", "--script"))
     if file and is_address(ctx.params["program"][0]):  # any part of a URL may be a password

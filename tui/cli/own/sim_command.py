@@ -7,7 +7,7 @@ import shlex
 
 import click
 
-from cluster.external.sim.repros.redaction import list_secrets
+from cluster.external.targets import Servers
 from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_credentials
@@ -38,7 +38,7 @@ def _format_for_servers(own: UserNodeOptions, file: ServerFile) -> str:
     if not is_x86_64_linux() or any(server.is_attached for server in file.servers):
         return ""
     given = click.get_current_context().params
-    params = [f"--param={mask_credentials(param, list_secrets(file))}" for param in given["param"]]
+    params = [f"--param={mask_credentials(param, Servers(file).list_secrets())}" for param in given["param"]]
     words = [given["program"][0], "-w", own.workload or "none", *params, *_list_options(own)]
     return f"{with_launcher_name('faultline sim')} {shlex.join(words)}"
 

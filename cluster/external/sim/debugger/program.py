@@ -29,15 +29,7 @@ from cluster.external.sim.debugger.servers import ServerDebugger
 from cluster.external.sim.debugger.source import UNAVAILABLE, Console, SourceDebugger
 from cluster.external.sim.debugger.stops import Stop, find_stop, find_stop_at
 from cluster.external.sim.driver import record_into, run_program
-from cluster.external.sim.repros.dependencies import collect_dependencies
-from cluster.external.sim.repros.redaction import list_secrets, redact
-from cluster.external.sim.repros.repro import (
-    Program,
-    ProgramRepro,
-    encode_program_repro,
-    encode_recording,
-    hash_imports,
-)
+from cluster.external.sim.repros.repro import Program, ProgramRepro
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Output
 from cluster.external.sim.search.changes import RunChanges
@@ -80,6 +72,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
 
     def __init__(self, program: Program, repro: ProgramRepro, write: WriteFile) -> None:
         super().__init__(ProgramBranch(program.launcher, repro.setup), write)
+        self._program = program
         self._launcher = program.launcher
         self._repro = replace(repro, program=program.identity)
         self._original = self.run
@@ -231,19 +224,14 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
         outcome = self.run.outcome
         if not outcome.findings:
             raise UsageError(f"branch {self.run.name} has no violation, so there is no repro to save")
-        file = self._launcher.servers
-        secrets = list_secrets(file) if file else ()
         repro = replace(
             self._repro,
-            imports={} if file else hash_imports(self._launcher.runtime, outcome),
-            dependencies=collect_dependencies(file, outcome.imports) if file else None,
             finding=outcome.find(self._repro.finding.kind) or outcome.findings[0],
             diagnosis=self._diagnosis if self.run is self._original else None,
             trace_hash=outcome.trace_hash,
             setup=outcome.setup,
-            recording=encode_recording(redact(self.run.recorded, secrets)),
         )
-        self._write(request.file, encode_program_repro(redact(repro, secrets)))
+        self._write(request.file, self._program.encode_repro(repro, outcome, self.run.recorded))
         command = f"faultline sim --repro {quote_path(request.file)} {shlex.join(repro.program.options)}".strip()
         command += f" {repro.program.command}"
         verdict = self.run.trace.protocols.name_servers(self._violation_suffix())

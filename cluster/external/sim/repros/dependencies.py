@@ -17,10 +17,10 @@ from itertools import pairwise
 
 import msgspec
 
-from cluster.external.sim.repros.redaction import list_secrets
 from cluster.external.sim.runtimes.native.build import describe_machine
 from cluster.external.sim.runtimes.native.settings import is_program_code
 from cluster.external.sim.servers.sandbox import resolve_folder
+from cluster.external.targets import Servers
 from cluster.server_file.host import build_search_path
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK, mask_passwords
@@ -60,7 +60,7 @@ def _hash_version(path: str, _version: object) -> str:
 
 def list_params(file: ServerFile) -> dict[str, str]:
     """Return the value of every parameter, with its secrets masked."""
-    secrets = list_secrets(file)
+    secrets = Servers(file).list_secrets()
     params = (name for name in file.constants if name.startswith("param."))
     values = {name.removeprefix("param."): _to_stored_text(file.constants[name], secrets) for name in params}
     return {name: MASK if value and name.lower().endswith("password") else value for name, value in values.items()}
@@ -72,7 +72,7 @@ def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:
 
 def collect_dependencies(file: ServerFile, imports: Iterable[str]) -> Dependencies:
     """Describe a run of `file` on this machine, in which the programs read the files `imports`."""
-    secrets = list_secrets(file)
+    secrets = Servers(file).list_secrets()
     places = {f"{{{name}}}": file.constants[name] for name in ("dir", "python") if name in file.constants}
     for server in file.servers:  # Redis, for one, sends this path to its peers
         executable = expand_constants(server.command[0], file.constants)

@@ -14,7 +14,6 @@ import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -38,12 +37,15 @@ from cluster.external.sim.run.outcome import Finding, ProgramOutcome
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.servers.files import outline_servers
 from cluster.external.sim.setup import ProgramSetup, check_setup
+from cluster.external.targets import kind_of
 from cluster.net.wire import encode_event_frames, encode_history_frames
+from cluster.server_file.model import ServerFile
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
 from cluster.sim.repro import PROGRAM_VERSIONS, read_version
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.redaction import Redactor
 from cluster.telemetry.traffic import BODY_CHARS_MAX, STDERR_CHARS_MAX, MessagesLogged, StderrLogged
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import decode_text
@@ -73,11 +75,6 @@ class ProgramIdentity(msgspec.Struct, frozen=True):
         return "native" if self.runtime == "native" else "auto"
 
 
-class Program(NamedTuple):
-    launcher: Launcher
-    identity: ProgramIdentity
-
-
 class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of a repro file.
 
@@ -99,6 +96,66 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     seeds: tuple[int, int]
     setup: ProgramSetup
     recording: bytes = b""
+
+
+class Program(msgspec.Struct, frozen=True):
+    """A program that is ready to be simulated, and what a repro records about it."""
+
+    launcher: Launcher
+    identity: ProgramIdentity
+
+    def encode_repro(self, repro: ProgramRepro, outcome: ProgramOutcome, items: Sequence[Event | HistoryLine]) -> bytes:
+        """Add the run's dependencies and its recorded `items` to a repro, and encode it without secrets."""
+        redact = Redactor(self.launcher.kind.list_secrets()).redact
+        repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(redact(items)))
+        return encode_program_repro(redact(repro))
+
+    def _add_dependencies(self, repro: ProgramRepro, outcome: ProgramOutcome) -> ProgramRepro:
+        return replace(repro, imports=hash_imports(self.launcher.runtime, outcome), dependencies=None)
+
+    def find_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        """Return how the program of a replay differs from the stored one, or "" if no change is known."""
+        stored, current = repro.program, self.identity
+        runtime = self.launcher.runtime
+        is_rebuilt = runtime.is_built and runtime.name == stored.runtime and runtime.version != stored.runtime_version
+        if current.hash != stored.hash and not is_rebuilt:
+            return "the program has changed"
+        with suppress(ValueError):  # an edited command may not parse
+            arguments = runtime.list_arguments(shlex.split(stored.command))
+            if arguments != runtime.list_arguments(shlex.split(current.command)):
+                return "the program's arguments have changed"
+        before, after = repro.imports or {}, hash_imports(runtime, outcome)
+        # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It
+        # counts only if it takes the place of another file with the same name.
+        missing = {os.path.basename(name) for name, digest in before.items() if digest not in after.values()}
+        for name, digest in after.items():
+            is_replacement = os.path.basename(name) in missing and digest not in before.values()
+            if before.get(name, digest) != digest or is_replacement:
+                return f"the imported file {name} has changed"
+        return ""
+
+    def find_system_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        """Like `find_change`, for the host's files. A repro of message nodes does not record them."""
+        return ""
+
+
+class ServerProgram(Program, frozen=True):
+    file: ServerFile
+
+    def _add_dependencies(self, repro: ProgramRepro, outcome: ProgramOutcome) -> ProgramRepro:
+        return replace(repro, imports={}, dependencies=collect_dependencies(self.file, outcome.imports))
+
+    def find_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        names = ["the server file"] if self.identity.hash != repro.program.hash else []
+        if repro.dependencies:
+            names += list_program_changes(repro.dependencies, collect_dependencies(self.file, outcome.imports))
+        return _describe_changes(names)
+
+    def find_system_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        if not repro.dependencies:
+            return ""
+        current = collect_dependencies(self.file, outcome.imports)
+        return _describe_changes(list_system_changes(repro.dependencies, current))
 
 
 def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
@@ -129,8 +186,8 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
     if file is None and outline is None:
         return
     if file is None or outline is None:
-        kind = "server file" if outline else "program"
-        raise UsageError(f"this repro needs the {kind} {repro.program.command}, not {program.identity.command}")
+        noun = kind_of(outline).noun
+        raise UsageError(f"this repro needs the {noun} {repro.program.command}, not {program.identity.command}")
     if outline_servers(file) != outline.servers:
         raise UsageError(
             f"{file.path} does not match the repro, which needs the servers {', '.join(outline.names)} "
@@ -164,32 +221,6 @@ def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome)
         )
 
 
-def find_program_change(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:
-    """Return how the program of a replay differs from the stored one, or "" if no change is known."""
-    stored, current = repro.program, program.identity
-    if file := program.launcher.servers:
-        names = ["the server file"] if current.hash != stored.hash else []
-        if repro.dependencies:
-            names += list_program_changes(repro.dependencies, collect_dependencies(file, outcome.imports))
-        return _describe_changes(names)
-    runtime = program.launcher.runtime
-    is_rebuilt = runtime.is_built and current.runtime == stored.runtime and runtime.version != stored.runtime_version
-    if current.hash != stored.hash and not is_rebuilt:
-        return "the program has changed"
-    with suppress(ValueError):  # an edited command may not parse
-        if runtime.list_arguments(shlex.split(stored.command)) != runtime.list_arguments(shlex.split(current.command)):
-            return "the program's arguments have changed"
-    before, after = repro.imports or {}, hash_imports(runtime, outcome)
-    # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It counts
-    # only if it takes the place of another file with the same name.
-    missing = {os.path.basename(name) for name, digest in before.items() if digest not in after.values()}
-    for name, digest in after.items():
-        is_replacement = os.path.basename(name) in missing and digest not in before.values()
-        if before.get(name, digest) != digest or is_replacement:
-            return f"the imported file {name} has changed"
-    return ""
-
-
 def _describe_changes(names: Sequence[str]) -> str:
     return f"{list_first(names)} {'has' if len(names) == 1 else 'have'} changed" if names else ""
 
@@ -199,9 +230,7 @@ def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOu
     stored, current = repro.program, program.identity
     if outcome.trace_hash == repro.trace_hash:
         return ""
-    changes = []
-    if change := find_program_change(repro, program, outcome):
-        changes.append(change)
+    changes = [program.find_change(repro, outcome)]
     if current.runtime != stored.runtime:
         changes.append(f"the runtime has changed from {stored.runtime} to {current.runtime}")
     elif current.runtime_version != stored.runtime_version:
@@ -210,9 +239,7 @@ def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOu
         )
     if current.shim_version != stored.shim_version:
         changes.append("the simulator has changed")
-    if repro.dependencies and (file := program.launcher.servers):
-        names = list_system_changes(repro.dependencies, collect_dependencies(file, outcome.imports))
-        changes.append(_describe_changes(names))
+    changes.append(program.find_system_change(repro, outcome))
     unrecorded = "an imported file, " if repro.imports is None else ""
     return ", and ".join(filter(None, changes)) or f"{unrecorded}the environment or the repro's setup has changed"
 

@@ -29,6 +29,7 @@ from cluster.external.sim.disk.machine import CRASH_AIMS, CrashAim
 from cluster.external.sim.run.parts import Actions, Nodes, RunEngine
 from cluster.external.sim.run.strikes import StrikeQueue, shorten_fault
 from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.external.targets import kind_of
 from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
 from cluster.faults.plan import partition_sides
 from cluster.sim.commands import NOTHING_TO_UNDO
@@ -204,7 +205,7 @@ class CommandRunner(Generic[_StrikerT]):
                 return CommandResult(CommandOutcome.DONE, f"resumed {', '.join(paused)}")
         assert isinstance(command, model.Fault), "`parse_commands` rejects all other commands"
         # A server's strike must not wait, and its syncs take time, so it already stops in the middle of its work.
-        has_crash_points = self._setup.simulates_disk and self._setup.options.servers is None
+        has_crash_points = self._setup.simulates_disk and kind_of(self._setup.options.servers).has_crash_points
         if execution.is_random and isinstance(command, model.Crash) and has_crash_points:
             # The duration identifies the fault even after shrinking has moved it.
             aim = SeededRng(self._setup.seed, "aim", command.for_us).choice((None, *CRASH_AIMS))

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.runtimes.turns import NodeDebugger
+from cluster.external.targets import TargetKind, kind_of
 from cluster.server_file.model import ServerFile
 
 
@@ -23,3 +24,7 @@ class Launcher(NamedTuple):
     debugger: NodeDebugger | None = None
     servers: ServerFile | None = None  # the file to run instead of `runtime.command`
     is_in_sweep: bool = False  # see `CustomInvariant`
+
+    @property
+    def kind(self) -> TargetKind:
+        return kind_of(self.servers)

@@ -73,6 +73,7 @@ _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 class Run(ABC):
     """The arguments are those of `run_program`. A subclass supplies message nodes or servers."""
 
+    log_chars_max: int | None = traffic.STDERR_CHARS_MAX
     clock_type: ClassVar[type[Clock]] = Clock
     _engine: RunEngine
     _nodes: Nodes
@@ -261,8 +262,7 @@ class Run(ABC):
         if self._listener is None:
             return
         now_us = self.clock.lab_us
-        chars_max = None if self._launcher.servers else traffic.STDERR_CHARS_MAX  # servers' log files need whole lines
-        if lines := tuple(traffic.StderrLine(now_us, node, text[:chars_max]) for text in texts):
+        if lines := tuple(traffic.StderrLine(now_us, node, text[: self.log_chars_max]) for text in texts):
             self._listener(traffic.StderrLogged(now_us, lines))
 
     def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:

@@ -14,11 +14,10 @@ from cluster.check.violation import UNKNOWN
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
-from cluster.external.sim.repros.redaction import list_secrets
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Output, ProgramOutcome, RunListener, format_hang
 from cluster.external.sim.run.state_options import StateOptions
-from cluster.server_file.model import ServerFile
+from cluster.external.targets import TargetKind
 from cluster.server_file.passwords import mask_passwords
 
 _SHOWN_BYTES_MAX = 200
@@ -60,31 +59,31 @@ def find_divergence(
     if hang := repeated.find((UNKNOWN, HANG)):
         raise EnvironmentFailed(format_hang(setup.seed, hang))
     is_same = repeated.trace_hash == outcome.trace_hash
-    if is_same and launcher.servers:  # servers are never forked, so the original run was fresh too
+    if is_same and not launcher.kind.may_be_forked:  # the original run was fresh too
         return None
     for other in (fresh,) if is_same else (fresh, launcher):
         second: list[Output] = []
         run_program(other, setup, outputs=second)
         if first != second:
-            return _describe(setup.seed, first, second, launcher.servers)
+            return _describe(setup.seed, first, second, launcher.kind)
     if is_same and launcher.state_options.watches:
         unwatched = run_program(launcher._replace(state_options=StateOptions()), setup)
         if unwatched.trace_hash != outcome.trace_hash:
             raise UsageError("a --watch expression changes the run; it must only read the program's variables")
-    cause = _SERVER_CAUSE if launcher.servers else _VALUE_CAUSE
+    cause = _VALUE_CAUSE if launcher.kind.has_messages else _SERVER_CAUSE
     return None if is_same else Divergence(setup.seed, f"{cause}; or another machine's runtime")
 
 
-def _describe(seed: int, first: list[Output], second: list[Output], servers: ServerFile | None = None) -> Divergence:
+def _describe(seed: int, first: list[Output], second: list[Output], kind: TargetKind) -> Divergence:
     one, other = next(pair for pair in zip_longest(first, second) if pair[0] != pair[1])
     earliest = min(filter(None, (one, other)))
     contents = [
         Counter(_sort_values(each.line) for each in outputs if each[:2] == earliest[:2]) for outputs in (first, second)
     ]
     cause = _ORDER_CAUSE if contents[0] == contents[1] else _VALUE_CAUSE
-    if servers:
+    if not kind.has_messages:
         cause = _SERVER_CAUSE
-        one, other = (each and _decode_packet(each, servers) for each in (one, other))
+        one, other = (each and _decode_packet(each, kind.list_secrets()) for each in (one, other))
     pairs = zip_longest(one.line, other.line) if one and other else ()
     shared_bytes = next((index for index, pair in enumerate(pairs) if pair[0] != pair[1]), 0)
     return Divergence(
@@ -97,12 +96,12 @@ def _describe(seed: int, first: list[Output], second: list[Output], servers: Ser
     )
 
 
-def _decode_packet(output: Output, servers: ServerFile) -> Output:
+def _decode_packet(output: Output, secrets: tuple[str, ...]) -> Output:
     """Make a packet readable. `servers.host` describes the format."""
     kind, socket, *words = output.line.decode().split(" ")
     text = f"{kind} on socket {socket}"
     if kind in ("data", "datagram", "stdout"):
-        payload = mask_passwords(a2b_base64(words[1]).decode(errors="surrogateescape"), list_secrets(servers))
+        payload = mask_passwords(a2b_base64(words[1]).decode(errors="surrogateescape"), secrets)
         words = [repr(payload.encode(errors="surrogateescape")).removeprefix("b")]
     return output._replace(line=" ".join((text, *words)).encode())
 

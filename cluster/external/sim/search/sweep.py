@@ -26,7 +26,7 @@ from cluster.external.sim.driver import run_program
 from cluster.external.sim.messages.loops import LOOP
 from cluster.external.sim.plan import SweepPlan, choose_setup
 from cluster.external.sim.repros.dependencies import list_params
-from cluster.external.sim.repros.repro import Program, identify_program
+from cluster.external.sim.repros.repro import Program, ServerProgram, identify_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped, TurnWatcher
 from cluster.external.sim.run.state_options import StateOptions
@@ -76,7 +76,8 @@ def open_servers(
         params = (f"{name}={value}" for name, value in list_params(file).items() if name in given_params)
         options = tuple(word for param in params for word in ("--param", param)) + state_options.list_arguments()
         identity = replace(identify_program([os.path.basename(file.path)], runtime), options=options)
-        yield Program(Launcher(runtime, work_dir=work_dir, state_options=state_options, servers=file), identity)
+        launcher = Launcher(runtime, work_dir=work_dir, state_options=state_options, servers=file)
+        yield ServerProgram(launcher, identity, file)
 
 
 def sweep_program(
@@ -99,7 +100,7 @@ def sweep_program(
     start and after each seed, always with the same object. `effort` multiplies the budgets for each failure.
     With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
     """
-    program = program._replace(launcher=program.launcher._replace(is_in_sweep=True))
+    program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
     repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify)
     latest: ProgramOutcome
@@ -203,7 +204,7 @@ def _run_seed(
     setup = replace(choose_setup(plan, seed), loop_stop="early")
     messages = 0
     loop: ProgramOutcome | None = None
-    should_probe = launcher.servers is None
+    should_probe = launcher.kind.has_messages
     typos = WatchTypos(launcher.runtime.program)
 
     def probe(now_us: Micros, node: NodeId, turn: Turn) -> None:

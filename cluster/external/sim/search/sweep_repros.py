@@ -10,15 +10,7 @@ from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.external.sim.driver import record_into
 from cluster.external.sim.plan import SweepPlan
-from cluster.external.sim.repros.dependencies import collect_dependencies
-from cluster.external.sim.repros.redaction import list_secrets, redact
-from cluster.external.sim.repros.repro import (
-    Program,
-    ProgramRepro,
-    encode_program_repro,
-    encode_recording,
-    hash_imports,
-)
+from cluster.external.sim.repros.repro import Program, ProgramRepro
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
@@ -88,7 +80,7 @@ class SweepRepros:
 
     def _save_interrupted(self, group: FailureGroup) -> None:
         """Recording a run means repeating it. For servers, that can take a minute, which is too long after Ctrl-C."""
-        if self._program.launcher.servers is None:
+        if self._program.launcher.kind.is_quick:
             if recorded := self._record(group.smallest):
                 self._save(group, recorded, skip_experiments(group.finding))
         elif group.saved is None:
@@ -134,24 +126,20 @@ class SweepRepros:
 
     def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:
         group.diagnosis = diagnosis
-        file = self._program.launcher.servers
-        secrets = list_secrets(file) if file else ()
         repro = ProgramRepro(
             program=self._program.identity,
-            imports={} if file else hash_imports(self._program.launcher.runtime, group.smallest),
-            dependencies=collect_dependencies(file, group.smallest.imports) if file else None,
             finding=group.finding,
             diagnosis=diagnosis,
             trace_hash=group.smallest.trace_hash,
             plan=self._plan,
             seeds=(self._seeds[0], self._seeds[-1]),
             setup=group.smallest.setup,
-            recording=encode_recording(redact(recorded, secrets)),
         )
+        content = self._program.encode_repro(repro, group.smallest, recorded)
         path = Path(group.repro) if group.repro else self._choose_path(group)
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            write_atomically(path, encode_program_repro(redact(repro, secrets)))
+            write_atomically(path, content)
         except OSError as error:
             group.write_error = f"{path}: {error.strerror}"
         else:

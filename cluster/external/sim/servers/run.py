@@ -35,6 +35,7 @@ _TURNS_MAX: Final = 20_000
 
 
 class ServerRun(Run):
+    log_chars_max = None  # the log files need whole lines
     clock_type = VirtualClock
     clock: VirtualClock
     _engine: ServerEngine

@@ -15,6 +15,7 @@ from cluster.external.sim.search import determinism, shrink
 from cluster.external.sim.search.sweep import open_program, sweep_program
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.setup import MessageOverride, check_setup, parse_commands
+from cluster.external.targets import MessageNodes
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
@@ -223,7 +224,7 @@ def test_divergence_names_the_first_difference_and_its_likely_cause(first, secon
     runs = [
         [Output(1, "n0", b"same"), *(Output(2 * SECOND, "n1", line) for line in lines)] for lines in (first, second)
     ]
-    divergence = determinism._describe(5, *runs)
+    divergence = determinism._describe(5, *runs, MessageNodes())
     assert (divergence.node, divergence.at_s) == ("n1", 2.0)
     assert divergence.first == f"n1 at 2.000000 s: {first[0].decode()}"
     assert divergence.cause.startswith(cause)

@@ -11,9 +11,9 @@ from cluster.external.sim.runtimes.interpreters import NodeJsRuntime, ProtocolRu
 
 def is_changed(stored, current, main="node.py", runtime=PythonRuntime, imports=None):
     before, after = (repro.ProgramIdentity(command, "hash", runtime.name, "1", 1) for command in (stored, current))
-    launcher = SimpleNamespace(runtime=runtime((), main, "1", "/"), servers=None)
+    launcher = SimpleNamespace(runtime=runtime((), main, "1", "/"))
     saved = SimpleNamespace(program=before, imports=imports)
-    return bool(repro.find_program_change(saved, repro.Program(launcher, after), SimpleNamespace(imports=())))
+    return bool(repro.Program(launcher, after).find_change(saved, SimpleNamespace(imports=())))
 
 
 @pytest.mark.parametrize(
