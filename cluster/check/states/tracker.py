@@ -1,5 +1,21 @@
 """`StateTracker`: turns state lines and watches, in real or virtual time, into the complete states that are checked.
 
+Raft's invariants assume that a node changes its term, role and vote at once. A user's program assigns them one by one,
+and may report them at any point, so checking every report would fail correct programs. Ignoring each doubtful report
+would pass broken ones. The tracker therefore withholds a doubtful value until the node acts on it. A field has three
+stages: `update` makes it *reported*, `_end_step` makes it *settled*, and `_publish` passes it to the checks.
+
+For example, n1 leads term 2, and learns that n2 leads term 3:
+
+    n1 reports                            The checks see
+    term=2, role=leader, voted_for=n1     the leader of term 2
+    term=3                                term 3, with an unknown role and vote
+    role=follower, voted_for=null         a follower in term 3
+
+Taken literally, the second report makes n1 another leader of term 3, although it is only halfway through stepping down.
+A broken n1 would send a heartbeat instead of the third report. That message confirms its role, so the checks then see
+two leaders in term 3.
+
 The rules depend on the fields' values and on the nodes' messages, but never on which fields were reported again.
 
 Fields

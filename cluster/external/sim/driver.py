@@ -1,4 +1,25 @@
-"""Runs one setup in virtual time."""
+"""Runs one setup of message nodes or servers in virtual time.
+
+The nodes are real processes, but only one runs at a time, and only in a *turn*: it receives the time and its input,
+works until all of its threads wait, and reports its output and its next timer (see `runtimes.process`). The simulator's
+clock stops meanwhile, so the machine's speed and load cannot change the order of events.
+
+Between turns, `run.phases` moves the clock straight to the next moment at which something is due. It then always works
+in the same order: commands, such as faults; the *engine*, which has the clients and the network; the nodes' turns; and
+the checkers. For example, with a latency of 5 ms between nodes:
+
+    1000.0 ms  A planned operation is due, so a client sends `broadcast` to n1. Every message takes `HOP_US`, 0.1 ms.
+    1000.1 ms  The engine delivers the request. In its turn, n1 writes `gossip` for n0, and `broadcast_ok`.
+    1000.2 ms  The client receives the response, and the checkers receive the completed operation.
+    1005.2 ms  The engine delivers the gossip, and n0 has a turn. The wait for it took no real time.
+
+A run starts the nodes, runs the workload under faults, heals the faults, and ends with the final reads and checks.
+
+All randomness derives from the setup, so the same setup gives the same run. The simulator therefore never has to save
+a process's memory: a replay, a shrinking attempt and a branch in the debugger each call `run_program` again, with the
+same setup or an edited one. The *trace hash*, over the time, node and bytes of all output, shows whether two runs
+were the same.
+"""
 
 from __future__ import annotations
 

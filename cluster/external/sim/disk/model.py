@@ -1,5 +1,20 @@
 """`Disk`: tracks which changes to a node's data directory are durable, and undoes the others at a power loss.
 
+Killing a process loses none of its writes, because the kernel still has them, so a crash cannot reveal a missing fsync.
+The node therefore uses real files, while this model keeps an undo log beside them: the unsynced `Write`s of each
+`Inode`, and a `_Relink` for each unsynced change to a name. A sync removes records from that log. A power loss undoes
+the remaining ones in the real directory, except for a random part that is taken to have reached the disk.
+
+For example, a node replaces its durable file `state`, and syncs nothing:
+
+    create tmp           A `_Relink` gives the name `tmp` to a new inode.
+    write tmp            That inode gets a `Write`, which records that its size was 0.
+    rename tmp to state  One `_Relink` removes `tmp`, and gives the name `state` to the inode.
+
+If a power loss discards the creation, it also discards the rename, which changes the same name. Without the rename,
+`state` has its old contents. But the write is independent of both, so the rename can survive without it, and leave
+`state` empty. Syncing `tmp` before the rename rules that out. Syncing the directory afterwards rules out the old file.
+
 A shim reports only the name and the paths of an operation. The node waits before and after it, while this module reads
 those paths, so the real file system decides what the operation did. A change that no operation explains was made by
 native code, whose syncs are also invisible. Such a file is *pinned*: its contents and its path always survive.

@@ -1,5 +1,19 @@
 """Minimizes a failing run of a program, by removing operations, faults, latency, thread stalls and time.
 
+The shrinker edits the setup, runs this *candidate* from the start, and keeps it if it fails in the same way. That works
+because random choices are keyed (see `KeyedRng`): removing one operation does not change the delays of unrelated
+messages. Each candidate starts real processes, so guesses that remove much in one run come before delta debugging.
+
+For example, a broadcast node that never retries loses values in a run of 10 s, with 106 operations and 7 faults:
+
+1. `_keep_cited` tries only the operation in the checker's witness. Its value is still lost, so one run removes 105.
+2. `_remove_fault_kinds` tries no faults, and then no partitions. Neither candidate fails, so both are discarded.
+3. `_remove_faults` removes ever smaller groups of faults, which leaves 4, then 2, and then one partition.
+4. `_start_earlier` removes 2 s of idle time before that partition.
+5. One removal can allow another, so the steps repeat. `_shorten` now ends the workload after its operation, at 0.49 s.
+
+The search ends when a round makes the run no smaller, or the budget is spent. The result is at best a local minimum.
+
 Invariants:
 - The result has the same kind of finding, and no more operations, faults or messages than the original.
 - The budget counts runs and steps, not time, so the result is the same on every machine.
