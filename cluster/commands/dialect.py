@@ -187,13 +187,13 @@ def incident_dialect(
         f"a process of this run ({', '.join(processes)})" if processes else "a process name (no process is running)"
     )
     return Dialect(
-        re.compile(rf"(?:{names})\Z"),
-        "a process",
-        "a process",
-        description,
-        processes,
-        check,
-        True,
-        failpoints,
-        editors,
+        target_pattern=re.compile(rf"(?:{names})\Z"),
+        target_noun="a process",
+        target_noun_in_list="a process",
+        target_noun_with_examples=description,
+        suggested_targets=processes,
+        check_setting=check,
+        is_incident=True,
+        failpoints=failpoints,
+        editors=editors,
     )

@@ -200,13 +200,13 @@ class FaultInjector:
 
 def _build_fault_began(fault: ActiveFault, changed_us: Micros = 0) -> FaultBegan:
     return FaultBegan(
-        fault.began_us,
-        fault.id,
-        fault.kind,
-        fault.text,
-        "",
-        fault.targets,
-        fault.until_us,
-        fault.client_name,
-        changed_us,
+        at_us=fault.began_us,
+        id=fault.id,
+        kind=fault.kind,
+        text=fault.text,
+        requested_text="",
+        targets=fault.targets,
+        until_us=fault.until_us,
+        by=fault.client_name,
+        changed_us=changed_us,
     )
