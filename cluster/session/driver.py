@@ -14,7 +14,8 @@ from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.events import Event
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
+from cluster.telemetry.script.verdict import derive_verdict
+from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
 
 READY_TIMEOUT_S = 20.0  # for all nodes to start and elect a leader

@@ -1,4 +1,4 @@
-"""Builds the report that `faultline sim --json` prints for a sweep."""
+"""Builds the report of a sweep of the built-in cluster."""
 
 from __future__ import annotations
 
@@ -6,60 +6,73 @@ import msgspec
 
 from cluster.core.types import SECOND
 from cluster.sim.environment import sample_environment
-from cluster.sim.run_policy import build_policy, describe_implied_settings
+from cluster.sim.run_policy import build_policy
 from cluster.sim.setup import Setup
 from cluster.sweep.totals import Failure, SweepTotals
+from cluster.telemetry.base_report import Report
 from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
-from cluster.telemetry.script.results import list_line_notes
 from cluster.telemetry.unchecked import explain_unchecked
 
 REJECTED_LINES_MAX = 20
 
 
-def build_report(totals: SweepTotals, repros: dict[int, str]) -> dict[str, object]:
-    """Build the JSON report of a sweep. `repros` maps each failing seed to the file that reproduces its failure."""
-    counters = totals.counters
-    wall_s = max(totals.wall_s, 1e-9)
-    omitted = {
-        "violations": totals.violating_seeds - len(totals.failures),
-        "refused": len(totals.rejected_lines) - REJECTED_LINES_MAX,
-    }
-    return {
-        "verdict": totals.status,
-        "interrupted": totals.interrupted,
-        "seeds": totals.seed_count,
-        "steps": totals.steps,
-        "messages": totals.messages,
-        "messages_per_s": round(totals.messages / wall_s),
-        "heartbeats": totals.heartbeats,
-        "gossip": totals.gossip_messages,
-        "virtual_s": round(totals.virtual_us / SECOND, 3),
-        "virtual_s_per_s": round(totals.virtual_us / SECOND / wall_s, 1),
-        "wall_s": round(totals.wall_s, 3),
-        "violating_seeds": totals.violating_seeds,
-        "violations": [_violation_report(failure, repros) for failure in totals.failures],
-        "exercised": msgspec.structs.asdict(counters),
-        "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
-        "unchecked": explain_unchecked(totals.cases),
-        "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
-        "script": [line.document() for line in totals.script_results],
-        "notes": describe_implied_settings(totals.template) + list_line_notes(totals.script_results),
-        "warnings": msgspec.to_builtins(totals.list_warnings()),
-        "totals": {"violations": totals.violating_seeds, "refused": len(totals.rejected_lines)},
-        "truncated": {name: count for name, count in omitted.items() if count > 0},
-        "trace_hash": totals.trace_hash,
-    }
+class SweepReport(Report, kw_only=True):
+    totals: SweepTotals
+    repros: dict[int, str]  # the file that reproduces each failing seed
+
+    def document(self) -> dict[str, object]:
+        totals = self.totals
+        wall_s = max(totals.wall_s, 1e-9)
+        omitted = {
+            "violations": totals.violating_seeds - len(totals.failures),
+            "refused": len(totals.rejected_lines) - REJECTED_LINES_MAX,
+        }
+        return {
+            "verdict": self.verdict.kind.sweep_word,
+            "interrupted": totals.interrupted,
+            "seeds": totals.seed_count,
+            "steps": totals.steps,
+            "messages": totals.messages,
+            "messages_per_s": totals.messages_per_s,
+            "heartbeats": totals.heartbeats,
+            "gossip": totals.gossip_messages,
+            "virtual_s": round(totals.virtual_us / SECOND, 3),
+            "virtual_s_per_s": round(totals.virtual_us / SECOND / wall_s, 1),
+            "wall_s": round(totals.wall_s, 3),
+            "violating_seeds": totals.violating_seeds,
+            "violations": [_violation_report(failure, self.repros) for failure in totals.failures],
+            "exercised": msgspec.structs.asdict(totals.counters),
+            "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
+            "unchecked": self.unchecked,
+            "refused": dict(totals.rejected_lines.most_common(REJECTED_LINES_MAX)),
+            **super().document(),
+            "totals": {"violations": totals.violating_seeds, "refused": len(totals.rejected_lines)},
+            "truncated": {name: count for name, count in omitted.items() if count > 0},
+            "trace_hash": totals.trace_hash,
+            **self.verdict.document(),
+        }
+
+
+def build_report(totals: SweepTotals, repros: dict[int, str], seeds_planned: int) -> SweepReport:
+    return SweepReport(
+        verdict=totals.apply_interrupt(totals.derive_verdict(), seeds_planned),
+        unchecked=explain_unchecked(totals.cases),
+        script=totals.script_results,
+        notes=totals.list_notes(),
+        warnings=totals.list_warnings(),
+        totals=totals,
+        repros=repros,
+    )
 
 
 def _violation_report(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
     found = failure.outcome
     smallest = failure.minimized
-    assert found.violation is not None
     later = found.later_violation
     return {
         "seed": found.setup.seed,
-        "monitor": found.violation.check_name,
-        "evidence": found.violation.evidence,
+        "monitor": failure.violation.check_name,
+        "evidence": failure.violation.evidence,
         "at_step": found.at_step,
         "faults": len(found.schedule),
         "repro": repros.get(found.setup.seed, ""),

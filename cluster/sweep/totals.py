@@ -6,18 +6,22 @@ A sweep that exercised nothing, or could not be checked, does not pass.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 import msgspec
 
+from cluster.check.violation import Violation
 from cluster.core.types import Micros
 from cluster.sim.counters import RunCounters
 from cluster.sim.run import Outcome
+from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import FAULTS, Setup, display_fault_kind
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+from cluster.telemetry.script.results import LineResult, list_line_notes
+from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.skips import RunWarning, Skips
+from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count
 
 # The field of `RunCounters` that counts each kind of random fault. No field counts only membership changes.
@@ -38,6 +42,11 @@ class Failure(msgspec.Struct, frozen=True):
     outcome: Outcome
     minimized: Outcome
 
+    @property
+    def violation(self) -> Violation:
+        assert self.outcome.violation is not None
+        return self.outcome.violation
+
 
 class BaseTotals(msgspec.Struct):
     """The running totals of any sweep. `wall_s` is its elapsed real time. The other numbers are sums over seeds."""
@@ -53,9 +62,27 @@ class BaseTotals(msgspec.Struct):
     error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
     script_results: list[LineResult] = []  # one for each script line, merged over all seeds
 
+    @property
+    def messages_per_s(self) -> int:
+        return round(self.messages / max(self.wall_s, 1e-9))
+
     def should_stop(self, stop_after: int) -> bool:
         """Return whether to skip the remaining seeds. `stop_after` is the value of `--stop`."""
         return 0 < stop_after <= self.violating_seeds
+
+    def describe_violations(self, checks: Iterable[str]) -> str:
+        names = ", ".join(dict.fromkeys(map(display_check, checks)))
+        return f"{self.violating_seeds:,} of {format_count(self.seed_count, 'seed')} failed ({names})"
+
+    def apply_interrupt(self, verdict: RunVerdict, seeds_planned: int) -> RunVerdict:
+        """Return the verdict with the exit code and the reason of the interrupt, if there was one."""
+        if not self.interrupted:
+            return verdict
+        progress = f"interrupted after {self.seed_count:,} of {seeds_planned:,} seeds"
+        if not self.error_message:
+            return RunVerdict(verdict.kind, progress, ExitCode.INTERRUPTED)
+        first_line, newline, details = self.error_message.partition("\n")
+        return RunVerdict(verdict.kind, f"{first_line}: {progress}{newline}{details}", ExitCode.ENVIRONMENT)
 
     def merge_script_results(self, results: Sequence[LineResult]) -> None:
         self.script_results = self.script_results or [LineResult(result.line) for result in results]
@@ -77,14 +104,6 @@ class SweepTotals(BaseTotals):
     template: Setup = Setup(seed=0, fault_kinds=())  # the setup of every run, apart from the seed
     cases: Counter[str] = msgspec.field(default_factory=Counter)  # by check, including those with none
 
-    @property
-    def status(self) -> str:
-        """The result of `derive_verdict` as one word for reports: "violated", "unknown", "vacuous" or "good"."""
-        code = self.derive_verdict().code
-        if code is ExitCode.UNKNOWN:
-            return "vacuous" if self.vacuous and not self.unchecked_seeds else "unknown"
-        return "violated" if code is ExitCode.VIOLATION else "good"
-
     def derive_verdict(self) -> RunVerdict:
         """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
         unknown = ""
@@ -93,7 +112,12 @@ class SweepTotals(BaseTotals):
             unknown = f"the client history of {format_count(count, 'seed')} could not be fully checked"
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
-        return derive_verdict(self.script_results, violated=self.violating_seeds > 0, inconclusive_reason=unknown)
+        return derive_verdict(
+            self.script_results,
+            violated=self.violating_seeds > 0,
+            inconclusive_reason=unknown,
+            is_vacuous=not self.unchecked_seeds,
+        )
 
     @property
     def vacuous(self) -> bool:
@@ -103,6 +127,9 @@ class SweepTotals(BaseTotals):
         """
         counters = self.counters
         return not (counters.leader_changes and (counters.acked or (self.script_results and counters.reads)))
+
+    def list_notes(self) -> list[str]:
+        return describe_implied_settings(self.template) + list_line_notes(self.script_results)
 
     def list_warnings(self) -> list[RunWarning]:
         """List what the user asked for and the sweep did not test. Warnings do not change the verdict."""

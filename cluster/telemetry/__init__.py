@@ -9,7 +9,8 @@ Main modules:
 - `specs`: the startup configuration of those processes
 - `turns`: the debugger's trace, which records how each node handled each input
 - `script`: evaluates lab scripts
-- `report`: the JSON report of a run without a UI
+- `verdict`, `base_report`: the result of any run or sweep
+- `report`: the report of a lab without a UI
 
 There are two clocks. *Machine time* is the host's monotonic clock. *Lab time* stops while the lab is frozen, and slows
 down in slow motion. Its speed is the *pace*, where 1 is real time.

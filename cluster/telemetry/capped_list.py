@@ -15,6 +15,10 @@ class CappedList(Generic[Item]):
         self.items: list[Item] = []
         self.total = 0
 
+    @property
+    def omitted(self) -> int:
+        return self.total - len(self.items)
+
     def append(self, item: Item) -> None:
         self.total += 1
         if len(self.items) < self._limit:

@@ -10,7 +10,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+import msgspec
 
 from cluster.commands import display_command, model, parse
 from cluster.core.types import SECOND, Micros
@@ -20,8 +22,8 @@ from cluster.telemetry.node_events import STALL_MIN_US
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.expectation import WRITES_STOPPED_US
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
-from cluster.telemetry.script.verdict import ExitCode
 from cluster.telemetry.traffic import PHASE_FINISHING, PhaseChanged
+from cluster.telemetry.verdict import ExitCode
 from cluster.telemetry.view import ClusterView
 
 _AVAILABILITY = "availability"
@@ -42,6 +44,21 @@ class _Symptom(NamedTuple):
         # The script lines that became due during a stall run just after it.
         overlaps = stall.began_us < self.ended_us and stall.at_us + STALL_MIN_US > self.ended_us - self.window_us
         return overlaps and stall.delay_us >= self.share * self.window_us
+
+
+class Stall(msgspec.Struct, frozen=True):
+    process: str
+    at_s: float
+    duration_s: float
+    explains_verdict: bool
+
+
+class StallSummary(msgspec.Struct, frozen=True):
+    """Three fields of a lab's JSON report. The only note describes the stall."""
+
+    scheduling_delays_ms: dict[str, float]
+    stall: Stall | None = None
+    notes: list[str] = []
 
 
 class StallReport:
@@ -72,27 +89,18 @@ class StallReport:
             case e.CheckStatusChanged(state="violated") if event.check_name not in (EXPECTATIONS, _AVAILABILITY):
                 self._has_other_violation = True
 
-    def document(self, view: ClusterView, exit_code: int) -> dict[str, Any]:
-        """Return the report's `scheduling_delays_ms` and `stall`, and the stall's description as the only note."""
+    def summarize(self, view: ClusterView, exit_code: int) -> StallSummary:
         worst_ms = {process: round(delay_us / 1000, 1) for process, delay_us in sorted(self._worst_us.items())}
         found = self._find_stall(view, exit_code)
         if found is None or view.lab is None:
-            return {"scheduling_delays_ms": worst_ms, "stall": None, "notes": []}
+            return StallSummary(worst_ms)
         stall, symptom = found
         at_s = (stall.began_us - view.lab.at_us) / SECOND
         duration_s = stall.delay_us / SECOND
         explains_verdict = exit_code == ExitCode.UNKNOWN or self._explains_every_violation(view)
         note = f"the host stalled for {duration_s:.1f} s at {at_s:.1f} s, which can explain {symptom.description}"
-        return {
-            "scheduling_delays_ms": worst_ms,
-            "stall": {
-                "process": stall.node,
-                "at_s": round(at_s, 3),
-                "duration_s": round(duration_s, 3),
-                "explains_verdict": explains_verdict,
-            },
-            "notes": [note if explains_verdict else f"{note}, but not every violation"],
-        }
+        entry = Stall(stall.node, round(at_s, 3), round(duration_s, 3), explains_verdict)
+        return StallSummary(worst_ms, entry, [note if explains_verdict else f"{note}, but not every violation"])
 
     def _find_stall(self, view: ClusterView, exit_code: int) -> tuple[e.ProcessDelayed, _Symptom] | None:
         """Return the longest stall that can explain a symptom, and that symptom."""

@@ -7,7 +7,6 @@ two kinds of suspicion: *false suspicions* of healthy nodes, and *detections* of
 from __future__ import annotations
 
 from collections import Counter
-from typing import Any
 
 import msgspec
 
@@ -37,6 +36,23 @@ class _PeriodCounts(msgspec.Struct):
     detection_max_us: Micros = 0
 
 
+class PeriodEntry(msgspec.Struct, frozen=True):
+    """One period, with the keys of the JSON report."""
+
+    at_ms: float
+    ended_ms: float | None
+    duration_ms: float
+    cause: str
+    changes: dict[str, str]
+    values: dict[str, object]
+    false_suspicions: int
+    false_per_min: float | None
+    detections: int
+    detections_by_cause: dict[str, int]
+    detection_mean_ms: float | None
+    detection_max_ms: float | None
+
+
 class TuningReport:
     """Collects the periods of a run and counts their suspicions."""
 
@@ -64,8 +80,8 @@ class TuningReport:
             counts.detection_total_us += suspicion.detection_us
             counts.detection_max_us = max(counts.detection_max_us, suspicion.detection_us)
 
-    def document(self, view: ClusterView) -> list[dict[str, Any]]:
-        """Return one JSON-compatible entry per period, oldest first."""
+    def list_entries(self, view: ClusterView) -> list[PeriodEntry]:
+        """Return one entry per period, oldest first."""
         entries = []
         previous: Tuning | None = None
         for counts in self.periods.items:
@@ -74,21 +90,21 @@ class TuningReport:
         return entries
 
 
-def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuning | None) -> dict[str, Any]:
-    """Build a period's JSON entry. `previous` holds the settings of the preceding period, to show what changed."""
+def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuning | None) -> PeriodEntry:
+    """Build a period's entry. `previous` holds the settings of the preceding period, to show what changed."""
     tuning = counts.period.tuning
     opened_us = view.lab.at_us if view.lab else 0
     ended_lab_us = lab_us(view, view.now_us) if counts.ended_us is None else counts.ended_lab_us
     duration_us = max(0, ended_lab_us - counts.began_lab_us)
     detections = counts.detections_by_cause.total()
     changed = previous.changed_parameters(tuning) if previous else ()
-    return {
-        "at_ms": _to_ms(counts.period.since_us - opened_us),
-        "ended_ms": None if counts.ended_us is None else _to_ms(counts.ended_us - opened_us),
-        "duration_ms": _to_ms(duration_us),
-        "cause": counts.period.cause,
-        "changes": {field: tuning.format_value(field) for field in changed},
-        "values": {
+    return PeriodEntry(
+        at_ms=_to_ms(counts.period.since_us - opened_us),
+        ended_ms=None if counts.ended_us is None else _to_ms(counts.ended_us - opened_us),
+        duration_ms=_to_ms(duration_us),
+        cause=counts.period.cause,
+        changes={field: tuning.format_value(field) for field in changed},
+        values={
             "detector": tuning.detector,
             "threshold": tuning.threshold,
             "acceptable_pause_ms": tuning.acceptable_pause_us / MS,
@@ -96,13 +112,13 @@ def _build_period_entry(view: ClusterView, counts: _PeriodCounts, previous: Tuni
             "fanout": tuning.fanout,
             "interval_ms": tuning.interval_us / MS,
         },
-        "false_suspicions": counts.false_suspicions,
-        "false_per_min": round(counts.false_suspicions * 60 * SECOND / duration_us, 1) if duration_us else None,
-        "detections": detections,
-        "detections_by_cause": dict(counts.detections_by_cause),
-        "detection_mean_ms": _to_ms(counts.detection_total_us / detections) if detections else None,
-        "detection_max_ms": _to_ms(counts.detection_max_us) if detections else None,
-    }
+        false_suspicions=counts.false_suspicions,
+        false_per_min=round(counts.false_suspicions * 60 * SECOND / duration_us, 1) if duration_us else None,
+        detections=detections,
+        detections_by_cause=dict(counts.detections_by_cause),
+        detection_mean_ms=_to_ms(counts.detection_total_us / detections) if detections else None,
+        detection_max_ms=_to_ms(counts.detection_max_us) if detections else None,
+    )
 
 
 def _to_ms(duration_us: float) -> float:

@@ -1,31 +1,33 @@
-"""Derives the verdict of a run of user-supplied nodes (`faultline own`), and builds the run's JSON report.
+"""Derives the verdict of a run of user-supplied nodes (`faultline own`), and builds the run's report.
 
-The *verdict* is an exit code with a reason. It depends on the checks, including the *final checks* of the complete
-client history. If the user gave a script of timed commands, it also depends on the result of each line.
+The verdict depends on the checks, including the *final checks* of the complete client history. If the user gave a
+script of timed commands, it also depends on the result of each line.
 
 A run is *vacuous* if it proves nothing even though no check failed, for example because no operation succeeded.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
+from typing import Self
 
 import msgspec
 
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.report import Reporter
+from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.reported_state import format_facts
 from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
+from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.skips import INCOMPLETE_FILE
-from cluster.telemetry.traffic import PHASE_FAILED, WarningGroup
+from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
+from cluster.telemetry.traffic import PHASE_FAILED, RunChecked, WarningGroup
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.telemetry.view import ClusterView
 
 _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
-# The fields that are copied from the report of a built-in lab (`Reporter.build_report`).
+# The fields that are copied from the report of a built-in lab (`Reporter.document`).
 _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
@@ -46,7 +48,7 @@ def derive_user_node_verdict(
     """
     traffic = view.traffic
     if traffic.phase == PHASE_FAILED:
-        return RunVerdict(ExitCode.USAGE if traffic.is_usage_error else ExitCode.ENVIRONMENT, traffic.failure)
+        return RunVerdict(Verdict.ERROR, traffic.failure, ExitCode.USAGE if traffic.is_usage_error else None)
     if is_interactive:
         line_results = [line for line in line_results if line.overall.outcome not in _UNFINISHED]
     unknown = ""
@@ -64,14 +66,14 @@ def derive_user_node_verdict(
     reason = verdict.reason
     if violated and not reason:
         reason = f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}"
-    return RunVerdict(verdict.code, name_servers(view, reason))
+    return RunVerdict(classify_exit_code(view, verdict.code), name_servers(view, reason))
 
 
-def verdict_name(view: ClusterView, exit_code: int) -> str:
-    """Return the report's name for a verdict's exit code: "pass", "violation", "vacuous", "unknown" or "error"."""
-    if exit_code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous_reason:
-        return "vacuous"
-    return {0: "pass", 1: "violation", 2: "error", 4: "error"}.get(exit_code, "unknown")
+def classify_exit_code(view: ClusterView, code: int) -> Verdict:
+    """Return the verdict of a run that ended with this exit code."""
+    if code == ExitCode.UNKNOWN and view.traffic.result is not None and view.traffic.result.vacuous_reason:
+        return Verdict.VACUOUS
+    return {0: Verdict.PASS, 1: Verdict.VIOLATION, 2: Verdict.ERROR, 4: Verdict.ERROR}.get(code, Verdict.UNKNOWN)
 
 
 def list_warnings(view: ClusterView) -> list[WarningGroup]:
@@ -85,88 +87,109 @@ def list_warnings(view: ClusterView) -> list[WarningGroup]:
     return sorted([*combined, *about_lab], key=lambda each: each.at_us)
 
 
-def build_user_node_report(reporter: Reporter, verdict: RunVerdict, exit_code: int) -> dict[str, Any]:
-    """Return the JSON report as a dict. `exit_code` equals `verdict.code` unless the user interrupted the run."""
-    view = reporter.view
-    lab = view.lab
-    assert lab is not None, "a session begins with `LabOpened`"
-    shared = reporter.build_report()
-    stall_fields = reporter.stalls.document(view, exit_code)
-    traffic = view.traffic
-    counts = traffic.counts
-    result = traffic.result
+class UserNodeReport(LabReport, kw_only=True):
+    """The report of a lab of message nodes or servers."""
 
-    def to_ms(at_us: int) -> float:
-        return round((at_us - lab.at_us) / 1000, 1)
+    warning_groups: Sequence[WarningGroup] = ()  # the `warnings`, with their nodes and times
 
-    stopped = [WarningGroup(each.at_us, "", each.answer, code=INCOMPLETE_FILE) for each in view.write_failures.values()]
-    warnings = [
-        {
-            "at_ms": to_ms(each.at_us),
-            "node": each.node,
-            "text": each.text,
-            "count": each.count,
-            **({"code": each.code} if each.code else {}),
+    @classmethod
+    def build(cls, reporter: Reporter, verdict: RunVerdict) -> Self:
+        report = super().build(reporter, verdict)
+        failures = reporter.view.write_failures.values()
+        stopped = [WarningGroup(each.at_us, "", each.answer, code=INCOMPLETE_FILE) for each in failures]
+        report.warning_groups = list_warnings(reporter.view) + stopped
+        report.warnings = [RunWarning(each.code, each.text) for each in report.warning_groups]
+        report.notes = [*report.result.notes, *report.notes]
+        return report
+
+    @property
+    def result(self) -> RunChecked:
+        """The result of the final checks, which is empty if they did not run."""
+        return self.reporter.view.traffic.result or RunChecked(at_us=0)
+
+    def document(self) -> dict[str, object]:
+        reporter = self.reporter
+        view = reporter.view
+        lab = view.lab
+        assert lab is not None, "a session begins with `LabOpened`"
+        shared = reporter.document()
+        traffic = view.traffic
+        counts = traffic.counts
+        result = self.result
+        warnings = [
+            {
+                "at_ms": reporter.to_ms(each.at_us),
+                "node": each.node,
+                "text": each.text,
+                "count": each.count,
+                **({"code": each.code} if each.code else {}),
+            }
+            for each in self.warning_groups
+        ]
+        return {
+            **{name: shared[name] for name in _SHARED_FIELDS},
+            "program": lab.program,
+            "workload": lab.workload,
+            "node_ids": list(lab.nodes),
+            **_build_server_fields(reporter),
+            **(
+                {"suspicions": shared["verdicts"], "suspicions_by_cause": shared["verdicts_by_cause"]}
+                if view.has_members_probe
+                else {}
+            ),
+            "log_dir": lab.log_dir,
+            "started_ms": reporter.to_ms(traffic.started_us or None),
+            "ops": {**reporter.operations._asdict(), "timeouts": counts.timeouts, "late": counts.late},
+            "messages": {"total": counts.messages, "server": counts.non_client_messages, "dropped": counts.dropped},
+            "metrics": dict(result.metrics),
+            "checks": {
+                check.check_name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
+                for check in list_checks(view)
+            },
+            "unchecked": self.unchecked,
+            "witness": list(result.witness),
+            "state_witness": format_state_witness(view),
+            "outages": msgspec.to_builtins(list(result.outages)),
+            "warnings": warnings,
+            "interventions": [
+                {"at_ms": reporter.to_ms(each.at_us), "text": each.text, "by": each.by}
+                for each in traffic.interventions
+            ],
+            **msgspec.to_builtins(self.stalls),
+            "notes": self.notes,
+            "verdict": self.verdict.kind.value,
+            "reason": self.verdict.reason,
+            "vacuous": result.vacuous_reason,
+            "exit_code": int(self.verdict.code),
         }
-        for each in (*list_warnings(view), *stopped)
-    ]
-    return {
-        **{name: shared[name] for name in _SHARED_FIELDS},
-        "program": lab.program,
-        "workload": lab.workload,
-        "node_ids": list(lab.nodes),
-        **_build_server_fields(view, shared["leaders"]),
-        **(
-            {"suspicions": shared["verdicts"], "suspicions_by_cause": shared["verdicts_by_cause"]}
-            if view.has_members_probe
-            else {}
-        ),
-        "log_dir": lab.log_dir,
-        "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
-        "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
-        "messages": {"total": counts.messages, "server": counts.non_client_messages, "dropped": counts.dropped},
-        "metrics": dict(result.metrics) if result else {},
-        "checks": build_check_fields(view),
-        "unchecked": shared["unchecked"],
-        "witness": list(result.witness) if result else [],
-        "state_witness": [row for each in traffic.state_violations for row in format_facts(each.facts, lab.at_us)],
-        "outages": msgspec.to_builtins(list(result.outages)) if result else [],
-        "warnings": warnings,
-        "interventions": [
-            {"at_ms": to_ms(each.at_us), "text": each.text, "by": each.by} for each in traffic.interventions
-        ],
-        **stall_fields,
-        "notes": [*(result.notes if result else ()), *stall_fields["notes"]],
-        "verdict": verdict_name(view, exit_code),
-        "reason": verdict.reason,
-        "vacuous": result.vacuous_reason if result else "",
-        "exit_code": exit_code,
-    }
 
 
-def build_check_fields(view: ClusterView) -> dict[str, dict[str, Any]]:
-    """Return each check's result, by its stored name."""
-    checks = {
-        name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
-        for name, check in view.checks.items()
-    }
+def list_checks(view: ClusterView) -> list[CheckStatusChanged]:
     # A check of the nodes' state publishes no status until it has a case, but programs look it up by name.
-    for name in view.traffic.counts.state_gaps:
-        checks.setdefault(name, {"state": "ok", "evidence": "", "checked": 0})
-    return checks
+    silent = [name for name in view.traffic.counts.state_gaps if name not in view.checks]
+    return [*view.checks.values(), *(CheckStatusChanged(0, name, "ok", "", checked_count=0) for name in silent)]
 
 
-def _build_server_fields(view: ClusterView, leaders: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return the additional fields of a lab of servers, or {} for message nodes.
+def format_state_witness(view: ClusterView) -> list[str]:
+    opened_us = view.lab.at_us if view.lab else 0
+    return [row for each in view.traffic.state_violations for row in format_facts(each.facts, opened_us)]
 
-    `leaders` is the report's "leaders" field, which has one entry per leader term.
-    """
-    if view.lab is None or not view.servers:
+
+def count_elections(reporter: Reporter) -> int:
+    """Count the leaders since the workload started. The first leader never counts, even if it was elected later."""
+    view = reporter.view
+    if view.lab is None or not view.traffic.started_us:
+        return 0
+    started_ms = (view.traffic.started_us - view.lab.at_us) / 1000
+    return sum((reporter.to_ms(leader.at_us) or 0) > started_ms for leader in reporter.leaders[1:])
+
+
+def _build_server_fields(reporter: Reporter) -> dict[str, object]:
+    """Return the additional fields of a lab of servers, or {} for message nodes."""
+    view = reporter.view
+    if not view.servers:
         return {}
     metrics = view.traffic.result.metrics if view.traffic.result else {}
-    started_ms = (view.traffic.started_us - view.lab.at_us) / 1000
-    # The first leader is not counted, even if it was elected after the workload started.
-    elections = sum(leader["at_ms"] > started_ms for leader in leaders[1:]) if view.traffic.started_us else 0
     return {
         "servers": [
             {
@@ -177,7 +200,7 @@ def _build_server_fields(view: ClusterView, leaders: Sequence[Mapping[str, Any]]
             }
             for server in view.servers
         ],
-        "elections": elections,
+        "elections": count_elections(reporter),
         "two_leaders_ms": metrics.get("two_leaders_ms", 0.0),
         "lost_writes": {
             name.removeprefix(_LOST_WRITES_PREFIX): int(count)

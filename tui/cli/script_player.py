@@ -16,7 +16,8 @@ from cluster.core.types import SECOND
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
+from cluster.telemetry.script.verdict import derive_verdict
+from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
 
 if TYPE_CHECKING:

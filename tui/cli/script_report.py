@@ -1,17 +1,14 @@
-"""Formats the rows that the text reports share: one for each script line, note and warning, and the verdict.
-
-The input is the JSON report of `faultline live`, `sim` or `debug`.
-"""
+"""Formats the rows that the text reports share: one for each script line, note and warning, and the verdict."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from cluster.commands import display_command
+from cluster.telemetry.base_report import Remarks, Report
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.skips import RunWarning
-from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.unchecked import describe_unchecked
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
@@ -27,20 +24,18 @@ def format_rows(rows: Iterable[Row]) -> list[str]:
     return [mask_controls(f"{label:<10} {text}") for label, text in rows]
 
 
-def unchecked_rows(report: Mapping[str, Any]) -> list[Row]:
-    return [("unchecked", describe_unchecked(report["unchecked"]))] if report.get("unchecked") else []
+def unchecked_rows(report: Report) -> list[Row]:
+    return [("unchecked", describe_unchecked(report.unchecked))] if report.unchecked else []
 
 
-def outage_rows(report: Mapping[str, Any], prefix: str = "") -> list[Row]:
-    return [("outage", prefix + ClientOutage(**each).describe()) for each in report.get("outages", ())]
+def warning_rows(remarks: Remarks) -> list[Row]:
+    """Return one row for each note and warning."""
+    return [*(("note", note) for note in remarks.notes), *(("warning", each.text) for each in remarks.warnings)]
 
 
-def warning_rows(report: Mapping[str, Any]) -> list[Row]:
-    """Return one row for each of the report's notes and warnings."""
-    return [
-        *(("note", note) for note in report.get("notes", ())),
-        *(("warning", warning["text"]) for warning in report["warnings"]),
-    ]
+def list_rows(label: str, lines: Iterable[str]) -> list[Row]:
+    """Return one row for each line. Only the first has the label."""
+    return [("" if number else label, line) for number, line in enumerate(lines)]
 
 
 def print_warnings(warnings: Iterable[RunWarning]) -> None:
@@ -61,23 +56,20 @@ def outcome_label(outcome: str) -> str:
     return "MISSED" if outcome == CommandOutcome.MISSED else outcome.replace("_", " ")
 
 
-def script_rows(entries: Iterable[Mapping[str, Any]]) -> list[Row]:
+def script_rows(results: Iterable[LineResult]) -> list[Row]:
     """Return one row for each script line."""
-    return [(outcome_label(entry["outcome"]), _describe_line(entry)) for entry in entries]
+    return [(outcome_label(result.overall.outcome), _describe_line(result)) for result in results]
 
 
-def _describe_line(entry: Mapping[str, Any]) -> str:
-    head = f"line {entry['line']}: {display_command(entry['text'])}"
-    counts = entry["counts"]
+def _describe_line(result: LineResult) -> str:
+    counts = result.outcome_counts
     if sum(counts.values()) == 1:
-        return f"{head}: {entry['detail']}"
+        return result.describe()
     parts = [
-        f"{count} {outcome_label(outcome).lower()} (first: {entry['details'][outcome]})"
-        for outcome, count in counts.items()
+        f"{counts[outcome]} {outcome_label(outcome).lower()} (first: {result.first_results[outcome].detail})"
+        for outcome in result.outcomes
     ]
-    if len(entry.get("values", ())) > 1:
-        values = [
-            f"{'no value' if read['value'] is None else read['value']} ({read['count']})" for read in entry["values"]
-        ]
-        parts.append(f"values: {', '.join(values)}{', and more' if entry['values_truncated'] else ''}")
-    return f"{head}: {'; '.join(parts)}"
+    if len(result.read_values) > 1:
+        values = [f"{'no value' if value is None else value} ({count})" for value, count in result.read_values.items()]
+        parts.append(f"values: {', '.join(values)}{', and more' if result.has_uncounted_values else ''}")
+    return f"line {result.line.number}: {display_command(result.line.text)}: {'; '.join(parts)}"

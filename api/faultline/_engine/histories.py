@@ -3,32 +3,29 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
-from typing import Any
 
 import msgspec
 
 from cluster.check.history_checker import INVALID, LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
 from cluster.check.register.initial_values import UNSTATED, parse_initial_value
-from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
+from cluster.check.reporting.registers import (
+    RegisterReport,
+    build_json_report,
+    format_details,
+    format_verdict,
+    list_warnings,
+)
 from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
 from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.consistency import parse_consistency
 from cluster.check.workloads.registry import WORKLOADS
+from cluster.check.workloads.report import summarize_anomaly
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckObserver, CheckOptions, check_file, check_text
+from cluster.telemetry.verdict import Verdict
 from cluster.text.plaintext import mask_controls
 from faultline._engine.options import choose
 from faultline._errors import UsageError
 from faultline._histories import CheckReport
-from faultline._verdicts import Verdict
-
-_VERDICTS: dict[str, Verdict] = {
-    LINEARIZABLE: "pass",
-    NOT_LINEARIZABLE: "violation",
-    "valid": "pass",
-    "invalid": "violation",
-    "vacuous": "vacuous",
-}
 
 
 class _WarningObserver(CheckObserver):
@@ -78,14 +75,13 @@ def check(
 def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
     operations, result, elapsed_ms = report
     witnesses = report.build_witnesses()
-    verdict = _VERDICTS.get(result.verdict, "unknown")
     lines = [format_verdict(source, operations, result, elapsed_ms), *format_details(operations, result, witnesses)]
     details = msgspec.json.decode(msgspec.json.encode(build_json_report(operations, result, witnesses, elapsed_ms)))
     return CheckReport(
-        verdict=verdict,
-        reason=_join_unless_passed(verdict, lines),
+        verdict=report.verdict.value,
+        reason=_join_unless_passed(report.verdict, lines),
         details=details,
-        warnings=_list_warnings(details),
+        warnings=tuple(mask_controls(warning.summary) for warning in list_warnings(result)),
         linearizable={LINEARIZABLE: True, INVALID: True, NOT_LINEARIZABLE: False}.get(result.verdict),
         workload=REGISTER_WORKLOAD,
         operations=operations.count,
@@ -94,13 +90,12 @@ def _convert_registers(source: str, report: RegisterReport) -> CheckReport:
 
 
 def _convert_workload(source: str, report: WorkloadReport) -> CheckReport:
-    verdict = _VERDICTS.get(report.result.verdict, "unknown")
     details = msgspec.json.decode(msgspec.json.encode(report.build_document()))
     return CheckReport(
-        verdict=verdict,
-        reason=_join_unless_passed(verdict, report.format_lines(source, DEFAULT_WIDTH)),
+        verdict=report.verdict.value,
+        reason=_join_unless_passed(report.verdict, report.format_lines(source, DEFAULT_WIDTH)),
         details=details,
-        warnings=_list_warnings(details),
+        warnings=tuple(mask_controls(summarize_anomaly(warning)) for warning in report.result.warnings),
         linearizable=None,
         workload=report.workload,
         operations=report.operation_count,
@@ -108,9 +103,5 @@ def _convert_workload(source: str, report: WorkloadReport) -> CheckReport:
     )
 
 
-def _list_warnings(details: Mapping[str, Any]) -> tuple[str, ...]:
-    return tuple(mask_controls(warning["summary"]) for warning in details["warnings"])
-
-
 def _join_unless_passed(verdict: Verdict, lines: list[str]) -> str:
-    return "" if verdict == "pass" else "\n".join(map(mask_controls, lines))
+    return "" if verdict is Verdict.PASS else "\n".join(map(mask_controls, lines))

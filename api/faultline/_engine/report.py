@@ -4,65 +4,66 @@ from __future__ import annotations
 
 from typing import cast
 
+import msgspec
+
 from cluster.session.driver import LabDriver
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.script.verdict import ExitCode
+from cluster.telemetry.report import LabReport
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.user_node_report import (
-    build_check_fields,
-    build_user_node_report,
-    derive_user_node_verdict,
-    verdict_name,
-)
+from cluster.telemetry.user_node_report import UserNodeReport, derive_user_node_verdict, list_checks
+from cluster.telemetry.verdict import Verdict
+from faultline._events import CheckState
 from faultline._report import CheckStatus, Operations, Report
-from faultline._verdicts import Verdict, Violation
+from faultline._verdicts import Violation
 
 
 def build_report(driver: LabDriver) -> Report:
     """Build the report of a lab that has run its final checks and stopped."""
     reporter = driver.reporter
     view = reporter.view
+    assert view.lab is not None, "a session begins with `LabOpened`"
     if view.has_user_nodes:
         environment = driver.connection_error or (
             "" if view.clean else f"the lab did not shut down cleanly: {view.closed}"
         )
         verdict = derive_user_node_verdict(view, (), environment_error=environment)
-        details = build_user_node_report(reporter, verdict, int(verdict.code))
+        report: LabReport = UserNodeReport.build(reporter, verdict)
+        details = report.document()
     else:
         verdict = driver.derive_verdict()
-        details = {**reporter.build_report(), "exit_code": int(verdict.code), "reason": verdict.reason}
-        details |= reporter.stalls.document(view, verdict.code)
-    name = cast("Verdict", verdict_name(view, verdict.code))
-    ops = details["ops"]
-    if verdict.code is ExitCode.UNKNOWN and not ops["ok"]:
-        name = "vacuous"
+        report = LabReport.build(reporter, verdict)
+        details = reporter.document() | verdict.document() | msgspec.to_builtins(report.stalls)
+    ops = reporter.operations
+    kind = Verdict.VACUOUS if verdict.kind is Verdict.UNKNOWN and not ops.ok else verdict.kind
     checks = {
-        display_check(check): CheckStatus(fields["state"], name_servers(view, fields["evidence"]), fields["checked"])
-        for check, fields in build_check_fields(view).items()
+        display_check(check.check_name): CheckStatus(
+            cast("CheckState", check.state), name_servers(view, check.evidence), check.checked_count
+        )
+        for check in list_checks(view)
     }
     violations = [Violation(check, status.evidence) for check, status in checks.items() if status.state == "violated"]
     reason = verdict.reason
-    if name == "violation" and not violations:  # a node crashed, or a `reset` has since cleared the check
+    if kind is Verdict.VIOLATION and not violations:  # a node crashed, or a `reset` has since cleared the check
         crashes = (
             Violation("no crashes", f"{exit.process}: {exit.description}") for exit in view.exits if exit.crashed
         )
         violations = list(crashes)
-    if name == "violation":
+    if kind is Verdict.VIOLATION:
         reason = str(violations[0]) if violations else "a check was violated earlier in the run"
-    if details["stall"] and details["stall"]["explains_verdict"]:
-        reason += f"; {name_servers(view, details['notes'][-1])}"
+    if report.stalls.stall and report.stalls.stall.explains_verdict:
+        reason += f"; {name_servers(view, report.stalls.notes[-1])}"
     return Report(
-        verdict=name,
+        verdict=kind.value,
         reason=reason,
         details=details,
-        warnings=tuple(name_servers(view, warning["text"]) for warning in details["warnings"]),
-        linearizable=_is_linearizable(checks.get(display_check("linearizable")), name),
+        warnings=tuple(name_servers(view, warning.text) for warning in report.warnings),
+        linearizable=_is_linearizable(checks.get(display_check("linearizable")), kind),
         violations=tuple(violations),
-        operations=Operations(ops["ok"], ops["failed"], ops["unknown"]),
-        leaders=tuple(view.name_of(leader["node"]) for leader in details["leaders"]),
-        seed=details["seed"],
+        operations=Operations(ops.ok, ops.failed, ops.unknown),
+        leaders=tuple(view.name_of(leader.node) for leader in reporter.leaders),
+        seed=view.lab.seed,
         checks=checks,
-        witness=tuple(name_servers(view, line) for line in details.get("witness", ())),
+        witness=tuple(name_servers(view, line) for line in view.traffic.result.witness) if view.traffic.result else (),
     )
 
 
@@ -71,4 +72,4 @@ def _is_linearizable(status: CheckStatus | None, verdict: Verdict) -> bool | Non
         return None
     if status.state == "violated":
         return False
-    return True if status.checked and verdict != "vacuous" else None
+    return True if status.checked and verdict is not Verdict.VACUOUS else None

@@ -6,7 +6,6 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -18,7 +17,7 @@ from cluster.external.server_spec import count_default_clients
 from cluster.external.sim.plan import SweepPlan, build_plan
 from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.state_options import parse_state_options
-from cluster.external.sim.search.report import build_program_report
+from cluster.external.sim.search.report import ProgramReport, build_program_report
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
 from cluster.external.sim.servers.files import add_servers, load_simulated_servers, name_nodes
 from cluster.external.sim.setup import parse_commands
@@ -26,7 +25,7 @@ from cluster.external.workloads import WORKLOADS
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.shrink import RUNS_MAX
 from cluster.sweep.options import build_template
-from cluster.sweep.report import build_report
+from cluster.sweep.report import SweepReport, build_report
 from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import sweep
 from cluster.sweep.totals import Failure
@@ -36,10 +35,9 @@ from cluster.telemetry.specs import UserNodeOptions
 from faultline._engine.options import as_names, choose, convert_options, parse_tuning, reject_options
 from faultline._errors import EnvironmentFailed, UsageError
 from faultline._simulation import SeedFailure, SimulationReport
-from faultline._verdicts import Verdict, Violation
+from faultline._verdicts import Violation
 
 _BUILT_IN_OPTIONS = ("steps", "bugs", "tuning", "gossip")
-_VERDICTS: dict[str, Verdict] = {"good": "pass", "violated": "violation", "vacuous": "vacuous", "unknown": "unknown"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -113,9 +111,8 @@ def _simulate_built_in(first: int, last: int, options: _Options) -> SimulationRe
     _require_complete(totals.interrupted, totals.error_message)
     repros, write_error = ({}, "") if options.repro_dir is None else write_repros(totals, Path(options.repro_dir))
     _require_complete(totals.interrupted, totals.error_message)
-    verdict = totals.derive_verdict()
-    details = {**build_report(totals, repros), "exit_code": int(verdict.code), "reason": verdict.reason}
-    return _build_report(details, [_convert_failure(failure, repros) for failure in totals.failures], write_error)
+    report = build_report(totals, repros, last - first + 1)
+    return _build_report(report, [_convert_failure(failure, repros) for failure in totals.failures], write_error)
 
 
 def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> SimulationReport:
@@ -175,16 +172,16 @@ def _sweep(
     out = None if options.repro_dir is None else Path(options.repro_dir)
     totals = sweep_program(program, plan, seeds, stop_after=options.stop_after, out=out, script=lines)
     _require_complete(totals.interrupted, totals.error_message)
-    details = build_program_report(program.identity, plan, totals)
+    report = build_program_report(program.identity, plan, totals, len(seeds))
     failures = [
         SeedFailure(
-            found["seed"],
-            Violation(display_check(found["monitor"]), substitute_names(name_nodes(plan.options), found["evidence"])),
-            Path(found["repro"]) if found["repro"] else None,
+            group.smallest.setup.seed,
+            Violation(display_check(group.finding.check), report.name_servers(group.finding.evidence)),
+            Path(group.repro) if group.repro else None,
         )
-        for found in details["violations"]
+        for group in totals.violations
     ]
-    return _build_report(details, failures, totals.write_error)
+    return _build_report(report, failures, totals.write_error)
 
 
 def _require_complete(was_interrupted: bool, error_message: str) -> None:
@@ -192,25 +189,26 @@ def _require_complete(was_interrupted: bool, error_message: str) -> None:
         raise EnvironmentFailed(error_message) if error_message else KeyboardInterrupt
 
 
-def _build_report(details: Mapping[str, Any], failures: Sequence[SeedFailure], write_error: str) -> SimulationReport:
+def _build_report(
+    report: SweepReport | ProgramReport, failures: Sequence[SeedFailure], write_error: str
+) -> SimulationReport:
     if write_error:
         raise EnvironmentFailed(f"cannot save a failing run: {write_error}")
-    names = {server["node"]: server["name"] for server in details.get("servers", ())}
-    reason = substitute_names(names, details["reason"])
+    names = name_nodes(report.plan.options) if isinstance(report, ProgramReport) else {}
+    reason = substitute_names(names, report.verdict.reason)
     return SimulationReport(
-        verdict=_VERDICTS[details["verdict"]],
+        verdict=report.verdict.kind.value,
         reason=f"seed {failures[0].seed}: {failures[0].violation}" if failures else reason,
-        details=details,
-        warnings=tuple(substitute_names(names, warning["text"]) for warning in details["warnings"]),
-        seeds=details["seeds"],
+        details=report.document(),
+        warnings=tuple(substitute_names(names, warning.text) for warning in report.warnings),
+        seeds=report.totals.seed_count,
         failures=tuple(failures),
-        trace_hash=details["trace_hash"],
+        trace_hash=report.totals.trace_hash,
     )
 
 
 def _convert_failure(failure: Failure, repros: Mapping[int, str]) -> SeedFailure:
     seed = failure.outcome.setup.seed
-    found = failure.outcome.violation
-    assert found is not None
+    found = failure.violation
     repro = Path(repros[seed]) if seed in repros else None
     return SeedFailure(seed, Violation(display_check(found.check_name), found.evidence), repro)

@@ -8,8 +8,10 @@ from __future__ import annotations
 import shlex
 from typing import Any, NamedTuple
 
+import msgspec
+
 from cluster.check.formats.records import MISNAMED_TIME_SUFFIX, UNKNOWN_FIELD_PREFIX
-from cluster.check.history_checker import HistoryResult
+from cluster.check.history_checker import INVALID, LINEARIZABLE, NOT_LINEARIZABLE, HistoryResult
 from cluster.check.models import Value, observed_value
 from cluster.check.operations import Operations
 from cluster.check.register.reasons import Reason, ReasonKind
@@ -23,9 +25,11 @@ from cluster.check.reporting.witness_diagram import (
     format_value,
     wrap_to_width,
 )
+from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 
+_VERDICTS = {LINEARIZABLE: Verdict.PASS, NOT_LINEARIZABLE: Verdict.VIOLATION, INVALID: Verdict.VIOLATION}
 _UNDECIDED_KEYS_SHOWN_MAX = 5
 # Display names for the categories of skipped input. The JSON report keeps the original names, under `passed_over`.
 _SKIP_LABELS = {
@@ -49,6 +53,10 @@ class RegisterReport(NamedTuple):
     operations: Operations
     result: HistoryResult
     elapsed_ms: float
+
+    @property
+    def verdict(self) -> Verdict:
+        return _VERDICTS.get(self.result.verdict, Verdict.UNKNOWN)
 
     def build_witnesses(self) -> list[Witness]:
         """Build the witness of the first violation, if there is one. This can be slow."""
@@ -86,8 +94,8 @@ def format_details(
         more = ", …" if len(others) > _UNDECIDED_KEYS_SHOWN_MAX else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_KEYS_SHOWN_MAX])}{more}", width)]
     lines += _format_undecided_keys(operations, result, width)
-    for warning in _build_warnings(result):
-        lines += wrap_to_width(f"warning: {warning['name']}: {warning['summary']}", width)
+    for warning in list_warnings(result):
+        lines += wrap_to_width(f"warning: {warning.name}: {warning.summary}", width)
     return lines + format_skipped(operations.passed_over, width)
 
 
@@ -220,28 +228,28 @@ def _format_initial_values(values_by_key: dict[str, tuple[Value, ...]], key_coun
 # ---- warnings -------------------------------------------------------------------------------------------------------
 
 
-def _build_warnings(result: HistoryResult) -> list[dict[str, Any]]:
-    """Build the JSON warnings. Their fields mean the same as in the warnings of the other workloads."""
-    warnings: list[dict[str, Any]] = [
-        {
-            "name": "never-succeeded",
-            "count": count,
-            "summary": f"no {name} succeeded in {format_count(count, 'attempt')}",
-            "details": {"f": name},
-        }
+class RegisterWarning(msgspec.Struct, frozen=True):
+    """The fields mean the same as in the JSON warnings of the other workloads."""
+
+    name: str
+    count: int
+    summary: str
+    details: dict[str, Any]
+
+
+def list_warnings(result: HistoryResult) -> list[RegisterWarning]:
+    warnings = [
+        RegisterWarning(
+            "never-succeeded", count, f"no {name} succeeded in {format_count(count, 'attempt')}", {"f": name}
+        )
         for name, count in result.never_succeeded.items()
     ]
     if refusals := result.unexplained_refusals:
         cas, evidence = refusals[0]
         others = f" (and {format_count(len(refusals) - 1, 'more refusal')})" if len(refusals) > 1 else ""
-        warnings.append(
-            {
-                "name": "unexplained-refusal",
-                "count": len(refusals),
-                "summary": _describe_refusal(refusals[0]) + others,
-                "details": {"key": cas.key, "expect": cas.expect, "line": cas.line, "evidence_line": evidence.line},
-            }
-        )
+        summary = _describe_refusal(refusals[0]) + others
+        details = {"key": cas.key, "expect": cas.expect, "line": cas.line, "evidence_line": evidence.line}
+        warnings.append(RegisterWarning("unexplained-refusal", len(refusals), summary, details))
     return warnings
 
 
@@ -277,7 +285,7 @@ def build_json_report(
         "first_values": result.first_values,
         "passed_over": operations.passed_over,
         "witness": _witness_document(witnesses[0]) if witnesses else None,
-        "warnings": _build_warnings(result),
+        "warnings": msgspec.to_builtins(list_warnings(result)),
     }
 
 

@@ -6,7 +6,8 @@ from typing import Any, NamedTuple
 
 from cluster.check.reporting.registers import format_skipped
 from cluster.check.workloads.report import explain_anomaly, result_document, summarize_result
-from cluster.check.workloads.result import Result, Verdict
+from cluster.check.workloads.result import Result
+from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 from cluster.text.wrapping import wrap_words
@@ -20,6 +21,10 @@ class WorkloadReport(NamedTuple):
     result: Result
     skipped: dict[str, int]
     elapsed_ms: float
+
+    @property
+    def verdict(self) -> Verdict:
+        return self.result.verdict
 
     def format_lines(self, source: str, width: int) -> list[str]:
         result = self.result
@@ -37,7 +42,7 @@ class WorkloadReport(NamedTuple):
             lines += ["", f"warning: {summary}", *witness]
         if lines:
             lines.append("")
-        if result.verdict is Verdict.INVALID and not result.anomalies:
+        if result.verdict is Verdict.VIOLATION and not result.anomalies:
             lines.append("--strict treats warnings as failures")
         if result.reason is not None:
             lines.append(summarize_result(result))
@@ -46,7 +51,7 @@ class WorkloadReport(NamedTuple):
         if result.metrics:
             lines.append(", ".join(f"{name.replace('_', ' ')}: {value:,}" for name, value in result.metrics.items()))
         return [
-            f"{source}: {result.verdict.upper()}  ({', '.join(facts)})",
+            f"{source}: {result.verdict.history_word.upper()}  ({', '.join(facts)})",
             *(part for line in lines for part in wrap_words(line, width, next_prefix="      ", split_long=True)),
             *format_skipped(self.skipped, width),
         ]

@@ -17,10 +17,11 @@ from cluster.check.workloads.echo import check_echo
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.independent import check_each_key
 from cluster.check.workloads.offsets import LOG_FUNCTIONS, check_logs
-from cluster.check.workloads.result import Reason, Result, Verdict
+from cluster.check.workloads.result import Reason, Result
 from cluster.check.workloads.sets import check_set
 from cluster.check.workloads.txn.checker import check_list_append, check_rw_register
 from cluster.check.workloads.unique_ids import check_unique_ids
+from cluster.telemetry.verdict import Verdict
 
 # Takes the history and the names of the consistency models.
 Checker = Callable[[Sequence[Operation], Sequence[str]], Result]
@@ -78,7 +79,7 @@ def _require_successes(result: Result, operations: Sequence[Operation]) -> Resul
     completed = {operation.f for operation in operations if operation.completion_line}
     # Kafka's `crash` only replaces the client, and always ends as `info`.
     result = replace(result, never_succeeded=tuple(sorted(completed - succeeded - {"crash"})))
-    if result.verdict is Verdict.INVALID or (succeeded and not result.never_succeeded):
+    if result.verdict is Verdict.VIOLATION or (succeeded and not result.never_succeeded):
         return result
     reason = Reason.TYPE_NEVER_SUCCEEDED if succeeded else Reason.NO_SUCCESS
     return replace(result, verdict=Verdict.VACUOUS, reason=reason)

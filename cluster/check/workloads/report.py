@@ -12,9 +12,10 @@ from typing import Any
 
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.log_records import parse_poll_results
-from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result, Verdict
+from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result
 from cluster.check.workloads.txn.summaries import TRANSACTION_TEMPLATES
 from cluster.check.workloads.values import format_excerpt, format_value, identify, is_array, value_of
+from cluster.telemetry.verdict import Verdict
 
 _DEPENDENCIES_SHOWN_MAX = 12
 _OPERATIONS_SHOWN_MAX = 2 * _DEPENDENCIES_SHOWN_MAX
@@ -101,7 +102,7 @@ def summarize_result(result: Result) -> str:
         return summarize_anomaly(result.anomalies[0])
     if result.reason:
         return _REASON_TEXTS[result.reason].format(types=" or ".join(result.never_succeeded))
-    if result.verdict is Verdict.INVALID:
+    if result.verdict is Verdict.VIOLATION:
         return f"--strict rejects the warning {summarize_anomaly(result.warnings[0])}"
     return "no anomalies"
 
@@ -218,7 +219,7 @@ def _describe_steps(steps: Any, relevant_keys: list[Any], is_cited: Callable[[An
 def result_document(result: Result) -> dict[str, Any]:
     """Convert a result to JSON values. A dependency refers to an operation by its index in `operations`."""
     return {
-        "verdict": result.verdict.value,
+        "verdict": result.verdict.history_word,
         "reason": result.reason and result.reason.value,
         "consistency": list(result.consistency),
         "anomalies": [_anomaly_document(anomaly) for anomaly in result.anomalies],

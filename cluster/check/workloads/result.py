@@ -9,13 +9,7 @@ from typing import Any
 import msgspec
 
 from cluster.check.workloads.history import Operation
-
-
-class Verdict(StrEnum):
-    VALID = "valid"
-    INVALID = "invalid"
-    UNKNOWN = "unknown"  # the checker cannot decide
-    VACUOUS = "vacuous"  # the history does not exercise the property
+from cluster.telemetry.verdict import Verdict
 
 
 class Reason(StrEnum):
@@ -93,7 +87,7 @@ class Result(msgspec.Struct, frozen=True):
     """The result of one check.
 
     Attributes:
-        anomalies: One entry per anomaly name. Empty unless the verdict is `invalid`, and also if only
+        anomalies: One entry per anomaly name. Empty unless the verdict is a violation, and also if only
             `--strict` made it so.
         reason: Why the verdict is `unknown` or `vacuous`. None for the other verdicts.
         metrics: Counts and durations, such as `propagation_p99_ms`.
@@ -124,19 +118,19 @@ def build_result(
 ) -> Result:
     """Derive the verdict. An anomaly takes precedence over a `reason` for an unknown or vacuous verdict."""
     if anomalies:
-        verdict = Verdict.INVALID
+        verdict = Verdict.VIOLATION
         reason = None
     elif reason is None:
-        verdict = Verdict.VALID
+        verdict = Verdict.PASS
     else:
         verdict = Verdict.VACUOUS if reason in _VACUOUS_REASONS else Verdict.UNKNOWN
     return Result(verdict, tuple(anomalies), reason, metrics or {}, warnings=tuple(warnings))
 
 
 def reject_warnings(result: Result) -> Result:
-    """Apply `--strict`: make a valid result invalid if it has warnings."""
-    if result.verdict is Verdict.VALID and result.warnings:
-        return msgspec.structs.replace(result, verdict=Verdict.INVALID)
+    """Apply `--strict`: turn a pass into a violation if it has warnings."""
+    if result.verdict is Verdict.PASS and result.warnings:
+        return msgspec.structs.replace(result, verdict=Verdict.VIOLATION)
     return result
 
 

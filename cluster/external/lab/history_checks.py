@@ -16,13 +16,14 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import check_workload
 from cluster.check.workloads.report import explain_anomaly, summarize_anomaly, summarize_result
-from cluster.check.workloads.result import Anomaly, Reason, Verdict
+from cluster.check.workloads.result import Anomaly, Reason
 from cluster.external.lab.final_result import FinalResult, format_message_ids
 from cluster.external.lab.register_check import RegisterCheck
 from cluster.telemetry.history_json import decode_json_value
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import CitedOperation
+from cluster.telemetry.verdict import Verdict
 from cluster.text.wrapping import wrap_words
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
@@ -109,11 +110,11 @@ class BatchCheck:
             warnings=tuple(map(summarize_anomaly, result.warnings)),
             notes=(f"found anomalies that the consistency model allows: {permitted}",) if permitted else (),
         )
-        if result.verdict is Verdict.INVALID:
+        if result.verdict is Verdict.VIOLATION:
             witness, cited = self._build_witness(result.anomalies)
             status = CheckStatus(VIOLATED, count, summary)
             return checked._replace(status=status, witness=witness, cited=cited, anomaly=result.anomalies[0].name)
-        if result.verdict is Verdict.VALID or (result.reason is Reason.UNANSWERED_ECHO and were_requests_blocked):
+        if result.verdict is Verdict.PASS or (result.reason is Reason.UNANSWERED_ECHO and were_requests_blocked):
             return checked
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""
         return checked._replace(status=CheckStatus(UNKNOWN, count, summary), vacuous_reason=vacuous)

@@ -72,11 +72,18 @@ class LineResult(msgspec.Struct):
         return isinstance(executed_command(self.line.command), model.Get)
 
     @property
+    def has_uncounted_values(self) -> bool:
+        return sum(self.read_values.values()) < self.outcome_counts[CommandOutcome.DONE]
+
+    @property
+    def outcomes(self) -> list[CommandOutcome]:
+        """The outcomes that occurred, in order of precedence."""
+        return [outcome for outcome in _OUTCOME_PRECEDENCE if outcome in self.first_results]
+
+    @property
     def overall(self) -> CommandResult:
         """The result that represents the whole line."""
-        return next(
-            (self.first_results[outcome] for outcome in _OUTCOME_PRECEDENCE if outcome in self.first_results), NOT_RUN
-        )
+        return next((self.first_results[outcome] for outcome in self.outcomes), NOT_RUN)
 
     def describe(self) -> str:
         """Return the line with its overall result, for an error message."""
@@ -84,20 +91,19 @@ class LineResult(msgspec.Struct):
 
     def document(self) -> dict[str, Any]:
         """Return the entry of this line in a JSON report."""
-        occurred = [outcome for outcome in _OUTCOME_PRECEDENCE if outcome in self.outcome_counts]
         entry: dict[str, Any] = {
             "line": self.line.number,
             "at_s": self.line.at_us / SECOND,
             "text": self.line.text,
             "outcome": self.overall.outcome.value,
             "detail": self.overall.detail,
-            "counts": {outcome.value: self.outcome_counts[outcome] for outcome in occurred},
-            "details": {outcome.value: self.first_results[outcome].detail for outcome in occurred},
+            "counts": {outcome.value: self.outcome_counts[outcome] for outcome in self.outcomes},
+            "details": {outcome.value: self.first_results[outcome].detail for outcome in self.outcomes},
         }
         if self._is_read and CommandOutcome.DONE in self.outcome_counts:
             entry["value"] = self.overall.value
             entry["values"] = [{"value": value, "count": count} for value, count in self.read_values.items()]
-            entry["values_truncated"] = sum(self.read_values.values()) < self.outcome_counts[CommandOutcome.DONE]
+            entry["values_truncated"] = self.has_uncounted_values
         return entry
 
 

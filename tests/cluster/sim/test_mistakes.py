@@ -20,6 +20,7 @@ from cluster.telemetry.gossip_invariants import (
     MONOTONIC_VERSIONS,
     SILENT_SUSPECTED,
 )
+from cluster.telemetry.verdict import Verdict
 from tests.marks import exhaustive_except
 
 # A setup that finds each bug quickly. If a change to the core alters the runs, the following seeds are tried, and the
@@ -100,7 +101,7 @@ def test_same_seed_passes_without_the_bug(mistake: str) -> None:
 @pytest.mark.parametrize("last_seed", [1, pytest.param(60, marks=pytest.mark.slow)])
 def test_lease_expires_before_a_successor_writes(last_seed: int) -> None:
     hunt = SETUPS["lease_outlives_election"]
-    assert sweep(hunt, 0, last_seed).status == "good"
+    assert sweep(hunt, 0, last_seed).derive_verdict().kind is Verdict.PASS
 
 
 @pytest.mark.slow
@@ -114,7 +115,7 @@ def test_every_bug_is_found_within_2000_seeds(mistake: str) -> None:
 @pytest.mark.timeout(3_600)
 def test_all_invariants_hold_for_2000_seeds() -> None:
     totals = sweep(Setup(seed=0), 0, 1_999)
-    assert totals.status == "good"
+    assert totals.derive_verdict().kind is Verdict.PASS
     assert totals.counters.truncations > 0
 
 
@@ -122,5 +123,5 @@ def test_all_invariants_hold_for_2000_seeds() -> None:
 @pytest.mark.timeout(3_600)
 def test_all_gossip_invariants_are_exercised_and_hold_for_2000_seeds() -> None:
     totals = sweep(Setup(seed=0, gossip_checks=True), 0, 1_999)
-    assert totals.status == "good"
+    assert totals.derive_verdict().kind is Verdict.PASS
     assert set(totals.gossip_checks) == {*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS}

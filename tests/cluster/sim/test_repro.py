@@ -18,6 +18,7 @@ from cluster.sim.setup import Setup, check_setup
 from cluster.sweep.engines import SEEDS_PER_CHUNK, Chunk, process_pool_engine, run_chunk
 from cluster.sweep.report import build_report
 from cluster.sweep.seeds import sweep
+from cluster.telemetry.verdict import Verdict
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 from tui.cli.lab.replay import open_playback
@@ -133,13 +134,13 @@ def test_sweep_stops_at_the_failure_limit() -> None:
     totals = sweep(FAILING, 0, 40, stop_after=2)
     assert totals.violating_seeds == 2
     assert totals.seed_count < 40
-    assert totals.status == "violated"
+    assert totals.derive_verdict().kind is Verdict.VIOLATION
 
 
 def test_sweep_without_acked_writes_is_vacuous() -> None:
     totals = sweep(Setup(seed=0, steps=3), 0, 3)
     totals.counters.acked = 0
-    assert totals.status == "vacuous"
+    assert totals.derive_verdict().kind is Verdict.VACUOUS
 
 
 def test_interrupted_sweep_keeps_its_failures() -> None:
@@ -152,7 +153,7 @@ def test_interrupted_sweep_keeps_its_failures() -> None:
     assert totals.seed_count == SEEDS_PER_CHUNK
     assert totals.violating_seeds == len(totals.failures) > 0
     assert all(failure.minimized == failure.outcome for failure in totals.failures)  # there was no time to shrink
-    assert build_report(totals, {})["interrupted"] is True
+    assert build_report(totals, {}, seeds_planned=9).document()["interrupted"] is True
 
 
 def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -167,7 +168,7 @@ def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.Mo
 
 def test_sweep_report_has_the_documented_fields() -> None:
     totals = sweep(FAILING, 0, 3, stop_after=1)
-    report = build_report(totals, {0: "repro-0.json"})
+    report = build_report(totals, {0: "repro-0.json"}, seeds_planned=9).document()
     promised = {
         "seeds",
         "steps",

@@ -56,7 +56,7 @@ def test_reported_convergence_excludes_a_freeze():
     reporter = Reporter(LAB)
     reporter.feed([*finished()[:2], FreezeChanged(1_100, True), FreezeChanged(LATE_US, False)])
     reporter.feed([learned("n3", LATE_US + 2_000)])
-    assert reporter.build_report()["gossip"]["convergence_ms"] == 3
+    assert reporter.document()["gossip"]["convergence_ms"] == 3
 
 
 def test_late_joiner_does_not_revive_an_evicted_rumour():

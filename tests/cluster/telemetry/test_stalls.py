@@ -1,5 +1,6 @@
 """Which results of a lab a stall can explain."""
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -8,7 +9,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.report import Reporter
-from cluster.telemetry.script.verdict import ExitCode
+from cluster.telemetry.verdict import ExitCode
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops
 
 END = 20 * SECOND
@@ -25,7 +26,7 @@ def done(text, outcome=CommandOutcome.MISSED, at_us=END):
 def report(*events, code=ExitCode.VIOLATION, opened_us=0):
     reporter = Reporter()
     reporter.feed([opened(opened_us), *events])
-    return reporter.stalls.document(reporter.view, code)
+    return msgspec.to_builtins(reporter.stalls.summarize(reporter.view, code))
 
 
 MISSED = done("expect leader within 2s")

@@ -6,8 +6,9 @@ from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.report import Reporter
+from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.tuning_report import PERIODS_REPORTED_MAX
+from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, opened_with_tuning, process, tuned, up
 from tui.cli.lab.summary import format_report
@@ -20,7 +21,7 @@ def suspects(observer, subject, at_ms):
 def report_of(*events):
     reporter = Reporter(fold_all(EMPTY, [opened_with_tuning(), *up()]))
     reporter.feed(events)
-    return reporter.build_report()
+    return LabReport.build(reporter, RunVerdict(Verdict.PASS))
 
 
 def test_view_has_the_values_in_force_at_each_moment():
@@ -34,7 +35,7 @@ def test_view_has_the_values_in_force_at_each_moment():
 def test_recording_of_an_earlier_release_has_no_tuning():
     reporter = Reporter()
     reporter.feed([opened(), *up(), suspects("n1", "n2", 5)])
-    assert (reporter.view.tuning, reporter.view.tuning_at(0), reporter.build_report()["tunings"]) == (None, None, [])
+    assert (reporter.view.tuning, reporter.view.tuning_at(0), reporter.document()["tunings"]) == (None, None, [])
 
 
 def test_tuning_starts_a_chapter():
@@ -43,7 +44,7 @@ def test_tuning_starts_a_chapter():
 
 
 def test_report_compares_suspicions_before_and_after_a_tuning():
-    document = report_of(
+    report = report_of(
         suspects("n1", "n2", 1_000),
         tuned(10 * SECOND, threshold=12.0),
         suspects("n3", "n2", 9_990),  # raised before the tuning, but received after it
@@ -54,6 +55,7 @@ def test_report_compares_suspicions_before_and_after_a_tuning():
         e.FreezeChanged(100 * SECOND, False),
         e.SupervisorTick(102 * SECOND, 0),
     )
+    document = report.document()
     fields = ("changes", "ended_ms", "duration_ms", "false_suspicions", "false_per_min", "detections")
     assert [tuple(period[field] for field in fields) for period in document["tunings"]] == [
         ({}, 10_000, 10_000, 2, 12, 0),
@@ -61,7 +63,7 @@ def test_report_compares_suspicions_before_and_after_a_tuning():
     ]
     times = [(period["detection_mean_ms"], period["detection_max_ms"]) for period in document["tunings"]]
     assert times == [(None, None), (800, 1_000)]
-    text = format_report(document)
+    text = format_report(report)
     assert "2 false suspicions in 10.0 s (12.0 per minute)" in text
     assert "mean detection time 800 ms, max 1000 ms" in text
     assert "tuning" not in format_report(report_of())
@@ -69,6 +71,6 @@ def test_report_compares_suspicions_before_and_after_a_tuning():
 
 def test_periods_beyond_the_limit_are_counted_but_not_listed():
     tunings = [tuned(step * MS, fanout=1 + step % 2) for step in range(1, PERIODS_REPORTED_MAX + 5)]
-    document = report_of(*tunings, suspects("n1", "n2", 1_000))
+    document = report_of(*tunings, suspects("n1", "n2", 1_000)).document()
     assert (len(document["tunings"]), document["truncated"]["tunings"]) == (PERIODS_REPORTED_MAX, 5)
     assert not any(period["false_suspicions"] for period in document["tunings"])

@@ -18,6 +18,7 @@ from cluster.server_file.passwords import mask_credentials, mask_passwords, mask
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.user_node_report import list_warnings
+from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import escape_xml
 from tui.browser.run_page.charts import draw_latencies, draw_witness
 from tui.browser.run_page.timeline import Span, Timeline
@@ -52,7 +53,7 @@ class Page:
     """`sources` has the texts that repeat the run, by heading. `details` has further labelled rows for the summary."""
 
     run: Timeline
-    verdict: str
+    verdict: Verdict
     details: Sequence[tuple[str, str]]
     sources: Mapping[str, str]
     secrets: Sequence[str] = ()

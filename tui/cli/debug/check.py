@@ -19,7 +19,7 @@ import click
 import msgspec
 
 from cluster.check.formats import FORMATS
-from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX
+from cluster.check.history_checker import STEPS_MAX
 from cluster.check.operations import MODELS
 from cluster.check.register.initial_values import UNSTATED, parse_initial_value
 from cluster.check.reporting.registers import RegisterReport, build_json_report, format_details, format_verdict
@@ -27,7 +27,6 @@ from cluster.check.reporting.witness_diagram import DEFAULT_WIDTH
 from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads import consistency
 from cluster.check.workloads.registry import WORKLOADS
-from cluster.check.workloads.result import Verdict
 from cluster.core.errors import UsageError
 from cluster.runtime.platform.system import usable_core_count
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
@@ -37,7 +36,6 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.debug.check_progress import ProgressPrinter
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 
-EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION, Verdict.VALID: GOOD, Verdict.INVALID: VIOLATION}
 _EXIT_CODES_WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
 
 EPILOG = """\b
@@ -226,7 +224,7 @@ def _check_and_print(
         report = check_file(history, options._replace(names_servers=not as_json), observer)
     finally:
         observer.end()
-    code = EXIT_CODES.get(report.result.verdict, UNKNOWN)
+    code = int(report.verdict.exit_code)
     with translate_errors(source):
         if as_json:
             return code, _build_json_report(report)

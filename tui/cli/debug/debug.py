@@ -299,7 +299,7 @@ def _debug_simulation(debugger: Debugger, lines: Sequence[ScriptLine], run: _Run
     setup = debugger.run.setup
     if setup.script and not lines:
         lines = parse_script_lines("\n".join(setup.script))
-    code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines))
+    code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines).document())
     for notice in format_notices(report_branch(debugger.run, lines)):
         print_error(notice, GOOD)
     if code != GOOD:

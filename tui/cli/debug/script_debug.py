@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
 
 import msgspec
 
@@ -16,8 +15,8 @@ from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sweep.totals import SweepTotals
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.results import LineResult, list_line_notes
+from cluster.telemetry.base_report import Remarks
+from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.skips import FAULT_WITHOUT_EFFECT
@@ -37,13 +36,13 @@ def _exceeds_step_limit(simulation: SteppedRun) -> bool:
     return not simulation.is_finished and script is not None and not script.is_finished
 
 
-def preview_run(setup: Setup, lines: Sequence[ScriptLine]) -> dict[str, Any]:
+def preview_run(setup: Setup, lines: Sequence[ScriptLine]) -> Remarks:
     """Return the report of a run before the debugger traces it. Raise `UsageError` if the script is too long to trace.
 
     `lines` are the lines of `setup.script`, with their numbers in the user's file.
     """
     if not setup.script:
-        return {"script": [], "notes": describe_implied_settings(setup), "warnings": []}
+        return Remarks(notes=describe_implied_settings(setup))
     simulation = SteppedRun(setup)
     if _exceeds_step_limit(simulation):
         raise UsageError(
@@ -55,23 +54,18 @@ def preview_run(setup: Setup, lines: Sequence[ScriptLine]) -> dict[str, Any]:
     return _report_outcome(build_outcome(simulation), lines)
 
 
-def report_branch(branch: Branch, lines: Sequence[ScriptLine]) -> dict[str, Any]:
-    """Return the `script`, `notes` and `warnings` fields of the JSON report."""
+def report_branch(branch: Branch, lines: Sequence[ScriptLine]) -> Remarks:
     if branch.setup.script:
         return _report_outcome(branch.outcome(), lines)
     # The run may be unfinished, so an operation type can still succeed.
     warnings = [warning for warning in branch.skips.list_warnings() if warning.code == FAULT_WITHOUT_EFFECT]
-    return {"script": [], "notes": describe_implied_settings(branch.setup), "warnings": msgspec.to_builtins(warnings)}
+    return Remarks(notes=describe_implied_settings(branch.setup), warnings=warnings)
 
 
-def _report_outcome(outcome: Outcome, lines: Sequence[ScriptLine]) -> dict[str, Any]:
+def _report_outcome(outcome: Outcome, lines: Sequence[ScriptLine]) -> Remarks:
     totals = SweepTotals(template=outcome.setup, script_results=[LineResult(line) for line in lines])
     totals.add(outcome)
-    return {
-        "script": [line.document() for line in totals.script_results],
-        "notes": describe_implied_settings(outcome.setup) + list_line_notes(totals.script_results),
-        "warnings": msgspec.to_builtins(totals.list_warnings()),
-    }
+    return Remarks(script=totals.script_results, notes=totals.list_notes(), warnings=totals.list_warnings())
 
 
 def derive_script_exit_code(branch: Branch) -> int:
@@ -79,7 +73,7 @@ def derive_script_exit_code(branch: Branch) -> int:
     return int(derive_verdict(branch.outcome().lines if branch.setup.script else (), violated=False).code)
 
 
-def format_notices(report: dict[str, Any]) -> list[str]:
+def format_notices(report: Remarks) -> list[str]:
     """Return one line for each script line that did not succeed, and for each warning and note."""
-    unsuccessful = [entry for entry in report["script"] if not CommandOutcome(entry["outcome"]).succeeded]
+    unsuccessful = [line for line in report.script if not line.overall.outcome.succeeded]
     return [f"{label}: {text}" for label, text in (*script_rows(unsuccessful), *warning_rows(report))]

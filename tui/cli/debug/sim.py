@@ -39,7 +39,7 @@ from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.completers import complete, list_bugs, list_faults
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.debug.sim_repro import replay_repro
-from tui.cli.debug.sweep_progress import Progress, derive_exit_status, interrupt_on_termination
+from tui.cli.debug.sweep_progress import Progress, interrupt_on_termination
 from tui.cli.exits import ENVIRONMENT, GOOD, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own import own
@@ -301,19 +301,18 @@ def command(
     )
     progress.end()
     repros, write_error = write_repros(totals, Path(out))
-    code, reason = derive_exit_status(totals, totals.derive_verdict(), seeds[1] - seeds[0] + 1)
-    report = {**build_report(totals, repros), "exit_code": code, "reason": reason}
+    report = build_report(totals, repros, seeds[1] - seeds[0] + 1)
     # Messages come before the report, whose last line is the verdict.
     if write_error:
         print_error(write_error, ENVIRONMENT)
-    if reason:
-        print_error(reason, code)
+    if report.verdict.reason:
+        print_error(report.verdict.reason, report.verdict.code)
     print(
-        json.dumps(report, ensure_ascii=False)
+        json.dumps(report.document(), ensure_ascii=False)
         if as_json
         else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(bugs)))
     )
-    return code
+    return int(report.verdict.code)
 
 
 def _load_script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:

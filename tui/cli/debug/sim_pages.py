@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -13,7 +12,7 @@ from cluster.commands import display_command
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.outcome import ProgramOutcome
-from cluster.external.sim.search.totals import ProgramTotals
+from cluster.external.sim.search.report import ProgramReport
 from cluster.external.sim.setup import ProgramSetup
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.events import Event
@@ -29,20 +28,18 @@ from tui.cli.own.pages import format_command, read_server_file, warn_on_error
 _LOG_BYTES_MAX = 32 * 1024 * 1024  # as for one log in real time
 
 
-def save_failure_pages(ctx: click.Context, program: Program, totals: ProgramTotals, report: dict[str, Any]) -> None:
+def save_failure_pages(ctx: click.Context, program: Program, report: ProgramReport) -> None:
     """Write the page of each saved repro, and add its path to the report. `--page` names the first one."""
-    groups = {group.repro: group for group in totals.groups.values()}
-    for failure in (*report["violations"], *report["unknowns"]):
-        group = groups[failure["repro"]]
+    for group in report.failures:
         if group.saved is None or not group.recorded:
             continue
         with warn_on_error("the page"):
             repro = Path(group.repro)
-            path = Path(ctx.params["page"]) if ctx.params["page"] and not report["page"] else repro.with_suffix(".html")
+            path = Path(ctx.params["page"]) if ctx.params["page"] and not report.page else repro.with_suffix(".html")
             page = _build_page(ctx, program, group.recorded, *group.saved, repro.name)
             write_atomically(path, page.render().encode())
-            failure["page"] = str(path)
-            report["page"] = report["page"] or str(path)
+            group.page = str(path)
+            report.page = report.page or str(path)
             if any(len(line.text) > STDERR_CHARS_MAX for line in page.run.logs):
                 text = "".join(f"{line.end:.6f} {line.source} {line.text}\n" for line in page.run.logs)
                 data = mask_credentials(text, page.secrets).encode(errors="replace")

@@ -1,8 +1,4 @@
-"""`faultline sim PROGRAM`: sweep the user's own nodes over many seeds, or replay one of their repros.
-
-Invariant: a replay that passes is followed by a new sweep. A changed program can miss the stored schedule and still
-have the bug.
-"""
+"""`faultline sim PROGRAM`: sweep the user's own nodes over many seeds, or replay one of their repros."""
 
 from __future__ import annotations
 
@@ -10,10 +6,8 @@ import json
 import time
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 import click
-from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import HANG
 from cluster.commands.script import ScriptLine
@@ -22,17 +16,10 @@ from cluster.core.types import NODES_MAX
 from cluster.external.lab.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.external.sim.repros.repro import (
-    Program,
-    ProgramRepro,
-    check_replay,
-    check_servers,
-    decode_program_repro,
-    explain_difference,
-)
+from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
 from cluster.external.sim.run.state_options import parse_state_options
-from cluster.external.sim.search.determinism import find_divergence
-from cluster.external.sim.search.report import build_program_report, derive_sweep_verdict
+from cluster.external.sim.search.recheck import recheck
+from cluster.external.sim.search.report import ProgramReport, build_program_report
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
@@ -41,27 +28,23 @@ from cluster.external.targets import kind_of
 from cluster.server_file.model import ServerFile
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
-from cluster.telemetry.check_names import display_check
 from cluster.text.input_files import read_input, read_script
-from cluster.text.phrases import format_count
 from tui.cli.debug.sim_pages import save_failure_pages, save_rerun_page
 from tui.cli.debug.sim_pdb import stop_at_breakpoints
 from tui.cli.debug.sim_program_report import (
     add_experiment_commands,
     format_program_report,
     format_strict_command,
-    name_servers,
 )
 from tui.cli.debug.sim_servers import load_server_argument, run_with_logs
-from tui.cli.debug.sweep_progress import Progress, derive_exit_status
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
+from tui.cli.debug.sweep_progress import Progress
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_param, parse_shared_options
 from tui.option_types import list_given_options
 
 _REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort", "pdb")
 _STATE_OPTIONS = ("watches", "invariants")
-_SEARCH_SEEDS_MIN = 50
 
 
 def simulate_program(ctx: click.Context, engine: Engine) -> int:
@@ -83,12 +66,6 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
     if repro:
         with opening as program:
             report = _replay(ctx, program, repro, engine)
-            is_same = report["replay"]["same"]
-            page = options["page"]
-            if file and report["violations"] and not is_same:  # the stored run already has its page
-                page = page or f"{options['repro'].removesuffix('.json')}-replay.html"
-            if page and not report["page"]:
-                report["page"] = save_rerun_page(ctx, program, repro.setup, page, repro.diagnosis if is_same else None)
     else:
         plan, script = _build_plan(ctx, file)
         seeds = (0, SERVER_SEEDS - 1) if file and not _is_given(ctx, "seeds") else options["seeds"]
@@ -98,19 +75,17 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
             if options["log_dir"]:
                 run_with_logs(program.launcher, choose_setup(plan, seeds[0]), options["log_dir"])
             report = _sweep(ctx, program, plan, seeds, engine, script)
-    if file:
-        report["log_dir"] = options["log_dir"]
     add_experiment_commands(report, options["program"])
-    if report["exit_code"] != GOOD:
-        shows_stack = not options["as_json"] and any(each["code"] == HANG for each in report["unknowns"])
-        reason = name_servers(report, report["reason"])
-        print_error(reason.partition("\n")[0] if shows_stack else reason, report["exit_code"])
-    print(
-        json.dumps(report, ensure_ascii=False)
-        if options["as_json"]
-        else format_program_report(report, options["program"])
-    )
-    return int(report["exit_code"])
+    code = int(report.verdict.code)
+    if code != GOOD:
+        shows_stack = not options["as_json"] and any(each.finding.code == HANG for each in report.totals.unknowns)
+        reason = report.name_servers(report.verdict.reason)
+        print_error(reason.partition("\n")[0] if shows_stack else reason, code)
+    if options["as_json"]:
+        print(json.dumps(report.document() | ({"log_dir": options["log_dir"]} if file else {}), ensure_ascii=False))
+    else:
+        print(format_program_report(report, options["program"], options["log_dir"]))
+    return code
 
 
 def _debug_breakpoints(ctx: click.Context, repro: ProgramRepro | None) -> int:
@@ -173,7 +148,7 @@ def _sweep(
     seed_range: tuple[int, int],
     engine: Engine,
     script: Sequence[ScriptLine] = (),
-) -> dict[str, Any]:
+) -> ProgramReport:
     options = ctx.params
     seeds = range(seed_range[0], seed_range[1] + 1)
     began_s = time.monotonic()
@@ -204,19 +179,16 @@ def _sweep(
         )
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
-    code, reason = derive_exit_status(totals, derive_sweep_verdict(totals)[1], len(seeds))
-    if code == INTERRUPTED:
-        reason += f", while {totals.activity}"
-    report = build_program_report(program.identity, plan, totals) | {"exit_code": code, "reason": reason}
-    save_failure_pages(ctx, program, totals, report)
-    if options["page"] and not report["page"] and not totals.groups and not totals.interrupted:
-        report["page"] = save_rerun_page(ctx, program, choose_setup(plan, seeds[0]), options["page"])
-    elif options["page"] and not report["page"]:
+    report = build_program_report(program.identity, plan, totals, len(seeds))
+    save_failure_pages(ctx, program, report)
+    if options["page"] and not report.page and not totals.groups and not totals.interrupted:
+        report.page = save_rerun_page(ctx, program, choose_setup(plan, seeds[0]), options["page"])
+    elif options["page"] and not report.page:
         print_error(f"--page: {options['page']} was not written", GOOD)
     if totals.strict_seed is not None and not options["repro"]:
-        report["strict_command"] = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
-    if code in (VIOLATION, UNKNOWN) and totals.divergence is None and totals.seed_count < len(seeds):
-        report["notes"].append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
+        report.strict_command = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
+    if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and totals.seed_count < len(seeds):
+        report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report
 
 
@@ -232,68 +204,24 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
     return repro
 
 
-def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine) -> dict[str, Any]:
-    """Run the stored setup, and sweep again if it no longer fails. Return the report of whichever ran last."""
+def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine) -> ProgramReport:
+    options = ctx.params
+
+    def sweep(default_seeds: tuple[int, int], message: str) -> ProgramReport:
+        seeds = options["seeds"] if _is_given(ctx, "seeds") else default_seeds
+        print_error(message.format(f"{seeds[0]}..{seeds[1]}"), GOOD)
+        return _sweep(ctx, program, repro.plan, seeds, engine)
+
     check_servers(repro, program)
-    if ctx.params["log_dir"]:
-        outcome = run_with_logs(program.launcher, repro.setup, ctx.params["log_dir"])
+    if options["log_dir"]:
+        outcome = run_with_logs(program.launcher, repro.setup, options["log_dir"])
     else:
         outcome = run_program(program.launcher, repro.setup)
-    check_replay(repro, program, outcome)
-    if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at-once":
-        # In a changed program, the loop may end by itself.
-        outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"))
-    if outcome.verdict == "vacuous" and outcome.undecided is not None and outcome.find(repro.finding.kind):
-        outcome = replace(
-            outcome, verdict="unknown", reason=outcome.undecided.evidence
-        )  # shrinking left few operations
-    totals = ProgramTotals(trace_hash=outcome.trace_hash)
-    if program.launcher.kind.may_be_forked or outcome.trace_hash != repro.trace_hash:
-        totals.divergence = find_divergence(program.launcher, outcome)
-    totals.add(outcome)
-    difference = explain_difference(repro, program, outcome)
-    if not difference and (group := totals.groups.get(repro.finding.kind)):
-        group.diagnosis = repro.diagnosis
-    is_reproduced = outcome.find(repro.finding.kind) is not None
-    replay = {
-        "file": ctx.params["repro"],
-        "same": not difference,
-        "difference": difference,
-        "reproduced": is_reproduced,
-        "swept": outcome.verdict in ("pass", "vacuous") and not is_reproduced and totals.divergence is None,
-        "stored": {"monitor": repro.finding.check, "code": repro.finding.code, "evidence": repro.finding.evidence},
-    }
-    report = build_program_report(program.identity, repro.plan, totals) | {"replay": replay}
-    if totals.hang:
-        return report | {"exit_code": int(ENVIRONMENT), "reason": totals.hang}
-    if not is_reproduced and totals.divergence is None and not program.find_change(repro, outcome):
-        return _search(ctx, program, repro, engine, report)
-    if not replay["swept"]:
-        return report
-    seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else repro.seeds
-    print_error(f"the stored run no longer fails; sweeping seeds {seeds[0]}..{seeds[1]} again", GOOD)
-    report = _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replay}
-    check = repro.finding.check
-    # After a fix, an invariant may run without ever reaching its assert.
-    checks = (*report["state_checks"], *program.launcher.state_options.invariant_names)
-    if report["exit_code"] == GOOD and repro.finding.is_of_state and check not in checks:
-        reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
-        return report | {"verdict": "unknown", "exit_code": int(UNKNOWN), "reason": reason}
+    report = recheck(program, repro, options["repro"], outcome, sweep)
+    is_same = report.replay and not report.replay.difference
+    page = options["page"]
+    if program.launcher.servers and report.totals.violations and not is_same:  # the stored run already has its page
+        page = page or f"{options['repro'].removesuffix('.json')}-replay.html"
+    if page and not report.page:
+        report.page = save_rerun_page(ctx, program, repro.setup, page, repro.diagnosis if is_same else None)
     return report
-
-
-def _search(
-    ctx: click.Context, program: Program, repro: ProgramRepro, engine: Engine, replayed: dict[str, Any]
-) -> dict[str, Any]:
-    """Sweep for a failure that the replay missed although the program is the same. The result is never a pass."""
-    first, last = repro.seeds
-    seeds = ctx.params["seeds"] if _is_given(ctx, "seeds") else (first, max(last, first + _SEARCH_SEEDS_MIN - 1))
-    print_error(f"found no change to the program; searching seeds {seeds[0]}..{seeds[1]} for the stored failure", GOOD)
-    report = _sweep(ctx, program, repro.plan, seeds, engine) | {"replay": replayed["replay"] | {"swept": True}}
-    if report["exit_code"] in (GOOD, UNKNOWN) and replayed["violations"]:
-        return replayed
-    if report["exit_code"] != GOOD:
-        return report
-    searched = format_count(report["seeds"], "seed")
-    reason = f"found no change to the program, but {searched} missed the stored failure; search more with --seeds"
-    return report | {"verdict": "unknown", "exit_code": int(UNKNOWN), "reason": reason}

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from cluster.sim.setup import display_fault_kind
+from cluster.core.types import SECOND, Micros
+from cluster.sim.environment import sample_environment
+from cluster.sim.run_policy import build_policy
+from cluster.sim.setup import Setup, display_fault_kind
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
+from cluster.sweep.report import SweepReport
+from cluster.sweep.totals import Failure
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
+from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
-from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
 from tui.cli.script_report import format_rows, script_rows, unchecked_rows, verdict_row, warning_rows
 
-# Display names for the report's verdicts, where the JSON name is unclear.
-_VERDICT_LABELS = {"good": "PASS", "violated": "FAIL"}
 # Singular and plural labels for the report's `exercised` field, which counts what happened during the sweep.
 _COUNTER_LABELS = {
     "crashes": ("crash", "crashes"),
@@ -42,83 +45,87 @@ _COUNTER_LABELS = {
 }
 
 
-def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = False) -> str:
-    exercised = msgspec.convert(report["exercised"], dict[str, int])
-    violations = report["violations"]
+def format_sweep_report(report: SweepReport, *, has_injected_bug: bool = False) -> str:
+    totals = report.totals
+    exercised = msgspec.structs.asdict(totals.counters)
     done = ", ".join(format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
-    verdict = _VERDICT_LABELS.get(report["verdict"], report["verdict"].upper())
+    verdict = "FAIL" if report.verdict.kind is Verdict.VIOLATION else report.verdict.kind.upper()
     lines = [
-        f"{verdict}: {format_count(report['seeds'], 'seed')}, {report['steps']:,} steps",
-        f"{report['virtual_s']:,} simulated seconds in {report['wall_s']} s",
-        f"{report['messages']:,} messages ({report['messages_per_s']:,}/s), {report['heartbeats']:,} heartbeats",
+        f"{verdict}: {format_count(totals.seed_count, 'seed')}, {totals.steps:,} steps",
+        f"{round(totals.virtual_us / SECOND, 3):,} simulated seconds in {round(totals.wall_s, 3)} s",
+        f"{totals.messages:,} messages ({totals.messages_per_s:,}/s), {totals.heartbeats:,} heartbeats",
         f"exercised: {done}",
-        *_describe_gossip_checks(report["gossip_checks"]),
+        *_describe_gossip_checks(totals.gossip_checks),
     ]
-    lines += format_rows([*unchecked_rows(report), *script_rows(report["script"])])
-    for v in violations:
-        lines.append(f"seed {v['seed']}, step {v['at_step']}: {display_check(v['monitor'])} violated: {v['evidence']}")
-        if later := v["later_violation"]:
-            lines.append(f"  later in the script: {display_check(later['monitor'])} violated: {later['evidence']}")
-        lines += _describe_conditions(v["conditions"])
-        faults = ("the script and " if v["script"] else "") + format_count(v["repro_faults"], "random fault")
-        label = "minimized repro" if _is_minimized(v) else "repro"
-        lines.append(f"  {label}: {v['repro'] or 'not written'} ({faults}, fails at step {v['repro_steps']})")
-    if omitted := report["truncated"].get("violations"):
-        lines.append(f"truncated: {omitted} of {report['violating_seeds']} failing seeds are not listed")
-    if any(v["script"] and not v["conditions"]["calm"] for v in violations):
+    lines += format_rows([*unchecked_rows(report), *script_rows(report.script)])
+    repros = [report.repros.get(failure.outcome.setup.seed, "") for failure in totals.failures]
+    for failure, repro in zip(totals.failures, repros, strict=True):
+        lines += _describe_failure(failure, repro)
+    if (omitted := totals.violating_seeds - len(totals.failures)) > 0:
+        lines.append(f"truncated: {omitted} of {totals.violating_seeds} failing seeds are not listed")
+    if any(each.minimized.setup.script and not each.outcome.setup.uniform_environment for each in totals.failures):
         lines.append("to run the script without randomized network and disk conditions, add --calm")
-    if any(map(_is_minimized, violations)):
+    if any(map(_is_minimized, totals.failures)):
         lines.append(
             "note: the failing step and details of a minimized repro can differ from those of the original run"
         )
-    if repro := next((v["repro"] for v in violations if v["repro"]), ""):
+    if repro := next(filter(None, repros), ""):
         blame = " --do blame" if has_injected_bug else ""
         lines.append(f"to find the cause: faultline debug {quote_path(repro)} --do 'why violation'{blame}")
-    lines += [f"trace hash: {report['trace_hash']}", *format_rows(warning_rows(report))]
-    if "exit_code" in report:
-        code = report["exit_code"]
-        label = verdict if code in (GOOD, VIOLATION, UNKNOWN) else ""
-        lines += format_rows([verdict_row(code, _describe_verdict(report), len(report["warnings"]), label)])
+    lines += [f"trace hash: {totals.trace_hash}", *format_rows(warning_rows(report))]
+    label = "" if report.verdict.abort_code else verdict
+    lines += format_rows([verdict_row(report.verdict.code, _describe_verdict(report), len(report.warnings), label)])
     return "\n".join(lines)
 
 
-def _describe_verdict(report: Mapping[str, Any]) -> str:
-    reason: str = report["reason"].removeprefix("VACUOUS: ")
-    if not report["violations"]:
+def _describe_failure(failure: Failure, repro: str) -> Iterator[str]:
+    found, smallest = failure.outcome, failure.minimized
+    check = display_check(failure.violation.check_name)
+    yield f"seed {found.setup.seed}, step {found.at_step}: {check} violated: {failure.violation.evidence}"
+    if later := found.later_violation:
+        yield f"  later in the script: {display_check(later.check_name)} violated: {later.evidence}"
+    yield from _describe_conditions(found.setup)
+    faults = ("the script and " if smallest.setup.script else "") + format_count(len(smallest.schedule), "random fault")
+    label = "minimized repro" if _is_minimized(failure) else "repro"
+    yield f"  {label}: {repro or 'not written'} ({faults}, fails at step {smallest.at_step})"
+
+
+def _describe_verdict(report: SweepReport) -> str:
+    reason = report.verdict.reason.removeprefix("VACUOUS: ")
+    if not report.totals.failures:
         return reason
-    checks = ", ".join(dict.fromkeys(display_check(v["monitor"]) for v in report["violations"]))
-    failed = f"{report['violating_seeds']:,} of {format_count(report['seeds'], 'seed')} failed ({checks})"
+    failed = report.totals.describe_violations(failure.violation.check_name for failure in report.totals.failures)
     return f"{failed}; {reason}" if reason else failed
 
 
-def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
-    checked = [f"{name} ({format_count(seeds, 'seed')})" for name, seeds in seeds_by_invariant.items() if seeds]
+def _describe_gossip_checks(seeds: Mapping[str, int]) -> list[str]:
+    names = (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)
+    checked = [f"{name} ({format_count(seeds[name], 'seed')})" for name in names if seeds.get(name)]
     return [f"gossip invariants checked: {', '.join(checked)}"] if checked else []
 
 
-def _is_minimized(violation: Mapping[str, Any]) -> bool:
+def _is_minimized(failure: Failure) -> bool:
     """Return whether minimizing the failing run changed its faults or its step count."""
-    return (violation["repro_faults"], violation["repro_steps"]) != (violation["faults"], violation["at_step"])
+    found, smallest = failure.outcome, failure.minimized
+    return (len(smallest.schedule), smallest.at_step) != (len(found.schedule), found.at_step)
 
 
-def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
-    def ms(name: str) -> str:
-        return f"{conditions[name] / 1000:g} ms"
+def _describe_conditions(setup: Setup) -> Iterator[str]:
+    def ms(duration_us: Micros) -> str:
+        return f"{duration_us / 1000:g} ms"
 
-    network = [f"latency {ms('latency_us')} plus up to {ms('jitter_us')} of jitter"]
-    if conditions["slow_message_share"]:
-        network.append(f"{conditions['slow_message_share']:.0%} of messages heavily delayed")
-    if not conditions["ordered_links"]:
+    sampled = sample_environment(setup)
+    gossip = build_policy(setup, sampled).gossip
+    network = [f"latency {ms(sampled.latency_us)} plus up to {ms(sampled.jitter_us)} of jitter"]
+    if sampled.slow_message_share:
+        network.append(f"{sampled.slow_message_share:.0%} of messages heavily delayed")
+    if not sampled.in_order:
         network.append("reordering")
-    load = f"disk sync latency {ms('disk_us')}; clients: {conditions['clients']}, client think time {ms('think_us')}"
-    kinds = ", ".join(map(display_fault_kind, conditions["fault_kinds"]))
-    faults = (
-        f"{kinds}; typical interval {ms('fault_gap_us')}, typical duration {ms('fault_length_us')}" if kinds else "none"
-    )
-    if conditions["gossip_key_workload"]:
-        load += f"; gossip MTU {conditions['gossip_mtu_bytes']} bytes, "
-        load += f"tombstone grace period {ms('tombstone_grace_us')}"
-    return [
-        f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}",
-        f"  random faults: {faults}",
-    ]
+    load = f"disk sync latency {ms(sampled.disk_write_us)}; "
+    load += f"clients: {sampled.clients}, client think time {ms(sampled.think_us)}"
+    if gossip.key_workload_rounds > 0:
+        load += f"; gossip MTU {gossip.mtu_bytes} bytes, tombstone grace period {ms(gossip.tombstone_grace_us)}"
+    yield f"  conditions{' (calm)' if setup.uniform_environment else ''}: {', '.join(network)}; {load}"
+    kinds = ", ".join(map(display_fault_kind, sampled.fault_kinds))
+    timing = f"typical interval {ms(sampled.fault_gap_us)}, typical duration {ms(sampled.fault_duration_us)}"
+    yield f"  random faults: {kinds}; {timing}" if kinds else "  random faults: none"

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
@@ -19,6 +18,7 @@ from cluster.sim.repro_search import search_for_violation
 from cluster.sim.run import Outcome
 from cluster.sim.setup import display_fault_kind
 from cluster.sim.shrink import shrink
+from cluster.telemetry.base_report import Remarks
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.output_files import write_atomically
@@ -80,24 +80,14 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
         code, reason = VIOLATION, display_check(found.monitor)
     else:
         code, reason = (GOOD, "") if same else (UNKNOWN, "the replay differs from the stored run")
-    skipped = _list_skipped(outcome)
+    remarks = Remarks(script=list(outcome.lines), warnings=outcome.skips.list_warnings()) if outcome else Remarks()
     if as_json:
-        print(json.dumps({**_build_json_report(repro, outcome, search), **skipped}, ensure_ascii=False))
+        print(json.dumps(_build_json_report(repro, outcome, search, remarks), ensure_ascii=False))
     else:
-        rows = [*script_rows(skipped["script"]), *warning_rows(skipped), verdict_row(code, reason)]
+        rows = [*script_rows(remarks.script), *warning_rows(remarks), verdict_row(code, reason)]
         lines = [*map(mask_controls, _format_report(repro, path, outcome, search)), *format_rows(rows)]
         print(with_launcher_name("\n".join(lines)))
     return code
-
-
-def _list_skipped(outcome: Outcome | None) -> dict[str, Any]:
-    """Return the `script` and `warnings` fields of the report."""
-    if outcome is None:
-        return {"script": [], "warnings": []}
-    return {
-        "script": [line.document() for line in outcome.lines],
-        "warnings": msgspec.to_builtins(outcome.skips.list_warnings()),
-    }
 
 
 def _violation_from_outcome(outcome: Outcome | None) -> _Violation:
@@ -127,7 +117,9 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
     return _SearchResult(result.run_count, smallest.setup.seed, _violation_from_outcome(smallest), saved)
 
 
-def _build_json_report(repro: Repro, outcome: Outcome | None, search: _SearchResult | None) -> dict[str, object]:
+def _build_json_report(
+    repro: Repro, outcome: Outcome | None, search: _SearchResult | None, remarks: Remarks
+) -> dict[str, object]:
     return {
         "seed": repro.setup.seed,
         "mistakes": repro.setup.injected_bugs,
@@ -141,6 +133,8 @@ def _build_json_report(repro: Repro, outcome: Outcome | None, search: _SearchRes
             "simulator_revision": repro.simulator_revision or None,
         },
         "search": msgspec.to_builtins(search),
+        "script": [line.document() for line in remarks.script],
+        "warnings": msgspec.to_builtins(remarks.warnings),
     }
 
 

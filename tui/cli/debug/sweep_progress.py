@@ -1,4 +1,4 @@
-"""Shows the progress of a sweep on standard error, and how far it came if it was interrupted."""
+"""Shows the progress of a sweep on standard error, and turns termination signals into interrupts."""
 
 from __future__ import annotations
 
@@ -12,8 +12,7 @@ from contextlib import contextmanager, suppress
 
 from cluster.runtime import native
 from cluster.sweep.totals import BaseTotals
-from cluster.telemetry.script.verdict import RunVerdict
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+from tui.cli.exits import GOOD, print_error
 
 _PROGRESS_INTERVAL_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
@@ -52,10 +51,9 @@ class Progress:
                 "`faultline compile` takes one minute, and makes later sweeps faster",
                 GOOD,
             )
-        rate = totals.messages / max(totals.wall_s, 1e-9)
         self.show_line(
             f"{totals.seed_count}/{self._seeds} seeds, {totals.steps:,} steps, "
-            f"{rate:,.0f} messages/s, {totals.violating_seeds} failing"
+            f"{totals.messages_per_s:,} messages/s, {totals.violating_seeds} failing"
         )
 
     def show_line(self, line: str) -> None:
@@ -132,14 +130,3 @@ def interrupt_on_termination() -> Iterator[None]:
         sys.unraisablehook = previous_hook
         for number in numbers:
             signal.signal(number, signal.SIG_DFL)
-
-
-def derive_exit_status(totals: BaseTotals, verdict: RunVerdict, seed_count: int) -> tuple[int, str]:
-    """Return the exit code and a message for standard error, which may be empty."""
-    if not totals.interrupted:
-        return int(verdict.code), verdict.reason
-    progress = f"interrupted after {totals.seed_count:,} of {seed_count:,} seeds"
-    if not totals.error_message:
-        return INTERRUPTED, progress
-    first_line, newline, details = totals.error_message.partition("\n")
-    return ENVIRONMENT, f"{first_line}: {progress}{newline}{details}"

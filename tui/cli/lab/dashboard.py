@@ -157,7 +157,7 @@ async def _show_session(
         from tui.cli.lab.summary import format_exit_summary  # imported late to keep startup fast
         from tui.cli.script_report import format_rows, script_rows
 
-        rows = script_rows(line.document() for line in script.results.snapshot())
+        rows = script_rows(script.results.snapshot())
         warnings = Skips.from_view(app.store.view).list_warnings() + list_file_warnings(app.store.view)
         rows += [("warning", warning.text) for warning in warnings]
         for row in format_rows(rows):

@@ -16,20 +16,19 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
-from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
 from cluster.session.driver import LabDriver
 from cluster.session.live import LiveSession
 from cluster.telemetry.events import Event
-from cluster.telemetry.script.results import list_line_notes
+from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.specs import LabSpec
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+from tui.cli.exits import GOOD, print_error
 from tui.cli.lab.announcer import Announcer, describe_command_results
 from tui.cli.lab.summary import describe_unexpected_exit, format_report, format_spoken_report
 from tui.cli.metrics_option import export_lab_metrics
@@ -50,36 +49,33 @@ def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: b
     """
     run, interrupted = asyncio.run(_run_lab(spec, steps, duration_us, lines))
     reporter = run.reporter
-    document = reporter.build_report()
-    document["set"] = dict(spec.tuning)
-    if run.is_kept:
-        document["kept"] = run.lab
-        print_error(f"the lab is still running; to attach: faultline attach {run.lab} (add --stop to stop it)", GOOD)
-    failure = run.describe_failure()
     verdict = run.derive_verdict()
-    if failure:
-        code, reason = ENVIRONMENT, failure
-    else:
-        code, reason = (INTERRUPTED, "") if interrupted else (int(verdict.code), verdict.reason)
-    document |= {**reporter.stalls.document(reporter.view, code), "exit_code": code, "reason": reason}
-    document["notes"] += list_line_notes(reporter.script.results.snapshot())
+    if failure := run.describe_failure():
+        verdict = RunVerdict(Verdict.ERROR, failure)
+    elif interrupted:
+        verdict = RunVerdict(Verdict.UNKNOWN, abort_code=ExitCode.INTERRUPTED)
+    report = LabReport.build(reporter, verdict)
+    report.tuning = dict(spec.tuning)
+    if run.is_kept:
+        report.kept = run.lab
+        print_error(f"the lab is still running; to attach: faultline attach {run.lab} (add --stop to stop it)", GOOD)
     for write_error in reporter.write_errors:
         print_error(write_error, GOOD)  # a failed write does not change the verdict
     if not failure:
-        _print_unexpected_exits(document)
-    if reason:
-        print_error(reason, code)
+        _print_unexpected_exits(reporter)
+    if verdict.reason:
+        print_error(verdict.reason, verdict.code)
     if as_json:
-        print(json.dumps(document, ensure_ascii=False))
+        print(json.dumps(report.document(), ensure_ascii=False))
     else:
-        print(format_spoken_report(document) if lines else format_report(document))
-    return code
+        print(format_spoken_report(report) if lines else format_report(report))
+    return int(verdict.code)
 
 
-def _print_unexpected_exits(document: Mapping[str, Any]) -> None:
-    for exit_report in document["unexpected_exits"][:UNEXPECTED_EXITS_SHOWN_MAX]:
-        print_error(describe_unexpected_exit(exit_report), GOOD)
-    if (more := document["totals"]["unexpected_exits"] - UNEXPECTED_EXITS_SHOWN_MAX) > 0:
+def _print_unexpected_exits(reporter: Reporter) -> None:
+    for exit in reporter.exits.items[:UNEXPECTED_EXITS_SHOWN_MAX]:
+        print_error(describe_unexpected_exit(reporter, exit), GOOD)
+    if (more := reporter.exits.total - UNEXPECTED_EXITS_SHOWN_MAX) > 0:
         print_error(f"and {format_count(more, 'more unexpected exit')}", GOOD)
 
 

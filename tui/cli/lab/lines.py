@@ -132,7 +132,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
         for task in others:
             task.cancel()
         await session.close()
-    for label, text in script_rows(line.document() for line in client.script.results.snapshot()):
+    for label, text in script_rows(client.script.results.snapshot()):
         print_line(plain_text.spell_out_symbols(f"{label}: {text}"))
     view = client.store.view
     print_line(

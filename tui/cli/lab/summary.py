@@ -6,16 +6,20 @@ dashboard. The one-line summaries are printed when the user quits, and by `fault
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator
 from typing import Any
 
 from cluster.commands import display_command
-from cluster.core.types import SECOND
+from cluster.core.types import SECOND, Micros
+from cluster.telemetry.capped_list import CappedList
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.quorum import current_leader
+from cluster.telemetry.report import FaultRecord, LabReport, OperationCounts, Reporter
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.suspicions import describe_cause_counts
+from cluster.telemetry.tuning_report import PeriodEntry
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
@@ -81,12 +85,12 @@ def format_lab_status(view: ClusterView) -> str:
     return ", ".join([*parts, *(["frozen"] if view.frozen else []), *(["kept"] if view.kept else [])])
 
 
-def format_report(report: dict[str, Any]) -> str:
+def format_report(report: LabReport) -> str:
     """Format a headless report as a table."""
     return "\n".join([_format_heading(report), *format_rows(_build_rows(report))])
 
 
-def format_spoken_report(report: dict[str, Any]) -> str:
+def format_spoken_report(report: LabReport) -> str:
     """Format a headless report without columns or symbols: `acked: 90 acknowledged writes, none lost`."""
     rows = (
         mask_controls(f"{label.replace('#', '')}: {text}" if label else text) for label, text in _build_rows(report)
@@ -94,124 +98,128 @@ def format_spoken_report(report: dict[str, Any]) -> str:
     return spell_out_symbols("\n".join([_format_heading(report), *rows]))
 
 
-def _format_heading(report: dict[str, Any]) -> str:
-    size = f"{format_count(report['nodes'], 'node')}, {format_count(report['voters'], 'voter')}"
-    return f"{size}, profile {report['profile']}, seed {report['seed']}"
+def _format_heading(report: LabReport) -> str:
+    lab = report.reporter.view.lab
+    assert lab is not None, "a session begins with `LabOpened`"
+    size = f"{format_count(len(lab.nodes), 'node')}, {format_count(len(lab.voters), 'voter')}"
+    return f"{size}, profile {lab.profile}, seed {lab.seed}"
 
 
-def _build_rows(report: dict[str, Any]) -> list[Row]:
-    totals = report["totals"]
+def _build_rows(report: LabReport) -> list[Row]:
+    reporter = report.reporter
     return [
-        ("ready", f"{_format_ms(report['ready_ms'])}, first leader {_format_ms(report['leader_ms'])}"),
-        ("leaders", ", ".join(f"{x['node']} (term {x['term']})" for x in report["leaders"]) or "none"),
-        *([("times", _TIME_ORIGIN_NOTE)] if report["script"] else []),
-        *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
-        *[("unexpected", describe_unexpected_exit(found)) for found in report["unexpected_exits"]],
-        *_truncation_rows(report, "unexpected_exits", "unexpected exits"),
-        *script_rows(report["script"]),
-        *[other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
-        *_truncation_rows(report, "other_commands", "commands from outside the script"),
-        ("operations", format_operations(report["ops"])),
-        (
-            "outages",
-            f"longest gap {_format_ms(report['unavailable_ms'])}, total {_format_ms(report['unavailable_total_ms'])}",
-        ),
-        ("suspicions", describe_cause_counts(report["verdicts_by_cause"]) or "none"),
+        ("ready", f"{_format_ms(reporter.ready_ms)}, first leader {_format_ms(reporter.leader_ms)}"),
+        ("leaders", ", ".join(f"{each.node} (term {each.term})" for each in reporter.leaders) or "none"),
+        *([("times", _TIME_ORIGIN_NOTE)] if report.script else []),
+        *fault_rows(reporter),
+        *[("unexpected", describe_unexpected_exit(reporter, exit)) for exit in reporter.exits.items],
+        *_truncation_rows(reporter.exits, "unexpected exits"),
+        *script_rows(report.script),
+        *other_command_rows(reporter),
+        *_truncation_rows(reporter.other_commands, "commands from outside the script"),
+        ("operations", format_operations(reporter.operations)),
+        ("outages", f"longest gap {_format_ms(reporter.longest_gap_ms)}, total {_format_ms(reporter.unavailable_ms)}"),
+        ("suspicions", describe_cause_counts(reporter.suspicions_by_cause) or "none"),
         *_tuning_rows(report),
-        ("acked", _describe_acked_writes(report)),
+        ("acked", _describe_acked_writes(reporter)),
         ("history", _describe_history(report)),
-        ("invariants", _describe_invariants(report["invariants"], totals["violations"])),
-        *[
-            ("VIOLATION", f"{display_check(found['light'])}: {found['evidence']}")
-            for found in report["invariants"]["violations"]
-        ],
-        *_truncation_rows(report, "violations", "violations"),
+        ("invariants", _describe_invariants(reporter)),
+        *[("VIOLATION", f"{display_check(each.check_name)}: {each.evidence}") for each in reporter.violations.items],
+        *_truncation_rows(reporter.violations, "violations"),
         *unchecked_rows(report),
         *warning_rows(report),
         ("shutdown", _describe_shutdown(report)),
-        *([_verdict_row(report)] if "exit_code" in report else []),
+        _verdict_row(report),
     ]
 
 
-def _verdict_row(report: Mapping[str, Any]) -> Row:
-    reason = report["reason"]
-    if report["exit_code"] == VIOLATION:
-        failed = [display_check(name) for name, state in report["invariants"]["states"].items() if state == "violated"]
-        if report["linearizable"] is False:
-            failed.append(display_check("linearizable"))
-        if report["acked_lost"]:
-            failed.append(display_check("acked"))
-        reason = "; ".join(filter(None, (", ".join(failed), reason)))
-    return verdict_row(report["exit_code"], reason, len(report["warnings"]))
+def _verdict_row(report: LabReport) -> Row:
+    reason = report.verdict.reason
+    if report.verdict.code == VIOLATION:
+        failed = [check.check_name for check in report.reporter.invariants if check.state == "violated"]
+        if report.reporter.is_linearizable() is False:
+            failed.append("linearizable")
+        if report.reporter.acked_lost:
+            failed.append("acked")
+        reason = "; ".join(filter(None, (", ".join(map(display_check, failed)), reason)))
+    return verdict_row(report.verdict.code, reason, len(report.warnings))
 
 
-def format_operations(ops: Mapping[str, int]) -> str:
-    in_flight = ops["invoked"] - ops["ok"] - ops["failed"] - ops["unknown"]
-    completed = f"{ops['ok']} ok, {ops['failed']} failed, {ops['unknown']} unknown"
-    return f"{completed}, {in_flight} in flight ({ops['invoked']} total)"
+def format_operations(ops: OperationCounts) -> str:
+    in_flight = ops.invoked - ops.ok - ops.failed - ops.unknown
+    completed = f"{ops.ok} ok, {ops.failed} failed, {ops.unknown} unknown"
+    return f"{completed}, {in_flight} in flight ({ops.invoked} total)"
 
 
-def _tuning_rows(report: dict[str, Any]) -> list[Row]:
+def _tuning_rows(report: LabReport) -> list[Row]:
     """Return three rows for each period between `tune` commands, or none if the run kept the default settings.
 
     The rows show the period's settings, and the failure detector's false suspicions and detections in that period.
     """
-    periods = report["tunings"]
-    if len(periods) < 2 and not report.get("set"):
+    periods = report.reporter.tunings.list_entries(report.reporter.view)
+    if len(periods) < 2 and not report.tuning:
         return []
     rows: list[Row] = []
     for number, period in enumerate(periods, 1):
-        changes = report.get("set", {}) if period["cause"] == "start" else period["changes"]
+        changes = report.tuning if period.cause == "start" else period.changes
         values = ", ".join(f"{field} {value}" for field, value in changes.items()) or "profile defaults"
-        cause = f" ({period['cause']})" if period["cause"] in ("undo", "reset") else ""
+        cause = f" ({period.cause})" if period.cause in ("undo", "reset") else ""
         rows += [
             (
                 f"tuning {number}",
-                f"{values}{cause}, from {period['at_ms'] / 1000:.1f} s {_format_fault_end(period['ended_ms'])}",
+                f"{values}{cause}, from {period.at_ms / 1000:.1f} s {_format_fault_end(period.ended_ms)}",
             ),
             ("", _describe_false_suspicions(period)),
             ("", _describe_detections(period)),
         ]
-    return [*rows, *_truncation_rows(report, "tunings", "tunings")]
+    return [*rows, *_truncation_rows(report.reporter.tunings.periods, "tunings")]
 
 
-def _describe_false_suspicions(period: Mapping[str, Any]) -> str:
-    count = f"{format_count(period['false_suspicions'], 'false suspicion')} in {period['duration_ms'] / 1000:.1f} s"
-    return f"{count} ({period['false_per_min']:.1f} per minute)" if period["false_per_min"] else count
+def _describe_false_suspicions(period: PeriodEntry) -> str:
+    count = f"{format_count(period.false_suspicions, 'false suspicion')} in {period.duration_ms / 1000:.1f} s"
+    return f"{count} ({period.false_per_min:.1f} per minute)" if period.false_per_min else count
 
 
-def _describe_detections(period: Mapping[str, Any]) -> str:
-    if not period["detections"]:
+def _describe_detections(period: PeriodEntry) -> str:
+    if not period.detections:
         return "no outage detected"
     return (
-        f"{describe_cause_counts(period['detections_by_cause'])}: "
-        f"mean detection time {_format_ms(period['detection_mean_ms'])}, max {_format_ms(period['detection_max_ms'])}"
+        f"{describe_cause_counts(period.detections_by_cause)}: "
+        f"mean detection time {_format_ms(period.detection_mean_ms)}, max {_format_ms(period.detection_max_ms)}"
     )
 
 
-def _truncation_rows(report: dict[str, Any], list_name: str, noun: str) -> list[Row]:
-    """Return a row that says how many items of a list the report omits, or no row if the list is complete."""
-    omitted = report["truncated"].get(list_name)
-    return [("truncated", f"{omitted} of {report['totals'][list_name]} {noun} are not listed")] if omitted else []
+def _truncation_rows(entries: CappedList[Any], noun: str) -> list[Row]:
+    return [("truncated", f"{entries.omitted} of {entries.total} {noun} are not listed")] if entries.omitted else []
 
 
-def other_command_row(entry: dict[str, Any]) -> Row:
-    """Format the result of a command that came from outside the script."""
-    origin = f"by {entry['by']} at {entry['at_ms'] / 1000:.1f} s"
-    return outcome_label(entry["outcome"]), f"{display_command(entry['text'])} ({origin}): {entry['detail']}"
+def other_command_rows(reporter: Reporter) -> Iterator[Row]:
+    """Format the commands from outside the script, except for those that were simply done."""
+    for done in reporter.other_commands.items:
+        if done.result.outcome is not CommandOutcome.DONE:
+            origin = f"by {done.client_name} at {format_time(reporter, done.at_us)}"
+            yield outcome_label(done.result.outcome), f"{display_command(done.text)} ({origin}): {done.answer}"
+
+
+def format_time(reporter: Reporter, at_us: Micros | None) -> str:
+    return f"{(reporter.to_ms(at_us) or 0) / 1000:.1f} s"
 
 
 def _format_ms(value: float | None) -> str:
     return "not measured" if value is None else f"{value:.0f} ms"
 
 
-def format_fault(fault: dict[str, Any]) -> str:
-    start = f"{display_command(fault['what'])}, from {fault['at_ms'] / 1000:.1f} s"
+def fault_rows(reporter: Reporter) -> list[Row]:
+    return [(f"fault #{number}", _format_fault(reporter, fault)) for number, fault in reporter.faults.items()]
+
+
+def _format_fault(reporter: Reporter, fault: FaultRecord) -> str:
+    start = f"{display_command(fault.began.text)}, from {format_time(reporter, fault.began.at_us)}"
     nodes_by_end: dict[str, list[str]] = {}
-    for target in fault["targets"]:
-        nodes_by_end.setdefault(_format_fault_end(target["ended_ms"]), []).append(target["node"])
+    for node in fault.began.targets:
+        nodes_by_end.setdefault(_format_fault_end(reporter.to_ms(fault.find_end_us(node))), []).append(node)
     if len(nodes_by_end) < 2:
-        return f"{start} {_format_fault_end(fault['ended_ms'])}"
+        return f"{start} {_format_fault_end(reporter.to_ms(fault.ended_us))}"
     return f"{start}: " + "; ".join(f"{','.join(nodes)} {until}" for until, nodes in nodes_by_end.items())
 
 
@@ -219,33 +227,35 @@ def _format_fault_end(ended_ms: float | None) -> str:
     return "to the end" if ended_ms is None else f"to {ended_ms / 1000:.1f} s"
 
 
-def describe_unexpected_exit(entry: dict[str, Any]) -> str:
+def describe_unexpected_exit(reporter: Reporter, exit: UnexpectedExit) -> str:
     """Describe an unexpected exit: `n2 exited at 4.2 s: SIGKILL from outside`."""
-    process = entry["process"] if entry["process"].startswith("n") else f"client {entry['process']}"
-    return f"{process} exited at {entry['at_ms'] / 1000:.1f} s: {entry['how']}"
+    process = exit.process if exit.process.startswith("n") else f"client {exit.process}"
+    return f"{process} exited at {format_time(reporter, exit.at_us)}: {exit.description}"
 
 
-def _describe_shutdown(report: Mapping[str, Any]) -> str:
-    if "kept" in report:
+def _describe_shutdown(report: LabReport) -> str:
+    if report.kept:
         return "none: the lab is still running"
-    return "clean" if report["clean_exit"] else "NOT CLEAN"
+    return "clean" if report.reporter.view.closed and report.reporter.view.clean else "NOT CLEAN"
 
 
-def _describe_acked_writes(report: dict[str, Any]) -> str:
-    if report["acked_lost"] is None:
+def _describe_acked_writes(reporter: Reporter) -> str:
+    verified = reporter.view.acked
+    if verified is None:
         return "not verified"
-    if not report["acked"] and not report["acked_lost"]:
+    if not verified.acked and not reporter.acked_lost:
         return "not checked"
-    return f"{format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
+    return f"{format_count(verified.acked, 'acknowledged write')}, {reporter.acked_lost or 'none'} lost"
 
 
-def _describe_history(report: dict[str, Any]) -> str:
-    if "linearizable" in report.get("unchecked", ()):
+def _describe_history(report: LabReport) -> str:
+    if "linearizable" in report.unchecked:
         return "not checked"
-    return {True: "linearizable", False: "NOT LINEARIZABLE", None: "unknown"}[report["linearizable"]]
+    return {True: "linearizable", False: "NOT LINEARIZABLE", None: "unknown"}[report.reporter.is_linearizable()]
 
 
-def _describe_invariants(invariants: dict[str, Any], violation_count: int) -> str:
-    unknown = [display_check(name) for name, state in invariants["states"].items() if state == "unknown"]
-    summary = f"{format_count(violation_count, 'violation')} in {format_count(invariants['checked'], 'check')}"
+def _describe_invariants(reporter: Reporter) -> str:
+    unknown = [display_check(check.check_name) for check in reporter.invariants if check.state == "unknown"]
+    checked = sum(check.checked_count for check in reporter.invariants)
+    summary = f"{format_count(reporter.violations.total, 'violation')} in {format_count(checked, 'check')}"
     return summary + (f"; unknown: {', '.join(unknown)}" if unknown else "")

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from cluster.core.errors import FaultlineError, innermost_error
 from cluster.session.protocol import Session
 from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.script.verdict import RunVerdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.skips import list_file_warnings
 from cluster.telemetry.traffic import PHASE_FINISHING, PHASE_RUNNING
-from cluster.telemetry.user_node_report import list_warnings, verdict_name
+from cluster.telemetry.user_node_report import list_warnings
+from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.lab.headless import stop_on_signals
@@ -65,7 +65,7 @@ async def _finish(session: Session, store: Store) -> None:
 def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: RunVerdict) -> list[str]:
     """Return the lines to print on exit: the script's results, the witness, a summary and the verdict."""
     result = view.traffic.result
-    rows = script_rows(line.document() for line in script)
+    rows = script_rows(script)
     lines = format_rows([(label, name_servers(view, text)) for label, text in rows])
     lines += [f"warning: {warning.text}" for warning in list_file_warnings(view)]
     if result is not None:
@@ -76,5 +76,5 @@ def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: Run
     lines.append(format_own_exit_summary(view))
     if result is not None or verdict.code:
         manual = " (manual)" if view.traffic.interventions else ""
-        lines.append(f"verdict: {verdict_name(view, verdict.code).upper()}{manual}")
+        lines.append(f"verdict: {verdict.kind.upper()}{manual}")
     return [mask_controls(line) for line in lines]

@@ -7,7 +7,7 @@ import json
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -15,8 +15,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.events import Event
 from cluster.telemetry.report import Reporter
-from cluster.telemetry.script.results import ScriptTracker, list_line_notes
-from cluster.telemetry.script.verdict import RunVerdict
+from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.telemetry.traffic import (
     MESSAGE_DELIVERED,
@@ -27,9 +26,10 @@ from cluster.telemetry.traffic import (
     MessagesLogged,
     StderrLogged,
 )
-from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict
+from cluster.telemetry.user_node_report import UserNodeReport, derive_user_node_verdict
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.plaintext import mask_controls
-from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION, print_error
+from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.lab.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.own.headless_report import format_client_addresses, format_own_report
@@ -54,33 +54,31 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
     last report is printed.
     """
     assert spec.user_nodes is not None
-    document: dict[str, Any] = {}
+    document: dict[str, object] = {}
+    code = GOOD
     for number in range(runs_max):
         seed = None if spec.seed is None else (spec.seed + number) % (SEED_MAX + 1)
         run_spec = with_kept_files(replace(spec, seed=seed))
         run = asyncio.run(run_once(run_spec, steps, duration_us, output))
         verdict = run.derive_verdict()
-        document = build_user_node_report(
-            run.reporter, verdict, INTERRUPTED if run.is_interrupted else int(verdict.code)
-        )
-        document["runs"] = number + 1
-        document["notes"] += list_line_notes(run.reporter.script.results.snapshot())
+        interrupted = RunVerdict(Verdict.UNKNOWN, verdict.reason, ExitCode.INTERRUPTED)
+        report = UserNodeReport.build(run.reporter, interrupted if run.is_interrupted else verdict)
+        code = int(report.verdict.code)
         view = run.reporter.view
         results: list[Event] = [*view.traffic.state_violations, *view.checks.values()]
         results += [view.traffic.result] if view.traffic.result else []
-        code = VIOLATION if verdict.code == VIOLATION else document["exit_code"]  # also after an interrupt
-        document |= save_run(run_spec, steps, code, verdict.reason, results)
-        if not output.as_json and run.reporter.view.traffic.started_us:
-            sim_command = format_sim_command(spec) if verdict.code == VIOLATION else ""
-            print(
-                ("\n" if number else "") + format_own_report(document, document["recording"], sim_command), flush=True
-            )
+        has_failed = verdict.kind is Verdict.VIOLATION  # also after an interrupt
+        saved = save_run(run_spec, steps, VIOLATION if has_failed else code, verdict.reason, results)
+        document = {**report.document(), "runs": number + 1, **saved}
+        if not output.as_json and view.traffic.started_us:
+            sim_command = format_sim_command(spec) if has_failed else ""
+            print(("\n" if number else "") + format_own_report(report, sim_command=sim_command, **saved), flush=True)
         _print_notices(run, verdict)
-        if document["exit_code"] != GOOD:
+        if code != GOOD:
             break
     if output.as_json:
         print(json.dumps(document, ensure_ascii=False))
-    return int(document["exit_code"])
+    return code
 
 
 def _print_notices(run: OwnRun, verdict: RunVerdict) -> None:

@@ -1,43 +1,55 @@
-"""Formats the report of `faultline own --headless` as text.
-
-The input is the JSON report. Each of its sections becomes one or more rows. A row is a label and a text.
-"""
+"""Formats the report of `faultline own --headless` as text."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterator
 
 from cluster.core.types import sorted_by_number
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.verdict import ExitCode
-from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.report import Reporter, ServerSuspicion
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.traffic import WarningGroup
+from cluster.telemetry.user_node_report import UserNodeReport, count_elections, format_state_witness, list_checks
+from cluster.telemetry.verdict import Verdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
-from tui.cli.lab.summary import format_fault, format_operations, other_command_row
+from tui.cli.lab.summary import (
+    fault_rows,
+    format_operations,
+    format_time,
+    other_command_rows,
+)
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.script_report import Row, format_rows, outage_rows, script_rows, unchecked_rows
+from tui.cli.script_report import Row, format_rows, list_rows, script_rows, unchecked_rows
 
 _TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
 _WARNINGS_SHOWN_MAX = 16
 _LEADERS_SHOWN_MAX = 12
 _SUSPICIONS_SHOWN_MAX = 16
 
-_Suspicions = list[dict[str, Any]]  # entries of the report's "suspicions"
+_Suspicions = list[ServerSuspicion]
 
 
-def format_own_report(report: dict[str, Any], recording: str = "", sim_command: str = "") -> str:
-    """Format the report. `recording` is the path of the run's recording, and `sim_command` simulates its program."""
-    names = {server["node"]: server["name"] for server in report.get("servers", ())}
-    nodes = format_count(report["nodes"], "server" if names else "node")
-    heading = (f"{nodes} of {report['program']}", f"workload {report['workload'] or 'none'}", f"seed {report['seed']}")
-    rows = [(label, substitute_names(names, text)) for label, text in _build_rows(report, recording, sim_command)]
+def format_own_report(report: UserNodeReport, recording: str = "", page: str = "", sim_command: str = "") -> str:
+    """Format the report, with the paths of the run's recording and page. `sim_command` simulates its program."""
+    view = report.reporter.view
+    lab = view.lab
+    assert lab is not None, "a session begins with `LabOpened`"
+    nodes = format_count(len(lab.nodes), "server" if view.servers else "node")
+    heading = (f"{nodes} of {lab.program}", f"workload {lab.workload or 'none'}", f"seed {lab.seed}")
+    is_violated = any(check.state == "violated" for check in view.checks.values())
+    can_explain = is_violated and recording and not view.servers  # a recording of servers has no messages
+    why_command = _format_why_command(recording) if can_explain else ""
+    next_steps = {"recording": recording, "page": page, "explain": why_command, "simulate": sim_command}
+    rows = [*_build_rows(report, has_workload=bool(lab.workload)), ("logs", lab.log_dir)]
+    rows += [(label, text) for label, text in next_steps.items() if text]
+    rows = [(label, name_servers(view, text)) for label, text in (*rows, _verdict_row(report))]
     return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])
 
 
@@ -55,84 +67,73 @@ def _describe_address(server: ServerInfo) -> str:
     return f"client address {server.client_address}" + (f", proxy {proxy}" if proxy else "")
 
 
-def _build_rows(report: dict[str, Any], recording: str, sim_command: str) -> list[Row]:
-    ops = report["ops"]
-    has_servers = "servers" in report
-    started = "workload" if report["workload"] else "ready"
-    manual = " (manual)" if report["interventions"] else ""
-    # A violation is explained by the rows of its check or script line.
-    cause = report["vacuous"] or report["reason"]
-    is_violated = any(check["state"] == "violated" for check in report["checks"].values())
-    can_explain = is_violated and recording and not has_servers  # a recording of servers has no messages
-    reason = f": {cause}" if cause and report["verdict"] in ("unknown", "vacuous") else ""
-    if report["exit_code"] == ExitCode.PASS and report["warnings"]:
-        fails_if_strict = any(warning.get("code") != INCOMPLETE_FILE for warning in report["warnings"])
-        reason = " (with warnings; --strict makes them failures)" if fails_if_strict else " (with warnings)"
-    elif report["exit_code"] == ExitCode.PASS and not report["checks"]:
-        reason = " (no checker ran)"
+def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
+    reporter, result = report.reporter, report.result
+    view = reporter.view
+    counts = view.traffic.counts
+    started = f"{'workload' if has_workload else 'ready'} at {format_time(reporter, view.traffic.started_us or None)}"
     return [
-        (
-            "started",
-            f"{started} at {(report['started_ms'] or 0) / 1000:.1f} s{_TIME_ORIGIN_NOTE if report['script'] else ''}",
-        ),
-        *(_election_rows(report) if has_servers else _leader_rows(report["leaders"])),
-        *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
-        *outage_rows(report),
-        *(_suspicion_rows(report) if "suspicions" in report else []),
-        *script_rows(report["script"]),
-        *[other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
-        *[("(manual)", f"{each['text']}, at {each['at_ms'] / 1000:.1f} s") for each in report["interventions"]],
-        *_warning_rows(report["warnings"]),
-        *([("operations", format_operations(ops))] if report["workload"] else []),
-        *([("timeouts", f"{ops['timeouts']}, with {ops['late']} late responses")] if ops["timeouts"] else []),
-        *([] if has_servers else [_message_row(report)]),
-        *_quantile_rows(report["metrics"], "latency"),
+        ("started", started + (_TIME_ORIGIN_NOTE if report.script else "")),
+        *(_leader_rows(reporter) if reporter.leaders else []),
+        *fault_rows(reporter),
+        *[("outage", each.describe()) for each in result.outages],
+        *(_suspicion_rows(reporter) if view.has_members_probe else []),
+        *script_rows(report.script),
+        *other_command_rows(reporter),
+        *[("(manual)", f"{each.text}, at {format_time(reporter, each.at_us)}") for each in view.traffic.interventions],
+        *_warning_rows(report),
+        *([("operations", format_operations(reporter.operations))] if has_workload else []),
+        *([("timeouts", f"{counts.timeouts}, with {counts.late} late responses")] if counts.timeouts else []),
+        *([] if view.servers else [_message_row(report)]),
+        *_quantile_rows(result.metrics, "latency"),
         # This name is too long for the label column.
-        *[("", f"{name} time: {text}") for name, text in _quantile_rows(report["metrics"], "propagation")],
-        *[
-            _check_row(name, check)
-            for name, check in report["checks"].items()
-            if name not in report.get("unchecked", ())
-        ],
+        *[("", f"{name} time: {text}") for name, text in _quantile_rows(result.metrics, "propagation")],
+        *[_check_row(check) for check in list_checks(view) if check.check_name not in report.unchecked],
         *unchecked_rows(report),
-        *[("state" if not number else "", line) for number, line in enumerate(report["state_witness"])],
-        *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
-        *[("note", note) for note in report["notes"]],
-        ("logs", report["log_dir"]),
-        *[(name, report[name]) for name in ("recording", "page") if report.get(name)],
-        *([("explain", _format_why_command(recording))] if can_explain else []),
-        *([("simulate", sim_command)] if sim_command else []),
-        ("verdict", report["verdict"].upper() + manual + reason),
+        *list_rows("state", format_state_witness(view)),
+        *list_rows("witness", result.witness),
+        *[("note", note) for note in report.notes],
     ]
+
+
+def _verdict_row(report: UserNodeReport) -> Row:
+    verdict = report.verdict.kind
+    manual = " (manual)" if report.reporter.view.traffic.interventions else ""
+    # A violation is explained by the rows of its check or script line.
+    cause = report.result.vacuous_reason or report.verdict.reason
+    reason = f": {cause}" if cause and verdict in (Verdict.UNKNOWN, Verdict.VACUOUS) else ""
+    if verdict is Verdict.PASS and report.warnings:
+        fails_if_strict = any(warning.code != INCOMPLETE_FILE for warning in report.warnings)
+        reason = " (with warnings; --strict makes them failures)" if fails_if_strict else " (with warnings)"
+    elif verdict is Verdict.PASS and not list_checks(report.reporter.view):
+        reason = " (no checker ran)"
+    return "verdict", verdict.upper() + manual + reason
 
 
 def _format_why_command(recording: str) -> str:
     return f"{with_launcher_name('faultline debug')} {quote_path(recording)} --do 'why violation'"
 
 
-def _election_rows(report: dict[str, Any]) -> list[Row]:
-    if not report["leaders"]:
-        return []
-    return [*_leader_rows(report["leaders"], with_times=True), ("elections", f"{report['elections']} after startup")]
-
-
-def _leader_rows(leaders: list[dict[str, Any]], *, with_times: bool = False) -> list[Row]:
-    names = [f"{each['node']} (term {each['term']})" if each["term"] else each["node"] for each in leaders]
-    if with_times:
-        names = [f"{name} at {each['at_ms'] / 1000:.1f} s" for name, each in zip(names, leaders, strict=True)]
+def _leader_rows(reporter: Reporter) -> Iterator[Row]:
+    leaders = reporter.leaders
+    names = [f"{each.node} (term {each.term})" if each.term else each.node for each in leaders]
+    if reporter.view.servers:
+        names = [f"{name} at {format_time(reporter, each.at_us)}" for name, each in zip(names, leaders, strict=True)]
     more = f" and {len(names) - _LEADERS_SHOWN_MAX} more" if len(names) > _LEADERS_SHOWN_MAX else ""
-    return [("leaders", ", ".join(names[:_LEADERS_SHOWN_MAX]) + more)] if names else []
+    yield "leaders", ", ".join(names[:_LEADERS_SHOWN_MAX]) + more
+    if reporter.view.servers:
+        yield "elections", f"{count_elections(reporter)} after startup"
 
 
-def _suspicion_rows(report: dict[str, Any]) -> list[Row]:
+def _suspicion_rows(reporter: Reporter) -> list[Row]:
     """Return one row for each state that servers gave a peer, or that one server gave its peers, in one outage."""
-    by_subject = _merge_groups([[each] for each in report["suspicions"]], lambda group: {group[0]["subject"]})
-    groups = _merge_groups(by_subject, lambda group: {each["observer"] for each in group})
+    by_subject = _merge_groups([[each] for each in reporter.server_suspicions], lambda group: {group[0].subject})
+    groups = _merge_groups(by_subject, lambda group: {each.observer for each in group})
     shown = groups[:_SUSPICIONS_SHOWN_MAX]
     texts = [_describe_suspicions(group) for group in shown] or ["none"]
-    if hidden := sum(report["suspicions_by_cause"].values()) - sum(map(len, shown)):
+    if hidden := reporter.suspicions_by_cause.total() - sum(map(len, shown)):
         texts.append(f"{hidden} more (see --json)")
-    return [("" if number else "suspicion", text) for number, text in enumerate(texts)]
+    return list_rows("suspicion", texts)
 
 
 def _merge_groups(groups: list[_Suspicions], key: Callable[[_Suspicions], set[str]]) -> list[_Suspicions]:
@@ -146,49 +147,47 @@ def _merge_groups(groups: list[_Suspicions], key: Callable[[_Suspicions], set[st
     return merged
 
 
-def _is_same_outage(first: dict[str, Any], later: dict[str, Any]) -> bool:
-    if (first["state"], first["cause"]) != (later["state"], later["cause"]):
+def _is_same_outage(first: ServerSuspicion, later: ServerSuspicion) -> bool:
+    if (first.state, first.cause) != (later.state, later.cause):
         return False
-    return later["detection_ms"] is None or later["at_ms"] - later["detection_ms"] <= first["at_ms"]
+    return later.detection_ms is None or later.at_ms - later.detection_ms <= first.at_ms
 
 
 def _describe_suspicions(group: _Suspicions) -> str:
-    def format_range(key: str) -> str:
-        times_ms = [each[key] for each in group]
+    def format_range(times_ms: list[float]) -> str:
         return "–".join(dict.fromkeys(f"{time_ms / 1000:.1f}" for time_ms in (min(times_ms), max(times_ms)))) + " s"
 
-    def list_nodes(key: str) -> str:
-        return ",".join(sorted_by_number({each[key] for each in group}))
-
-    first = group[0]
-    text = f"{list_nodes('subject')} marked {first['state']} by {list_nodes('observer')} at {format_range('at_ms')}: "
-    text += display_cause(first["cause"])
-    if first["detection_ms"] is not None:
-        text += f", detected in {format_range('detection_ms')}"
-    if all(each["cleared_ms"] is not None for each in group):
-        text += f"; cleared at {format_range('cleared_ms')}"
+    subjects = ",".join(sorted_by_number({each.subject for each in group}))
+    observers = ",".join(sorted_by_number({each.observer for each in group}))
+    text = f"{subjects} marked {group[0].state} by {observers} at {format_range([each.at_ms for each in group])}: "
+    text += display_cause(group[0].cause)
+    if detections_ms := [each.detection_ms for each in group if each.detection_ms is not None]:
+        text += f", detected in {format_range(detections_ms)}"
+    cleared_ms = [each.cleared_ms for each in group if each.cleared_ms is not None]
+    if len(cleared_ms) == len(group):
+        text += f"; cleared at {format_range(cleared_ms)}"
     return text
 
 
-def _warning_rows(warnings: list[dict[str, Any]]) -> list[Row]:
+def _warning_rows(report: UserNodeReport) -> list[Row]:
     # The newest are shown too, because the checkers' warnings come last.
     half = _WARNINGS_SHOWN_MAX // 2
-    rows = [("warning", _format_warning(each)) for each in warnings]
+    rows = [("warning", _format_warning(report.reporter, each)) for each in report.warning_groups]
     hidden = len(rows) - _WARNINGS_SHOWN_MAX
     return [*rows[:half], ("", f"{hidden} more warnings (see --json)"), *rows[-half:]] if hidden > 1 else rows
 
 
-def _format_warning(warning: dict[str, Any]) -> str:
-    similar = f" (and {warning['count'] - 1} similar)" if warning["count"] > 1 else ""
-    text = warning["text"].removeprefix(f"{warning['node']} ")
-    return f"{warning['node'] or 'lab'} at {warning['at_ms'] / 1000:.1f} s: {text}{similar}"
+def _format_warning(reporter: Reporter, warning: WarningGroup) -> str:
+    similar = f" (and {warning.count - 1} similar)" if warning.count > 1 else ""
+    text = warning.text.removeprefix(f"{warning.node} ")
+    return f"{warning.node or 'lab'} at {format_time(reporter, warning.at_us)}: {text}{similar}"
 
 
-def _message_row(report: dict[str, Any]) -> Row:
-    messages = report["messages"]
-    ratio = report["metrics"].get("server_messages_per_op")
+def _message_row(report: UserNodeReport) -> Row:
+    counts = report.reporter.view.traffic.counts
+    ratio = report.result.metrics.get("server_messages_per_op")
     per_operation = "" if ratio is None else f"; {ratio:g} server messages per operation"
-    return "messages", f"{messages['total']} sent, {messages['dropped']} dropped{per_operation}"
+    return "messages", f"{counts.messages} sent, {counts.dropped} dropped{per_operation}"
 
 
 def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
@@ -198,6 +197,6 @@ def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
     return [(metric, ", ".join(values) + scope)] if values else []
 
 
-def _check_row(name: str, check: dict[str, Any]) -> Row:
-    state = "VIOLATED" if check["state"] == "violated" else check["state"]
-    return "check", f"{display_check(name)} {state}" + (f": {check['evidence']}" if check["evidence"] else "")
+def _check_row(check: CheckStatusChanged) -> Row:
+    state = "VIOLATED" if check.state == "violated" else check.state
+    return "check", f"{display_check(check.check_name)} {state}" + (f": {check.evidence}" if check.evidence else "")

@@ -23,7 +23,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.traffic import STDERR_CHARS_MAX
-from cluster.telemetry.user_node_report import verdict_name
+from cluster.telemetry.user_node_report import classify_exit_code
 from cluster.text.output_files import write_atomically
 from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
@@ -128,4 +128,4 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
         command += f" <<'END'\n# A script counts from the workload's start.\n{script}\nEND"
     caveat = "# Real-time runs vary, and this does not repeat commands that were typed during the run."
     sources = {"Command": f"{caveat}\n{command}", **read_server_file(file)}
-    return Page(run, verdict_name(run.view, code), details, sources, secrets).render()
+    return Page(run, classify_exit_code(run.view, code), details, sources, secrets).render()

@@ -18,6 +18,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.traffic import ClientOutage
+from cluster.telemetry.verdict import Verdict
 
 BREAKPOINT_NOTE: Final = "breakpoint"
 
@@ -52,7 +53,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one run.
 
     Attributes:
-        verdict: "pass", "violation", "vacuous" or "unknown", by the rules of `faultline own`.
+        verdict: By the rules of `faultline own`.
         reason: Why the history is vacuous or could not be checked, or "".
         undecided: Why the run was stopped or a check could not decide, as a finding of the check `UNKNOWN`. Only a
             stopped run has a code.
@@ -80,7 +81,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     setup: ProgramSetup
-    verdict: str
+    verdict: Verdict
     reason: str
     findings: tuple[Finding, ...]
     undecided: Finding | None = None
@@ -121,7 +122,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
         is_unrecovered = kind == (UNKNOWN, UNRECOVERED) and self.downtime_us >= RECOVERY_MAX_US
-        if (kind == (UNKNOWN, VACUOUS) or is_unrecovered) and self.verdict == VACUOUS:
+        if (kind == (UNKNOWN, VACUOUS) or is_unrecovered) and self.verdict is Verdict.VACUOUS:
             return Finding(*kind, self.reason)
         return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
 

@@ -60,7 +60,7 @@ from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOp
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.reported_state import StateReported, format_facts
-from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings, verdict_name
+from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings
 
 _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
@@ -318,7 +318,7 @@ class Run(ABC):
         state_checks, state_gaps = self._engine.states.summarize()
         return ProgramOutcome(
             setup=self._commands.striker.resolve_setup(),
-            verdict=verdict_name(view, verdict.code),
+            verdict=verdict.kind,
             reason="" if findings else stop_reason or vacuous_reason or verdict.reason,
             findings=findings,
             undecided=undecided,

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, Diagnosis
+from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, Cause, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome, format_hang
@@ -19,6 +19,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.traffic import ClientOutage
+from cluster.telemetry.verdict import Verdict
 
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
@@ -33,6 +34,8 @@ class FailureGroup(msgspec.Struct):
     Attributes:
         first, smallest: The first run that had the finding, and the simplest one.
         repro, saved: The path of the repro file, and the run and the diagnosis that it holds.
+        page, cause_commands: The path of the repro's page, and the command that repeats each cause's experiment. The
+            CLI adds them.
     """
 
     kind: tuple[str, str]
@@ -47,10 +50,20 @@ class FailureGroup(msgspec.Struct):
     saved: tuple[ProgramOutcome, Diagnosis | None] | None = None
     recorded: Sequence[Event | HistoryLine] = ()  # of the saved run
     write_error: str = ""
+    page: str = ""
+    cause_commands: list[str] = []
 
     @property
     def is_repro_current(self) -> bool:
         return self.saved == (self.smallest, self.diagnosis)
+
+    @property
+    def is_repro_outdated(self) -> bool:
+        return bool(self.repro) and not self.is_repro_current
+
+    @property
+    def causes(self) -> tuple[Cause, ...]:
+        return self.diagnosis.causes if self.diagnosis else ()
 
     @property
     def finding(self) -> Finding:
@@ -88,7 +101,7 @@ class ProgramTotals(BaseTotals):
     operations: int = 0
     succeeded: int = 0
     dropped: int = 0
-    verdicts: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    verdicts: dict[Verdict, SeedsWith] = msgspec.field(default_factory=dict)
     warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     notes: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
@@ -119,17 +132,24 @@ class ProgramTotals(BaseTotals):
 
     @property
     def is_mostly_vacuous(self) -> bool:
-        return VACUOUS in self.verdicts and 2 * self.verdicts[VACUOUS].count >= self.seed_count
+        return Verdict.VACUOUS in self.verdicts and 2 * self.verdicts[Verdict.VACUOUS].count >= self.seed_count
 
     def should_stop(self, stop_after: int) -> bool:
         return bool(self.hang or self.divergence) or 0 < stop_after <= self.failing_seeds
 
-    def list_groups(self, *, are_unknown: bool) -> list[FailureGroup]:
-        return [group for (check, _), group in self.groups.items() if (check == UNKNOWN) == are_unknown]
+    @property
+    def violations(self) -> list[FailureGroup]:
+        return [group for (check, _), group in self.groups.items() if check != UNKNOWN]
+
+    @property
+    def unknowns(self) -> list[FailureGroup]:
+        return [group for (check, _), group in self.groups.items() if check == UNKNOWN]
 
     def quote_vacuous(self, outcome: ProgramOutcome) -> None:
         """Make this run the report's example of the vacuous seeds."""
-        self.verdicts[VACUOUS] = SeedsWith(outcome.setup.seed, outcome.reason, self.verdicts[VACUOUS].count)
+        self.verdicts[Verdict.VACUOUS] = SeedsWith(
+            outcome.setup.seed, outcome.reason, self.verdicts[Verdict.VACUOUS].count
+        )
 
     def begin(self, activity: str) -> None:
         self.activity = activity
@@ -166,7 +186,7 @@ class ProgramTotals(BaseTotals):
         if self.strict_seed is None and outcome.fails_if_strict:
             self.strict_seed = seed
         findings = outcome.findings
-        if outcome.verdict == UNKNOWN and outcome.undecided is not None:
+        if outcome.verdict is Verdict.UNKNOWN and outcome.undecided is not None:
             findings = (outcome.undecided,)
             self.stopped_seeds += was_stopped(outcome)
         elif vacuous := next(filter(None, map(outcome.find, VACUOUS_KINDS)), None):

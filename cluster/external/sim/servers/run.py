@@ -29,6 +29,7 @@ from cluster.external.sim.servers.wires import PacketLog
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.verdict import Verdict
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
@@ -86,7 +87,7 @@ class ServerRun(Run):
         notes = outcome.notes | self._nodes.notes
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
-        if outcome.verdict == "vacuous" and engine.common_error:
+        if outcome.verdict is Verdict.VACUOUS and engine.common_error:
             notes["common error"] = engine.common_error
         return replace(
             outcome,

@@ -12,9 +12,10 @@ import pytest
 from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.report import summarize_result
-from cluster.check.workloads.result import Reason, Verdict
+from cluster.check.workloads.result import Reason
 from cluster.check.workloads.unique_ids import check_unique_ids
 from cluster.check.workloads.values import format_value
+from cluster.telemetry.verdict import Verdict
 from tests.cluster.check.workloads.notation import (
     Call,
     anomaly_names,
@@ -99,7 +100,7 @@ def test_value_of_another_workload_is_rejected(workload: str, call: Call) -> Non
 
 def test_element_listed_twice_is_only_a_warning() -> None:
     result = check("broadcast", build_history([Call("broadcast", 1), final([1, 1])]))
-    assert (result.verdict, warning_names(result)) == (Verdict.VALID, {"duplicate"})
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, {"duplicate"})
 
 
 @pytest.mark.parametrize(
@@ -171,9 +172,9 @@ def test_set_verdict_matches_the_reference(histories: int) -> None:
             calls.append(final(elements, f"n{node}", span=sample_span(rng, 50 + node)))
         operations = build_history(calls)
         verdict = check("g-set", operations).verdict
-        assert (verdict is not Verdict.INVALID) == is_valid_set(operations), seed
+        assert (verdict is not Verdict.VIOLATION) == is_valid_set(operations), seed
         verdicts[verdict] += 1
-    assert min(verdicts[Verdict.VALID], verdicts[Verdict.INVALID]) > histories / 5
+    assert min(verdicts[Verdict.PASS], verdicts[Verdict.VIOLATION]) > histories / 5
     assert not verdicts[Verdict.UNKNOWN]
 
 
@@ -188,7 +189,7 @@ def test_counter_verdict_matches_the_reference(histories: int) -> None:
         totals = {sum(add.value for add in effective) for effective in possible_outcomes(build_history(adds))}
         total = rng.choice(sorted(totals)) + rng.choice([0, 0, 1, unit, -2 * unit])
         verdict = check("pn-counter", build_history([*adds, final(total)])).verdict
-        assert (verdict is not Verdict.INVALID) == (total in totals), seed
+        assert (verdict is not Verdict.VIOLATION) == (total in totals), seed
         verdicts[verdict] += 1
-    assert min(verdicts[Verdict.VALID], verdicts[Verdict.INVALID]) > histories / 5
+    assert min(verdicts[Verdict.PASS], verdicts[Verdict.VIOLATION]) > histories / 5
     assert not verdicts[Verdict.UNKNOWN]

@@ -11,7 +11,8 @@ import pytest
 
 from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.history import Operation, Outcome
-from cluster.check.workloads.result import Reason, Verdict
+from cluster.check.workloads.result import Reason
+from cluster.telemetry.verdict import Verdict
 from tests.cluster.check.workloads.notation import (
     Call,
     anomaly_names,
@@ -123,7 +124,7 @@ def test_history_without_a_proven_anomaly(calls: list[Call], reason: Reason | No
 )
 def test_commit_missing_from_the_last_listing_is_a_warning(calls: list[Call], names: set[str]) -> None:
     result = check("kafka", build_history([*SENT, poll(A, B, C), *calls]))
-    assert (result.verdict, warning_names(result)) == (Verdict.VALID, names)
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, names)
 
 
 @pytest.mark.parametrize(
@@ -208,14 +209,14 @@ def test_verdict_matches_the_reference(histories: int) -> None:
     for seed in range(histories):
         operations = generate_log_history(Random(seed))
         result = check("kafka", operations)
-        verdict = Verdict.VALID if result.reason is Reason.UNPOLLED_MESSAGES else result.verdict  # no final polls here
-        assert (verdict is not Verdict.INVALID) == is_valid_log(operations), seed
+        verdict = Verdict.PASS if result.reason is Reason.UNPOLLED_MESSAGES else result.verdict  # no final polls here
+        assert (verdict is not Verdict.VIOLATION) == is_valid_log(operations), seed
         verdicts[verdict] += 1
-    assert min(verdicts[Verdict.VALID], verdicts[Verdict.INVALID]) > histories / 8
+    assert min(verdicts[Verdict.PASS], verdicts[Verdict.VIOLATION]) > histories / 8
     assert not verdicts[Verdict.UNKNOWN]
 
 
-@pytest.mark.parametrize(("outcome", "verdict"), [("ok", Verdict.INVALID), ("fail", Verdict.UNKNOWN)])
+@pytest.mark.parametrize(("outcome", "verdict"), [("ok", Verdict.VIOLATION), ("fail", Verdict.UNKNOWN)])
 def test_message_is_unseen_only_if_the_log_was_read_to_its_end(outcome: Outcome, verdict: Verdict) -> None:
     polls = [final(each)._replace(node="n1") for each in (poll(A), poll(outcome=outcome))]
     assert check("kafka", build_history(SENT + polls)).verdict is verdict

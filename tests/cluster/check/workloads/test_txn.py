@@ -6,8 +6,9 @@ import pytest
 
 from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.report import explain_anomaly, summarize_anomaly
-from cluster.check.workloads.result import Reason, Result, Verdict
+from cluster.check.workloads.result import Reason, Result
 from cluster.check.workloads.txn import cycles, schedule
+from cluster.telemetry.verdict import Verdict
 from tests.cluster.check.workloads.notation import Call, anomaly_names, build_history, check, txn
 
 LISTS = "txn-list-append"
@@ -85,7 +86,7 @@ def test_anomaly_is_reported_from_its_level_upwards(
     for level in LEVELS:
         result = check(workload, operations, level)
         if LEVELS.index(level) < LEVELS.index(weakest):
-            assert result.verdict is Verdict.VALID
+            assert result.verdict is Verdict.PASS
         else:
             assert name in anomaly_names(result)
 
@@ -125,7 +126,7 @@ def test_session_order_applies_within_one_process(name: str, first: str, last: s
 
 def test_indefinite_transaction_may_commit_late_or_never() -> None:
     calls = calls_of([txn("append x 1", "info"), txn("append x 2", "info"), "r x null", "r x [1]"])
-    assert check(LISTS, build_history(calls)).verdict is Verdict.VALID
+    assert check(LISTS, build_history(calls)).verdict is Verdict.PASS
 
 
 def test_observed_indefinite_transaction_must_be_atomic() -> None:
@@ -155,12 +156,12 @@ def test_search_that_reaches_its_limit_is_a_warning(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(schedule, "_WORK_RESERVE", 1)
     monkeypatch.setattr(schedule, "_WORK_PER_EVENT", 0)
     result = check(REGISTERS, build_history(calls_of(["w x 1", "w x 2", "r x 2"])))
-    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["write-order-unchecked"])
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["write-order-unchecked"])
 
 
 def test_model_without_anomalies_is_a_warning_but_still_prohibits_wrong_data() -> None:
     result = check(LISTS, build_history(calls_of(["append x 1", "r x [1]", "r x null"])), "linearizable")
-    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["unchecked-model"])
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["unchecked-model"])
     assert anomaly_names(check(LISTS, build_history(calls_of(["r x [7]"])), "linearizable")) == {"never-written"}
 
 
@@ -169,7 +170,7 @@ def test_cycle_that_assumes_one_order_of_forked_lists_is_a_warning() -> None:
     other_node = ["append x 2; append y 2; append z 2", "r y [2]; r z [2]"]
     operations = build_history(calls_of([*one_node, *other_node]))
     result = check(LISTS, operations, UNCOMMITTED)
-    assert (result.verdict, result.permitted) == (Verdict.VALID, ("incompatible-order",))
+    assert (result.verdict, result.permitted) == (Verdict.PASS, ("incompatible-order",))
     assert warning_names(result) == ["unproven-cycle"]
     assert anomaly_names(check(LISTS, operations, COMMITTED)) == {"incompatible-order"}
 
@@ -207,7 +208,7 @@ def test_g_single_is_found_among_long_forks_despite_the_work_limit(
 def test_default_value_counts_as_the_initial_state(default: str) -> None:
     operations = build_history(calls_of([f"r x {default}; w x 1", "r x 1", f"r x {default}"]))
     result = check(REGISTERS, operations, SERIALIZABLE)
-    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["default-value"])
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["default-value"])
     assert anomaly_names(check(REGISTERS, operations, STRICT)) == {"G-single-realtime"}
 
 
@@ -232,7 +233,7 @@ def test_zero_is_never_written_unless_it_is_the_only_default(other_read: str) ->
 
 def test_system_that_discards_every_write_gets_a_warning_if_the_model_permits_it() -> None:
     result = check(REGISTERS, build_history(calls_of(["w x 1", "r x null"])), COMMITTED)
-    assert (result.verdict, warning_names(result)) == (Verdict.VALID, ["writes-never-read"])
+    assert (result.verdict, warning_names(result)) == (Verdict.PASS, ["writes-never-read"])
 
 
 def test_history_without_dependencies_is_vacuous() -> None:

@@ -9,7 +9,8 @@ from random import Random
 import pytest
 
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Anomaly, Basis, Dependency, Verdict
+from cluster.check.workloads.result import Anomaly, Basis, Dependency
+from cluster.telemetry.verdict import Verdict
 from tests.cluster.check.workloads.notation import check
 from tests.cluster.check.workloads.txn_reference import RULES, generate_transactions, is_consistent
 
@@ -67,7 +68,7 @@ def compare(workload: str, seeds: range) -> Counter[tuple[str, Verdict]]:
         for model in (*RULES, "consistent-view"):
             result = check(workload, operations, model)
             verdicts[model, result.verdict] += 1
-            is_accepted = result.verdict is not Verdict.INVALID
+            is_accepted = result.verdict is not Verdict.VIOLATION
             if model == "consistent-view":  # the reference has no rules for it, but it lies between two models
                 assert is_allowed["snapshot-isolation"] <= is_accepted <= is_allowed["cursor-stability"], seed
             else:
@@ -83,6 +84,6 @@ def compare(workload: str, seeds: range) -> Counter[tuple[str, Verdict]]:
 def test_verdict_matches_the_reference(workload: str, histories: int) -> None:
     verdicts = compare(workload, range(histories))
     for model in RULES:
-        assert verdicts[model, Verdict.VALID] > histories / 10
-        assert verdicts[model, Verdict.INVALID] > histories / 100
+        assert verdicts[model, Verdict.PASS] > histories / 10
+        assert verdicts[model, Verdict.VIOLATION] > histories / 100
         assert verdicts[model, Verdict.UNKNOWN] == 0

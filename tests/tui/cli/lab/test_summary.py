@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from cluster.commands.script import parse_script_lines
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.report import Reporter
+from cluster.telemetry.report import LabReport, Reporter
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops, ready, role, state, up
 from tui.cli.lab.summary import format_exit_summary, format_lab_status, format_report, format_spoken_report
+
+PASSED = RunVerdict(Verdict.PASS)
 
 
 def _words(*events: e.Event) -> list[str]:
     reporter = Reporter()
     reporter.feed([opened(), *events])
-    return format_report(reporter.build_report()).splitlines()
+    return format_report(LabReport.build(reporter, PASSED)).splitlines()[:-1]  # without the verdict
 
 
 def test_unmeasured_values_are_labeled() -> None:
@@ -31,7 +38,7 @@ def test_kept_lab_is_not_an_unclean_exit() -> None:
     reporter = Reporter()
     reporter.feed([opened()])
     assert (
-        format_report({**reporter.build_report(), "kept": "1"}).splitlines()[-1]
+        format_report(replace(LabReport.build(reporter, PASSED), kept="1")).splitlines()[-2]
         == "shutdown   none: the lab is still running"
     )
 
@@ -40,7 +47,7 @@ def test_last_line_is_the_verdict_and_names_the_failed_checks():
     reporter = Reporter()
     failed = [light("election safety", "violated", 5, "two leaders"), light("linearizable", "violated", 6, "stale")]
     reporter.feed([opened(), *failed, e.LabClosed(7, True, "over")])
-    report = {**reporter.build_report(), "exit_code": 1, "reason": ""}
+    report = LabReport.build(reporter, RunVerdict(Verdict.VIOLATION))
     assert format_report(report).splitlines()[-1] == "verdict    VIOLATION: election safety, linearizability"
     assert format_spoken_report(report).splitlines()[-1] == "verdict: VIOLATION: election safety, linearizability"
 
@@ -163,7 +170,7 @@ def test_exit_summary_counts_faults_and_terms_dropped_from_the_view() -> None:
 def test_time_origins_are_explained_only_for_a_script() -> None:
     reporter = Reporter()
     reporter.feed([opened()])
-    report = reporter.build_report()
-    line = {"line": 1, "text": "crash leader", "outcome": "done", "counts": {"done": 1}, "detail": "crashed n1"}
+    report = LabReport.build(reporter, PASSED)
+    line = LineResult(*parse_script_lines("at 1 crash leader"))
     assert "script times" not in format_report(report)
-    assert format_report({**report, "script": [line, line]}).count("script times") == 1
+    assert format_report(replace(report, script=[line, line])).count("script times") == 1

@@ -11,7 +11,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.user_node_report import build_user_node_report, derive_user_node_verdict
+from cluster.telemetry.user_node_report import UserNodeReport, derive_user_node_verdict
 from cluster.telemetry.view import EMPTY
 from tests.tui.cli.own.test_own import started  # noqa: F401 - fixture
 from tests.tui.modes.own.sample_servers import sample_servers, split_brain
@@ -106,22 +106,23 @@ def build_report(lab):
     reporter = Reporter(EMPTY, ScriptTracker())
     reporter.feed(tuple(lab.events))
     verdict = derive_user_node_verdict(reporter.view, ())
-    return build_user_node_report(reporter, verdict, int(verdict.code))
+    return UserNodeReport.build(reporter, verdict)
 
 
 def test_report_counts_elections_and_attributes_lost_writes():
     lab = split_brain()
     lab.add(e.CheckStatusChanged(lab.tick(), "acked", "violated", "n1 acknowledged 7", 9))
     lab.add(traffic.RunChecked(lab.tick(), metrics={"lost_writes.n1": 7.0, "two_leaders_ms": 2500.0}))
-    report = build_report(lab)
+    report = build_report(lab).document()
     assert (report["elections"], report["lost_writes"], report["two_leaders_ms"]) == (1, {"n1": 7}, 2500)
     assert report["servers"][1]["address"] == "127.0.0.1:15002"
     assert report["servers"][1]["ports"][0] == {"name": "peer", "port": 16002, "proxy_port": 17002, "host": "127.0.0.1"}
     assert "etcd1 acknowledged 7" in report["reason"]
-    text = format_own_report(report)
+    text = format_own_report(build_report(lab))
     assert "etcd2 (term 3)" in text
     assert not {"n1", "n2", "messages"} & set(text.split())
-    rows = format_own_report({**report, "metrics": {"latency_max_ms": 1, "propagation_max_ms": 2}})
+    lab.add(traffic.RunChecked(lab.tick(), metrics={"latency_max_ms": 1, "propagation_max_ms": 2}))
+    rows = format_own_report(build_report(lab))
     assert "latency    max 1.0 ms\n           propagation time: max 2.0 ms" in rows
 
 
@@ -129,7 +130,7 @@ def test_report_counts_elections_and_attributes_lost_writes():
 def test_exit_code_of_a_failed_start_depends_on_its_cause(is_usage_error, code):
     lab = sample_servers()
     lab.add(traffic.PhaseChanged(lab.tick(), traffic.PHASE_FAILED, "etcd1 failed", is_usage_error))
-    report = build_report(lab)
+    report = build_report(lab).document()
     assert (report["exit_code"], report["verdict"]) == (code, "error")
 
 

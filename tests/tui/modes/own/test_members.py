@@ -12,8 +12,8 @@ from cluster.telemetry import events as e
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.expectation import ExpectationCheck
-from cluster.telemetry.script.verdict import ExitCode, RunVerdict
-from cluster.telemetry.user_node_report import build_user_node_report
+from cluster.telemetry.user_node_report import UserNodeReport
+from cluster.telemetry.verdict import RunVerdict, Verdict
 from tests.tui.modes.own.sample_servers import isolated_leader, probed_servers, report_opinions, sample_servers
 from tests.tui.modes.own.test_servers import UI, dashboard
 from tests.tui.row_text import joined_text, lines
@@ -44,7 +44,7 @@ def holds(view, condition):
 def build_report(lab):
     reporter = Reporter()
     reporter.feed(lab.events)
-    return build_user_node_report(reporter, RunVerdict(ExitCode.PASS, ""), 0)
+    return UserNodeReport.build(reporter, RunVerdict(Verdict.PASS))
 
 
 def test_matrix_distinguishes_suspect_failed_alive_and_unknown():
@@ -137,7 +137,7 @@ def test_disk_fault_explains_the_suspicions_of_its_server_until_the_next_probe(h
         lab.tick(healed_for_us)
     report_opinions(lab, "n2", n1="suspect", n3="suspect")
     report = build_report(lab)
-    assert [each["cause"] for each in report["suspicions"]] == [cause, "false"]
+    assert [each["cause"] for each in report.document()["suspicions"]] == [cause, "false"]
     assert ("disk fault, detected in" in format_own_report(report)) == (cause == "disk")
 
 
@@ -146,7 +146,7 @@ def test_report_says_what_the_unchecked_checks_lacked():
     for name, cases in {"acked": 0, "strict": 0, "no crashes": 3}.items():
         lab.add(e.CheckStatusChanged(lab.tick(), name, "ok", "", cases))
     report = build_report(lab)
-    assert report["checks"]["acked"]["state"] == "ok"
+    assert report.document()["checks"]["acked"]["state"] == "ok"
     assert [line for line in format_own_report(report).splitlines() if "check" in line[:10]] == [
         "check      strict ok",
         "check      no crashes ok",
@@ -159,10 +159,12 @@ def test_report_lists_suspicions_only_with_the_probe():
     lab = isolated_leader()
     report_opinions(lab, "n2", n1="alive")
     report = build_report(lab)
-    entries = [(each["observer"], each["state"], each["cleared_ms"] is not None) for each in report["suspicions"]]
+    entries = [
+        (each["observer"], each["state"], each["cleared_ms"] is not None) for each in report.document()["suspicions"]
+    ]
     assert entries == [("n3", "suspect", False), ("n2", "failed", True), ("n1", "failed", False)]
     assert "consul1 marked failed by consul2 at" in format_own_report(report)
-    assert "suspicion" not in str(build_report(sample_servers()))
+    assert "suspicion" not in str(build_report(sample_servers()).document())
 
 
 def test_consul_is_offered_its_own_client():

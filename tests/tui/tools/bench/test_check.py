@@ -11,7 +11,7 @@ from cluster.check.formats.entry import SkipReasons
 from cluster.check.operations import build_operations
 from cluster.check.workloads.loading import detect_workload, load_operations
 from cluster.check.workloads.registry import check_workload
-from cluster.check.workloads.result import Verdict
+from cluster.telemetry.verdict import Verdict
 from tui.tools.bench.histories import (
     APPEND_OPERATIONS,
     REGISTER_OPERATIONS,
@@ -66,7 +66,7 @@ def test_transaction_history_has_the_intended_verdict(label: str) -> None:
     operations = load_operations(read("".join(generate(500))), SkipReasons())
     result = check_workload(detect_workload(operations), operations, [model])
     is_faulty = label in ("list-append, stale reads", "list-append, one cycle", "rw-register, stale reads")
-    assert (len(operations), result.verdict) == (500, Verdict.INVALID if is_faulty else Verdict.VALID)
+    assert (len(operations), result.verdict) == (500, Verdict.VIOLATION if is_faulty else Verdict.PASS)
 
 
 def test_transactions_are_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch) -> None:

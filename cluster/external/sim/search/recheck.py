@@ -1,0 +1,81 @@
+"""Decides whether the failure in a repro is gone, for `faultline sim --repro FILE PROGRAM`.
+
+Invariants:
+- A replay that passes is followed by a new sweep. A changed program can miss the stored schedule and still have the
+  bug.
+- A program that has not changed never passes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.search.determinism import find_divergence
+from cluster.external.sim.search.report import ProgramReport, Replay, build_program_report
+from cluster.external.sim.search.totals import ProgramTotals
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.text.phrases import format_count
+
+_SEARCH_SEEDS_MIN = 50
+
+# Sweeps the repro's plan. It takes the default seeds, and a message for the user in which `{}` stands for the seeds.
+Sweep = Callable[[tuple[int, int], str], ProgramReport]
+
+
+def recheck(program: Program, repro: ProgramRepro, path: str, outcome: ProgramOutcome, sweep: Sweep) -> ProgramReport:
+    """Return the report of `outcome`, the replay of the repro at `path`, or of a new sweep if it no longer fails."""
+    check_replay(repro, program, outcome)
+    if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at-once":
+        # In a changed program, the loop may end by itself.
+        outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"))
+    if outcome.verdict is Verdict.VACUOUS and outcome.undecided is not None and outcome.find(repro.finding.kind):
+        # The run is vacuous only because shrinking left few operations.
+        outcome = replace(outcome, verdict=Verdict.UNKNOWN, reason=outcome.undecided.evidence)
+    totals = ProgramTotals(trace_hash=outcome.trace_hash)
+    if program.launcher.kind.may_be_forked or outcome.trace_hash != repro.trace_hash:
+        totals.divergence = find_divergence(program.launcher, outcome)
+    totals.add(outcome)
+    difference = explain_difference(repro, program, outcome)
+    if not difference and (group := totals.groups.get(repro.finding.kind)):
+        group.diagnosis = repro.diagnosis
+    is_reproduced = outcome.find(repro.finding.kind) is not None
+    is_missed = not is_reproduced and totals.divergence is None
+    is_swept = is_missed and outcome.verdict in (Verdict.PASS, Verdict.VACUOUS)
+    replay = Replay(path, repro.finding, difference, is_reproduced, is_swept)
+    report = replace(build_program_report(program.identity, repro.plan, totals, seeds_planned=1), replay=replay)
+    if totals.hang:
+        return replace(report, verdict=RunVerdict(report.verdict.kind, totals.hang, ExitCode.ENVIRONMENT))
+    if is_missed and not program.find_change(repro, outcome):
+        searched = _search_unchanged(repro, sweep)
+        if searched.verdict.code is ExitCode.UNKNOWN and totals.violations:  # the replay found another failure
+            return report
+        return replace(searched, replay=replace(replay, is_swept=True))
+    return replace(_confirm_fix(program, repro, sweep), replay=replay) if is_swept else report
+
+
+def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> ProgramReport:
+    report = sweep(repro.seeds, "the stored run no longer fails; sweeping seeds {} again")
+    check = repro.finding.check
+    # After a fix, an invariant may run without ever reaching its assert.
+    checks = (*report.totals.state_checks, *program.launcher.state_options.invariant_names)
+    if report.verdict.code is ExitCode.PASS and repro.finding.is_of_state and check not in checks:
+        reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
+        report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
+    return report
+
+
+def _search_unchanged(repro: ProgramRepro, sweep: Sweep) -> ProgramReport:
+    first, last = repro.seeds
+    seeds = (first, max(last, first + _SEARCH_SEEDS_MIN - 1))
+    report = sweep(seeds, "found no change to the program; searching seeds {} for the stored failure")
+    if report.verdict.code is ExitCode.PASS:
+        searched = format_count(report.totals.seed_count, "seed")
+        reason = f"found no change to the program, but {searched} missed the stored failure; search more with --seeds"
+        report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
+    return report
