@@ -84,8 +84,8 @@ def active_duration_us(command: ExpiringCommand) -> Micros:
     return PAUSE_DEFAULT_US if isinstance(command, Pause) else FAULT_DEFAULT_US
 
 
-# The commands that start or end a fault.
-FaultChange = Fault | Heal | Undo | Resume | Restart
+Repair = Heal | Undo | Resume | Restart  # end faults
+FaultChange = Fault | Repair
 
 __all__ = [
     "Action",
@@ -121,6 +121,7 @@ __all__ = [
     "Refuse",
     "Reject",
     "Remove",
+    "Repair",
     "Repeat",
     "Replace",
     "Reset",

@@ -103,6 +103,10 @@ class FaultTable:
         """Return all faults, oldest first."""
         return tuple(self._faults.values())
 
+    def find(self, fault_id: int) -> list[ActiveFault]:
+        """Return the fault with this id, or nothing if it has ended."""
+        return [self._faults[fault_id]] if fault_id in self._faults else []
+
     def is_paused(self, node: NodeId) -> bool:
         return any(isinstance(fault.command, model.Pause) and node in fault.targets for fault in self._faults.values())
 

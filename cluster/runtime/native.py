@@ -74,7 +74,6 @@ MODULES: Final = (
     "cluster.sim.clients",
     "cluster.sim.rng",
     "cluster.sim.disk",
-    "cluster.sim.fault_injector",
     "cluster.sim.hot_keys",
     "cluster.sim.host",
     "cluster.sim.housekeeper",

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 SCHEDULE_ISSUER = "seed"  # the fault schedule, which is normally generated from the random seed
 USER_ISSUER = "script"  # the user, whether through a script or the debugger
-NOTHING_TO_UNDO = "nothing to undo: the script has no active faults or tuning changes"
 
 
 def execute_command(world: World, command: Command, issuer: str = USER_ISSUER) -> None:
@@ -97,18 +96,13 @@ def _heal(world: World, command: model.Heal) -> None:
     faults = world.active_faults.matching(command)
     if not faults and command.targets:
         raise UsageError(f"no fault affects {', '.join(command.targets)}")
-    for fault in faults:
-        world.fault_injector.end(fault.id, "healed")
+    world.fault_injector.end(faults, "healed")
 
 
 def _undo(world: World, issuer: str) -> None:
     """Revert the issuer's newest fault or `tune` command."""
-    if world.tuner.undo(issuer) is not None:
-        return
-    newest = world.active_faults.newest_of(issuer)
-    if newest is None:
-        raise UsageError(NOTHING_TO_UNDO)
-    world.fault_injector.end(newest.id, "healed")
+    if world.tuner.undo(issuer) is None:
+        world.fault_injector.end([world.fault_injector.find_undoable(issuer)], "healed")
 
 
 def _start_rumour(world: World, rumour: model.Rumour, roster: Roster) -> None:

@@ -68,21 +68,15 @@ class OpenExpectations:
         for check in [check for check in self._open if check.ends_before(self._world.now)]:
             self._close_and_defer_miss(check, check.conclude(self._view()))
 
-    def cancel_repeated(self, repetition_ids: Sequence[int]) -> None:
-        """Cancel the expectations that these `every` commands started."""
+    def cancel_repeated(self, ids: Sequence[int] | None = None) -> None:
+        """Cancel the expectations of these `every` commands, or of all, including those that no longer run."""
         for check, opener in list(self._open.items()):
-            if opener.repetition_id in repetition_ids:
+            if opener.repetition_id is not None and (ids is None or opener.repetition_id in ids):
                 self._close(check, CANCELLED)
-
-    def cancel_all_repeated(self) -> None:
-        """Cancel all expectations that `every` commands started, whether or not those commands are still running."""
-        self.cancel_repeated(
-            [opener.repetition_id for opener in self._open.values() if opener.repetition_id is not None]
-        )
 
     def stop(self) -> None:
         """Cancel the expectations of `every` commands, and discard the others without calling their `on_result`."""
-        self.cancel_all_repeated()
+        self.cancel_repeated()
         self._open.clear()
 
     def _on_deadline(self, check: ExpectationCheck) -> None:

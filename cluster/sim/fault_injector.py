@@ -1,11 +1,8 @@
-"""Starts and ends the faults of a simulated cluster, and applies them to its hosts and links.
-
-Faults may overlap, so the state of a host or link is always computed from all active faults. For example, a node that
-two faults have paused resumes only when both have ended.
-"""
+"""Starts and ends the faults of a simulated cluster, and applies them to its hosts and links."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from cluster.commands import model
@@ -15,50 +12,47 @@ from cluster.faults.effects import DISK
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.commands import SCHEDULE_ISSUER
-from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_BY_FORGET, FaultBegan, FaultEnded, FaultPlanChanged
-from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
+from cluster.telemetry.command_outcome import CommandResult
+from cluster.telemetry.events import ENDED_BY_FORGET, FaultBegan, FaultEnded, FaultPlanChanged
+from cluster.telemetry.script.fault_lifecycle import FaultLifecycle
+from cluster.telemetry.script.preconditions import check_wipe
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
 
-class FaultInjector:
-    """Changes the active faults of a `World`, and reports each change as a telemetry event.
-
-    An `issuer` is the source of a command, such as the user's script. It is recorded because the `undo` command
-    reverts only its own issuer's faults. A `roster` describes the cluster's current nodes, roles and faults.
-    """
+class FaultInjector(FaultLifecycle):
+    """The faults of a `World`."""
 
     def __init__(self, world: World) -> None:
+        super().__init__(world.active_faults)
         self._world = world
-        self._faults = world.active_faults
+        self._repeated_heal_spares_repetitions = world.setup.script_revision > 2
 
-    def start(self, command: model.Fault, roster: Roster, issuer: str) -> ActiveFault:
+    def now_us(self) -> Micros:
+        return self._world.now
+
+    def _emit(self, *events: FaultBegan | FaultEnded) -> None:
+        checker = self._world.checker
+        for event in events:
+            self._world.record_event(event)
+            if isinstance(event, FaultEnded) or event.id in self.effects.waiting:
+                checker.skips.feed(event)
+            checker.check_event(event)
+
+    def start(self, command: model.Fault, roster: Roster, issuer: str) -> CommandResult:
         """Start a fault whose targets have been resolved to nodes. Raise `UsageError` if it would change nothing."""
         world = self._world
         world.trace_hasher.add((world.now, command.verb))
-        fault = self._faults.add(command, roster, "", issuer, world.now)
+        fault = self.table.add(command, roster, "", issuer, world.now)
         self._count_fault(command)
-        began = _build_fault_began(fault)
         if issuer != SCHEDULE_ISSUER:  # random faults often have no effect, and the user did not choose them
-            world.fault_effects.watch(fault)
-            world.checker.skips.feed(began)
-        world.checker.check_event(world.record_event(began))
-        if isinstance(command, model.Crash):
-            self._end_pauses_of(command.targets)
-        world.call_later(fault.until_us - world.now, self._expire, fault.id)
-        self._apply_change(fault)
-        return fault
+            self.effects.watch(fault)
+        return self.begin(fault)
 
-    def register_repetition(self, every: model.Repeat, roster: Roster, issuer: str) -> ActiveFault:
-        """List an `every` command, which repeats another command, as an active fault, so that `heal` can stop it.
-
-        The caller runs the repeated command, and calls `end` when the repetition expires.
-        """
-        world = self._world
-        fault = self._faults.add(every, roster, "", issuer, world.now)
-        world.checker.notify_listener(world.record_event(_build_fault_began(fault)))
-        return fault
+    def _apply_new(self, fault: ActiveFault) -> None:
+        self._world.call_later(fault.until_us - self._world.now, self._expire, fault.id)
+        self._apply([fault])
 
     def wipe(self, command: model.Wipe, issuer: str) -> None:
         """Erase the disks of the command's targets. Raise `UsageError` if one of them is running."""
@@ -67,25 +61,15 @@ class FaultInjector:
         world.trace_hasher.add((world.now, command.verb))
         for node in command.targets:
             world.hosts[node].disk.wipe()
-        fault_id = self._faults.allocate_id()
-        began = FaultBegan(world.now, fault_id, "wipe", command.canonical(), "", command.targets, 0, issuer)
-        world.checker.check_event(world.record_event(began))
-        self._report_end(fault_id, "done", "the data on disk is lost")
+        self.report_wipe(command, issuer, requested_text="")
 
-    def end(self, fault_id: int, reason: str) -> None:
-        """End an active fault. `reason` is reported in its `FaultEnded` event."""
-        fault = self._faults.end(fault_id)
-        no_effect = self._world.fault_effects.end(fault, self._world.now)
-        self._report_end(fault_id, reason, fault.lasting_damage, no_effect)
-        self._apply_change(fault)
-
-    def restart(self, nodes: tuple[NodeId, ...]) -> None:
-        """Restart crashed nodes by removing them from every crash fault."""
-        self._remove_targets(model.Crash, nodes, "undone")
+    def end(self, faults: Sequence[ActiveFault], reason: str) -> None:
+        for fault in faults:  # one at a time, because saved runs depend on the order in which the nodes restart
+            super().end([fault], reason)
 
     def release_forgotten(self, nodes: tuple[NodeId, ...]) -> None:
         """End the crashes of nodes that have left the lab. They are not restarted."""
-        self._remove_targets(model.Crash, nodes, ENDED_BY_FORGET)
+        self._apply(self._release(model.Crash, nodes, ENDED_BY_FORGET))
         self.apply_all()
 
     def apply_all(self) -> None:
@@ -93,44 +77,9 @@ class FaultInjector:
         self._apply_link_clock_and_disk_faults()
         self._apply_crashes_and_pauses()
 
-    def resume(self, command: model.Resume, roster: Roster) -> tuple[NodeId, ...]:
-        """Resume the command's targets and return those that were paused. Raise `UsageError` if none was."""
-        paused = [node for node in self._world.hosts if self._faults.is_paused(node)]
-        nodes = select_resume_targets(command, command.resolved(roster), paused)
-        self._remove_targets(model.Pause, nodes, "healed")
-        return nodes
-
     def _expire(self, fault_id: int) -> None:
-        """End a fault at its deadline, unless it has already ended."""
-        if fault_id in self._faults:
-            self.end(fault_id, "expired")
-
-    def _remove_targets(
-        self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], reason: str
-    ) -> None:
-        """Remove `nodes` from all faults of one kind, and end the faults that have no targets left."""
-        world = self._world
-        ended, narrowed = self._faults.remove_targets(kind, nodes)
-        for fault in ended:
-            self._report_end(fault.id, reason, fault.lasting_damage)
-        for fault in narrowed:
-            world.checker.check_event(world.record_event(_build_fault_began(fault, world.now)))
-        for fault in (*ended, *narrowed):
-            self._apply_change(fault)
-
-    def _end_pauses_of(self, crashed: tuple[NodeId, ...]) -> None:
-        world = self._world
-        ended, narrowed = self._faults.remove_targets(model.Pause, crashed)
-        for fault in ended:
-            self._report_end(fault.id, ENDED_BY_CRASH, "")
-        for fault in narrowed:
-            world.checker.notify_listener(world.record_event(_build_fault_began(fault, world.now)))
-
-    def _report_end(self, fault_id: int, reason: str, lasting_damage: str, no_effect: str = "") -> None:
-        world = self._world
-        ended = FaultEnded(world.now, fault_id, reason, lasting_damage, no_effect)
-        world.checker.skips.feed(ended)
-        world.checker.notify_listener(world.record_event(ended))
+        """End only this fault, because each expiry is a step of the run."""
+        self.end(self.table.find(fault_id), "expired")
 
     def _count_fault(self, command: model.Fault) -> None:
         counters = self._world.checker.counters
@@ -148,13 +97,13 @@ class FaultInjector:
             case _:
                 counters.link_faults += 1
 
-    def _apply_change(self, changed: ActiveFault) -> None:
-        """Update the hosts and links after one fault has started, ended or lost a target."""
-        if changed.plan.links or changed.plan.nodes:
-            self._apply_link_clock_and_disk_faults()
-        self._apply_crashes_and_pauses()
-        if self._world.fault_effects.waiting:
-            self._record_effects_on_hosts()
+    def _apply(self, changed: Sequence[ActiveFault], cause: str = "") -> None:
+        for fault in changed:
+            if fault.plan.links or fault.plan.nodes:
+                self._apply_link_clock_and_disk_faults()
+            self._apply_crashes_and_pauses()
+            if self.effects.waiting:
+                self._record_effects_on_hosts()
 
     def _record_effects_on_hosts(self) -> None:
         world = self._world
@@ -166,7 +115,7 @@ class FaultInjector:
 
     def _apply_link_clock_and_disk_faults(self) -> None:
         world = self._world
-        plan = self._faults.plan()
+        plan = self.table.plan()
         link_faults = {(fault.source, fault.target): fault for fault in plan.links}
         for link in world.links:
             link.fault = link_faults.get((link.source.node, link.target.node))
@@ -180,7 +129,7 @@ class FaultInjector:
     def _apply_crashes_and_pauses(self) -> None:
         crashed = set(self._world.forgotten)
         paused = set[NodeId]()
-        for fault in self._faults.active():
+        for fault in self.table.active():
             if isinstance(fault.command, model.Crash):
                 crashed.update(fault.targets)
             elif isinstance(fault.command, model.Pause):
@@ -196,17 +145,3 @@ class FaultInjector:
                 host.pause()
             elif host.paused and host.node not in paused:
                 host.resume()
-
-
-def _build_fault_began(fault: ActiveFault, changed_us: Micros = 0) -> FaultBegan:
-    return FaultBegan(
-        at_us=fault.began_us,
-        id=fault.id,
-        kind=fault.kind,
-        text=fault.text,
-        requested_text="",
-        targets=fault.targets,
-        until_us=fault.until_us,
-        by=fault.client_name,
-        changed_us=changed_us,
-    )

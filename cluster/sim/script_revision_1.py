@@ -21,11 +21,11 @@ from typing import TYPE_CHECKING
 from cluster.commands import model
 from cluster.core.types import Micros
 from cluster.sim.commands import execute_command
-from cluster.sim.script_run import Execution, ScriptRun
+from cluster.sim.script_run import ScriptRun
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.expectation import WRITES_STOPPED_US, ExpectationCheck
-from cluster.telemetry.script.schedule import RUN_MIN_US, SETTLE_TIME_US
+from cluster.telemetry.script.schedule import RUN_MIN_US, SETTLE_TIME_US, Execution
 from cluster.telemetry.view import ClusterView
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ class Revision1ScriptRun(ScriptRun):
             roster = build_roster(self._view)
             check = _Revision1Check(command.resolved(roster), roster, self._world.now)
             # A repetition has no fault id in revision 1.
-            repetition_id = 0 if self._is_repeated(execution) else None
+            repetition_id = 0 if execution.is_repeated else None
             self.expectations.open(check, partial(self._record_result, execution), repetition_id)
         elif isinstance(command, model.Put | model.Get):
             self._start_operation(command, execution)

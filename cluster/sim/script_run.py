@@ -9,17 +9,16 @@ so that the `heal` command, which ends faults, can stop it.
 
 from __future__ import annotations
 
-import heapq
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import partial
-from itertools import count, repeat
-from typing import TYPE_CHECKING, cast
+from itertools import count
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from cluster.commands import model
 from cluster.commands.roster import Roster
-from cluster.commands.script import ScriptLine, parse_script_lines, repetition_times
+from cluster.commands.script import parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Get, Put, Reply
 from cluster.core.types import MS, SECOND, Micros, NodeId
@@ -34,11 +33,15 @@ from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.fold import fold
 from cluster.telemetry.histories import describe_reply
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.script import preconditions
+from cluster.telemetry.script import preconditions, schedule
 from cluster.telemetry.script.expectation import ExpectationCheck
 from cluster.telemetry.script.leader_request import LeaderCommand
 from cluster.telemetry.script.results import ScriptResults, repetition_client_name
-from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us, executed_command
+from cluster.telemetry.script.schedule import (
+    Execution,
+    executed_command,
+    iter_executions,
+)
 from cluster.telemetry.view import EMPTY
 
 if TYPE_CHECKING:
@@ -48,14 +51,6 @@ _LEADER_POLL_US: Micros = 10 * MS
 # If no leader can be elected, the script starts anyway.
 _LEADER_TIMEOUT_US: Micros = 20 * SECOND
 _FOREVER_US: Micros = 1 << 62
-
-
-class Execution(msgspec.Struct, frozen=True):
-    """One execution of a command. `index` identifies its script line; an `every` line has many executions."""
-
-    at_us: Micros
-    index: int
-    command: model.Command
 
 
 class ScriptRun:
@@ -77,14 +72,14 @@ class ScriptRun:
     def __init__(self, world: World, script: Sequence[str]) -> None:
         self._world = world
         self._lines = parse_script_lines("\n".join(script))
-        self._executions = _iter_executions(self._lines)
-        find_length_us = default_run_length_us if world.setup.script_revision > 2 else base_run_length_us
+        self._executions = iter_executions(self._lines, _FOREVER_US)
+        outlasts_faults = world.setup.script_revision > 2
+        find_length_us = schedule.default_run_length_us if outlasts_faults else schedule.base_run_length_us
         self._length_us = find_length_us(self._lines)
         self._began_us: Micros | None = None
         self._view = EMPTY
         self.expectations = OpenExpectations(world, lambda: self._view)
         self._leader_requests = LeaderRequests(world, lambda: self._view)
-        self._repetition_ids: dict[int, int] = {}  # line index -> the fault id of its `every`
         self._operation_numbers = count(1)
         self._open_operations = 0  # of lines that do not repeat
         self._is_stopped = False
@@ -146,7 +141,7 @@ class ScriptRun:
         if self._is_time_up and self._world.steps >= self._world.setup.steps:
             return  # an endless repetition lasts as long as the run
         self._schedule_next_line()
-        self.results.start(execution.index)
+        self.results.start(execution.line_index)
         try:
             self._execute(execution)
         except UsageError as error:
@@ -156,7 +151,7 @@ class ScriptRun:
         """Record the result of an execution, unless the script has been stopped."""
         if self._is_stopped:
             return
-        self.results.add(execution.index, result)
+        self.results.add(execution.line_index, result)
         if result.outcome in (CommandOutcome.REJECTED, CommandOutcome.FAILED):
             self._rejections.setdefault(format_timed_command((execution.at_us, execution.command)), result.detail)
 
@@ -164,16 +159,14 @@ class ScriptRun:
 
     def _execute(self, execution: Execution) -> None:
         """Execute one line. Raise `UsageError` if the command is rejected or has no effect."""
-        self._expire_repetitions()
+        faults = self._world.fault_injector
+        # A repetition has no timer, which would add a step to the run.
+        faults.end([fault for fault in faults.table.expired(self._world.now) if fault.is_repetition], "expired")
         roster = self._roster()
-        issuer = USER_ISSUER
-        repetition_id = None
-        if self._is_repeated(execution):
-            self._register_repetition_if_first(execution, roster)
-            repetition_id = self._repetition_ids.get(execution.index)
-            if repetition_id is None or repetition_id not in self._world.active_faults:
-                return  # the repetition was rejected, was healed or has expired
-            issuer = repetition_client_name(repetition_id)
+        if not faults.admit(execution, roster, USER_ISSUER):
+            return
+        repetition_id = faults.repetition_ids.get(execution.line_index)
+        issuer = repetition_client_name(repetition_id) if repetition_id else USER_ISSUER
         self.expectations.close_overdue()
         command = execution.command
         if isinstance(command, model.Expect):
@@ -191,33 +184,18 @@ class ScriptRun:
         roster = self._world.roster()
         return roster if self._view.lab is None else msgspec.structs.replace(roster, voters=self._view.lab.voters)
 
-    def _is_repeated(self, execution: Execution) -> bool:
-        return isinstance(self._lines[execution.index].command, model.Repeat)
-
-    def _register_repetition_if_first(self, execution: Execution, roster: Roster) -> None:
-        """List a repetition among the active faults just before its first execution, as on real nodes."""
-        line = self._lines[execution.index]
-        if isinstance(line.command, model.Repeat) and execution.at_us == line.at_us:
-            repetition = self._world.fault_injector.register_repetition(line.command, roster, USER_ISSUER)
-            self._repetition_ids[execution.index] = repetition.id
-
-    def _expire_repetitions(self) -> None:
-        for fault in self._world.active_faults.expired(self._world.now):
-            if isinstance(fault.command, model.Repeat):
-                self._world.fault_injector.end(fault.id, "expired")
-
     def _request_from_leader(self, command: LeaderCommand, roster: Roster, execution: Execution) -> None:
         if isinstance(command, model.Transfer):
             preconditions.check_transfer(command, roster)
         elif isinstance(command, model.Replace):
             preconditions.check_replace(command, self._view)
         self._leader_requests.submit(
-            command, partial(self._record_result, execution), is_awaited=not self._is_repeated(execution)
+            command, partial(self._record_result, execution), is_awaited=not execution.is_repeated
         )
 
     def _start_operation(self, command: model.Put | model.Get, execution: Execution) -> None:
         operation = to_client_operation(command)
-        awaited = 0 if self._is_repeated(execution) else 1
+        awaited = 0 if execution.is_repeated else 1
         self._open_operations += awaited
 
         def failed(reason: str) -> None:
@@ -249,12 +227,3 @@ class ScriptRun:
             self.expectations.evaluate()
         elif event.kind == "ok" and event.f != "read":
             self.expectations.record_write()
-
-
-def _iter_executions(lines: Sequence[ScriptLine]) -> Iterator[Execution]:
-    """Return all executions of the script's lines in time order, with each `every` line expanded lazily."""
-    steps = [(line.at_us, line.command) for line in lines]
-    times = repetition_times(steps, _FOREVER_US)
-    commands = [cast("model.Command", executed_command(line.command)) for line in lines]
-    per_line = [map(Execution, times[index], repeat(index), repeat(command)) for index, command in enumerate(commands)]
-    return heapq.merge(*per_line, key=lambda execution: execution.at_us)

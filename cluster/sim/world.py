@@ -17,7 +17,6 @@ from cluster.commands.roster import Roster
 from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, InvariantViolation
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
-from cluster.faults.effects import FaultEffects
 from cluster.faults.fault_table import FaultTable
 from cluster.sim.clients import Client
 from cluster.sim.environment import SimEnvironment, sample_environment
@@ -88,8 +87,8 @@ class World:
         self._tokens = 0
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
         self.active_faults = FaultTable()
-        self.fault_effects = FaultEffects(self.active_faults)
         self.fault_injector = FaultInjector(self)
+        self.fault_effects = self.fault_injector.effects
         self.schedule_run = ScheduleRun(self, environment)
         self.forgotten: tuple[NodeId, ...] = ()  # the hosts that `forget` has removed from the lab
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}
@@ -199,8 +198,7 @@ class World:
         self.schedule_run.stop()
         if self.script_run is not None:
             self.script_run.stop()
-        for fault in self.active_faults.active():
-            self.fault_injector.end(fault.id, "healed")
+        self.fault_injector.end(self.active_faults.active(), "healed")
 
     def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
         """Pass a telemetry event to `turn_recorder`, if there is one, and return the event."""

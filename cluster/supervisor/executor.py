@@ -1,7 +1,6 @@
 """Executes commands such as `crash leader` against a lab, with one handler per kind of command.
 
-The *issuer* is the name of the client that sent a command. Some handlers receive their command twice: once with
-targets such as `leader` replaced by node IDs, and once as `unresolved`, with the user's own words for error messages.
+The *issuer* is the name of the client that sent a command.
 
 Invariants:
 - Targets that name a role, such as `leader`, are resolved to nodes here, from a `Roster` (a snapshot of the cluster) at
@@ -20,29 +19,20 @@ from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
-from cluster.commands.verbs import display_command
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.effects import TIMEOUT
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import NODES_MAX, SECOND, NodeId
-from cluster.faults.fault_table import ActiveFault, describe_ended
 from cluster.supervisor.expectations import Expectations
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.leader_requests import LeaderRequests
 from cluster.supervisor.repetition import repeat
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
-from cluster.telemetry.events import (
-    ENDED_BY_CRASH,
-    CommandDone,
-    FaultBegan,
-    FaultEnded,
-    FreezeChanged,
-    KeepRunningEnabled,
-)
+from cluster.telemetry.events import CommandDone, FreezeChanged, KeepRunningEnabled
 from cluster.telemetry.roster import build_roster, current_members
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
-from cluster.telemetry.script.results import is_repetition, repetition_client_name
+from cluster.telemetry.script.results import repetition_client_name
 
 _PENDING_COMMANDS_MAX = 32
 _OPERATION_TIMEOUT_S = COMMAND_TIMEOUT_US / SECOND
@@ -110,37 +100,25 @@ class CommandExecutor:
         resolved = command.resolved(roster)
         if self._resetting and not isinstance(resolved, model.Get | model.Keep):
             raise UsageError("a reset is in progress: wait for it to finish")
-        if isinstance(command, model.Heal):
-            return self._heal(command, command.resolved(roster), issuer)
-        if isinstance(command, model.Restart):
-            return self._restart(command, command.resolved(roster))
-        if isinstance(command, model.Resume):
-            return self._resume(command, command.resolved(roster))
-        if isinstance(resolved, model.Pause | model.Crash):
-            return self._pause_or_crash(resolved, roster, issuer, text)
+        if isinstance(command, model.Repair):
+            return self._repair(command, roster, issuer)
         if isinstance(resolved, model.Fault):
             return self._inject_fault(resolved, roster, issuer, text)
         if isinstance(resolved, model.Repeat):
             return self._start_repetition(resolved, roster, issuer, text)
         return _HANDLERS[type(resolved)](self, resolved, issuer)
 
-    def _down_nodes(self) -> list[NodeId]:
-        """Return the nodes that have no process or whose process is being killed."""
-        fleet = self._lab.fleet
-        return [node for node in self._lab.launcher.nodes if not (fleet.has_process(node) and fleet.should_run(node))]
-
     # ---- faults -------------------------------------------------------------------------------------------------
 
     def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
-        active_fault = self._lab.fault_table.add(fault, roster, text, issuer, now_us())
-        self._lab.injector.begin(active_fault)
-        return _describe_new_fault(active_fault)
+        down = [node for node in self._lab.injector.down_nodes() if not self._lab.fleet.never_started(node)]
+        fault = preconditions.omit_down_targets(fault, down)
+        return self._lab.injector.begin(self._lab.fault_table.add(fault, roster, text, issuer, now_us()))
 
     def _start_repetition(self, every: model.Repeat, roster: Roster, issuer: str, text: str) -> CommandResult:
         active_fault = self._lab.fault_table.add(every, roster, text, issuer, now_us())
-        self._lab.injector.begin(active_fault)
         self._lab.tasks.create_task(repeat(active_fault, self._lab.fault_table, self._lab.clock, self.execute))
-        return _describe_new_fault(active_fault)
+        return self._lab.injector.begin(active_fault)
 
     def _start_expectation(self, expect: model.Expect, roster: Roster, issuer: str) -> ResponseOrPending:
         is_repeated = any(
@@ -148,90 +126,31 @@ class CommandExecutor:
         )
         return self._expectations.start(expect, roster, issuer if is_repeated else "")
 
-    def _pause_or_crash(
-        self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
-    ) -> CommandResult:
-        """Pause or crash the targets that have a process. Reject the command if no target has one.
-
-        A lab starts its nodes in stages. A target that has not been started yet is started now, so that the fault
-        applies to it. Otherwise a later stage would start it in spite of the fault.
-        """
-        fleet = self._lab.fleet
-        unstarted = [node for node in fault.targets if fleet.never_started(node)]
-        down = [node for node in self._down_nodes() if node not in unstarted]
-        targets = preconditions.select_stop_targets(fault, down)
-        kind: type[model.Pause] | type[model.Crash] = type(fault)
-        # Add the fault before ending any other, so that a rejected command changes nothing.
-        active_fault = self._lab.fault_table.add(
-            kind(targets=targets, for_us=fault.for_us), roster, text, issuer, now_us()
-        )
-        if isinstance(fault, model.Crash):
-            self._lab.injector.release(model.Pause, targets, ENDED_BY_CRASH)
-        for node in unstarted:
-            self._lab.launcher.start_node(node, "started")
-        self._lab.injector.begin(active_fault)
-        return _describe_new_fault(active_fault)
-
-    def _heal(self, unresolved: model.Heal, heal: model.Heal, issuer: str) -> str:
-        active_faults = self._lab.fault_table.matching(heal, is_repeated=is_repetition(issuer))
-        if heal == model.Heal():
-            self._expectations.cancel_all_repeated()
-        else:
-            self._expectations.cancel_repeated_by(active_faults)
-        if not heal.targets and not len(self._lab.fault_table):
-            # Verify even if there is nothing to heal: the operator wants the result.
+    def _repair(self, command: model.Repair, roster: Roster, issuer: str) -> str:
+        table = self._lab.fault_table
+        match command:
+            case model.Undo():  # reverts the issuer's newest fault or `tune` command, whichever came later
+                newest = table.newest_of(issuer)
+                tuned_us = self._lab.tuner.last_tuned_us(issuer)
+                if tuned_us is not None and (newest is None or newest.began_us <= tuned_us):
+                    return self._lab.tuner.undo(issuer)
+                if newest is None:
+                    raise UsageError("nothing to undo: you have no active faults or tuning changes")
+            case model.Heal(ids=(), targets=()) if not len(table):
+                # Verify even if there is nothing to heal: the operator wants the result.
+                self._lab.workload.verify_acked_writes()
+            case model.Resume() if not any(map(table.is_paused, command.resolved(roster).targets)):
+                self._check_not_frozen()
+        response = self._lab.injector.repair(command, roster, issuer, self._expectations.cancel_repeated)
+        if isinstance(command, model.Resume) and not len(table):
             self._lab.workload.verify_acked_writes()
-        preconditions.check_heal(unresolved, heal, active_faults)
-        self._lab.injector.end_and_reconcile(active_faults, "healed")
-        return describe_ended(active_faults)
-
-    def _undo(self, _undo: model.Undo, issuer: str) -> str:
-        """Revert the issuer's newest active fault or newest `tune` command, whichever came later."""
-        active_fault = self._lab.fault_table.newest_of(issuer)
-        tuned_us = self._lab.tuner.last_tuned_us(issuer)
-        if tuned_us is not None and (active_fault is None or active_fault.began_us <= tuned_us):
-            return self._lab.tuner.undo(issuer)
-        if active_fault is None:
-            raise UsageError("nothing to undo: you have no active faults or tuning changes")
-        self._expectations.cancel_repeated_by((active_fault,))
-        self._lab.injector.end_and_reconcile((active_fault,), "undone")
-        return describe_ended((active_fault,))
-
-    # ---- processes and disks ------------------------------------------------------------------------------------
-
-    def _restart(self, unresolved: model.Restart, restart: model.Restart) -> str:
-        fleet = self._lab.fleet
-        down = preconditions.select_restart_targets(unresolved, restart, self._down_nodes())
-        self._lab.injector.release(model.Crash, down, "undone")
-        self._lab.injector.reconcile(reason="requested by the operator")
-        for node in down:
-            if not fleet.should_run(node):  # it exited by itself, so no crash fault restarts it
-                self._lab.launcher.start_node(node, "restarted by the operator")
-        return f"restarting {', '.join(down)} from disk"
-
-    def _resume(self, unresolved: model.Resume, resume: model.Resume) -> str:
-        paused = [node for node in resume.targets if self._lab.fault_table.is_paused(node)]
-        if not paused:
-            self._check_not_frozen()
-        nodes = preconditions.select_resume_targets(unresolved, resume, paused)
-        self._lab.injector.release(model.Pause, nodes, "healed")
-        self._lab.injector.reconcile(reason="resume command")
-        if not len(self._lab.fault_table):
-            self._lab.workload.verify_acked_writes()
-        return f"resumed {', '.join(nodes)}"
+        return response
 
     def _wipe(self, wipe: model.Wipe, issuer: str) -> str:
         preconditions.check_wipe(wipe, [node for node in wipe.targets if self._lab.fleet.has_process(node)])
-        fault_id = self._lab.fault_table.allocate_id()
-        text = wipe.canonical()
-        now = now_us()
         for node in wipe.targets:
             self._lab.wipe(node)
-        self._lab.event_hub.emit(
-            FaultBegan(now, fault_id, "wipe", text, text, wipe.targets, 0, issuer),
-            FaultEnded(now, fault_id, "done", "the data on disk is lost"),
-        )
-        return f"wiped {', '.join(wipe.targets)}"
+        return self._lab.injector.report_wipe(wipe, issuer, wipe.canonical())
 
     # ---- the whole lab ------------------------------------------------------------------------------------------
 
@@ -347,7 +266,7 @@ class CommandExecutor:
     def _send_rumour(self, rumour: model.Rumour, issuer: str) -> str:
         self._check_not_frozen()
         running = preconditions.select_rumour_origins(rumour, build_roster(self._lab.event_hub.view))
-        down = self._down_nodes()  # the view lags behind a crash
+        down = self._lab.injector.down_nodes()  # the view lags behind a crash
         running = tuple(node for node in running if node not in down)
         text = rumour.text or f"rumor {self._numbered_rumours + 1}"
         while running:
@@ -362,7 +281,7 @@ class CommandExecutor:
 
     def _forget(self, forget: model.Forget, issuer: str) -> str:
         view = self._lab.event_hub.view
-        down = [node for node in self._down_nodes() if not self._lab.fleet.never_started(node)]
+        down = [node for node in self._lab.injector.down_nodes() if not self._lab.fleet.never_started(node)]
         preconditions.check_forget(forget, down, current_members(view))
         # Until a change is committed, the next leader may return to a configuration that includes the node.
         if view.group is not None and not view.group.is_committed:
@@ -410,14 +329,7 @@ class CommandExecutor:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
 
 
-def _describe_new_fault(active_fault: ActiveFault) -> CommandResult:
-    return CommandResult(
-        CommandOutcome.DONE, f"#{active_fault.id} {display_command(active_fault.text)}", fault=active_fault.id
-    )
-
-
 _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], ResponseOrPending]] = {
-    model.Undo: CommandExecutor._undo,
     model.Wipe: CommandExecutor._wipe,
     model.Freeze: CommandExecutor._freeze,
     model.Thaw: CommandExecutor._thaw,

@@ -10,14 +10,13 @@ Invariant: if an expectation is not met, the check named "expectations" is viola
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Sequence
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.model import Expect
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
-from cluster.faults.fault_table import ActiveFault
 from cluster.supervisor.checkers import Checkers, drain_sockets
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
@@ -60,17 +59,10 @@ class Expectations:
         for expectation in self._open:
             expectation.conclude_if_expired()
 
-    def cancel_repeated_by(self, ended: tuple[ActiveFault, ...]) -> None:
-        """Cancel the open expectations of the `every` commands in `ended`, so that they cannot fail afterwards."""
-        names = {repetition_client_name(fault.id) for fault in ended}
+    def cancel_repeated(self, ids: Sequence[int] | None = None) -> None:
+        """Cancel the open expectations of these `every` commands, or of all, so that they cannot fail afterwards."""
         for expectation in self._open:
-            if expectation.repeated_by in names:
-                expectation.cancel()
-
-    def cancel_all_repeated(self) -> None:
-        """Cancel the open expectations of all `every` commands."""
-        for expectation in self._open:
-            if expectation.repeated_by:
+            if expectation.repeated_by and (ids is None or expectation.repeated_by in map(repetition_client_name, ids)):
                 expectation.cancel()
 
     async def _wait(self, expectation: _OpenExpectation) -> CommandResult:

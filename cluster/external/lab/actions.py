@@ -24,11 +24,12 @@ from cluster.external.lab.crash_logs import find_error
 from cluster.external.lab.idle_faults import IdleFaults
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.protocol.control import Problem, ProblemKind
-from cluster.faults.fault_table import ActiveFault, FaultTable
+from cluster.faults.fault_table import ActiveFault
 from cluster.server_file.model import OUTPUT_MARK, PID_MARK, Server
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult
+from cluster.telemetry.script.fault_lifecycle import FaultLifecycle
 
 _State = Literal["leaving", "retired", "joining", "damaged"]
 
@@ -44,10 +45,8 @@ class ActionLab(NamedTuple):
     events: EventHub
     idle_faults: IdleFaults
     report: Callable[[Problem], None]
-    faults: FaultTable
-    end_faults: Callable[[tuple[ActiveFault, ...], str], None]
+    faults: FaultLifecycle
     create_task: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
-    now_us: Callable[[], Micros]
 
 
 class ActionRunner(ABC):
@@ -59,6 +58,7 @@ class ActionRunner(ABC):
 
     def __init__(self, lab: ActionLab) -> None:
         self._lab = lab
+        self._now_us = lab.faults.now_us
         self._servers = {server.node: server for server in lab.servers}
         # The servers that may exit. One is "leaving" until its command succeeds, and "joining" until it is ready.
         self._states: dict[NodeId, _State] = {}
@@ -172,7 +172,7 @@ class ActionRunner(ABC):
         respond(CommandResult(outcome, failure or f"#{fault.id} {fault.text}", fault=fault.id))
         await self._await_join(node)
         self._lasting[node] = fault, undo
-        while fault.id in self._lab.faults:
+        while fault.id in self._lab.faults.table:
             await self._sleep(_POLL_US)
         del self._lasting[node]
         if undo:
@@ -187,7 +187,7 @@ class ActionRunner(ABC):
             try:
                 failure = await self._attempt(node, name, issuer)
             finally:
-                self._lab.events.emit(e.FaultEnded(self._lab.now_us(), number, "failed" if failure else "done", ""))
+                self._lab.events.emit(e.FaultEnded(self._now_us(), number, "failed" if failure else "done", ""))
             if not failure:
                 await self._await_join(node)
                 return
@@ -218,7 +218,7 @@ class ActionRunner(ABC):
         elif action.effect == "rejoin":
             await self._hold_down(node, f"action {name}")
             self._replace(node, [word.replace(OUTPUT_MARK, "".join(lines[-1:])) for word in action.extra_args])
-            self._announce_wipe(model.Wipe((node,)), issuer)
+            self._lab.faults.report_wipe(model.Wipe((node,)), issuer, f"wipe {node}")
             self._set_state(node, "joining")
             self._unfinished[node] = f"it is not ready after {name}"
         elif node in self._states and any(each.effect and each.undo == name for each in server.actions.values()):
@@ -245,7 +245,7 @@ class ActionRunner(ABC):
             voters = Membership(tuple(each for each in electors if self._states.get(each) != "retired"))
             self._lab.events.emit(
                 e.MembershipReported(
-                    node=node, at_us=self._lab.now_us(), term=0, index=0, membership=voters, is_committed=True
+                    node=node, at_us=self._now_us(), term=0, index=0, membership=voters, is_committed=True
                 )
             )
 
@@ -254,16 +254,12 @@ class ActionRunner(ABC):
         return 0 if process.process == "down" else process.pid
 
     def _end(self, fault: ActiveFault, reason: str) -> None:
-        self._lab.end_faults(tuple(each for each in self._lab.faults.active() if each.id == fault.id), reason)
+        self._lab.faults.end(self._lab.faults.table.find(fault.id), reason)
 
-    def _announce_wipe(self, wipe: model.Wipe, issuer: str) -> None:
-        number = self._announce(wipe, issuer)
-        self._lab.events.emit(e.FaultEnded(self._lab.now_us(), number, "done", "the data on disk is lost"))
-
-    def _announce(self, command: model.Action | model.Wipe, issuer: str) -> int:
-        number, text = self._lab.faults.allocate_id(), command.canonical()
+    def _announce(self, command: model.Action, issuer: str) -> int:
+        number, text = self._lab.faults.table.allocate_id(), command.canonical()
         self._lab.events.emit(
-            e.FaultBegan(self._lab.now_us(), number, command.verb, text, text, command.targets, 0, issuer)
+            e.FaultBegan(self._now_us(), number, command.verb, text, text, command.targets, 0, issuer)
         )
         return number
 

@@ -45,7 +45,7 @@ class UserNodeExecutor(CommandExecutor):
         if servers and (reason := explain_for_servers(parsed, servers, self._lab.options.workload)):
             raise UsageError(reason)
         if isinstance(parsed, user_nodes.Finish):
-            self._expectations.cancel_all_repeated()
+            self._expectations.cancel_repeated()
             self._lab.finish()
             return "running final reads and checks"
         if isinstance(parsed, model.Action):
@@ -89,6 +89,7 @@ class UserNodeExecutor(CommandExecutor):
         return results.get()
 
     def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
+        self._check_not_attached(fault.verb, fault.stopped_nodes())
         if self._lab.options.is_ordered:
             check_ordered_verbs([fault.verb])
         if isinstance(fault, model.Disk) and self._lab.options.servers is not None:
@@ -114,12 +115,6 @@ class UserNodeExecutor(CommandExecutor):
                     f"a fault between {ends[0].name} and {ends[1].name} needs a private network, "
                     f"but {file.fallback_reason}"
                 )
-
-    def _pause_or_crash(
-        self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
-    ) -> CommandResult:
-        self._check_not_attached(fault.verb, fault.targets)
-        return super()._pause_or_crash(fault, roster, issuer, text)
 
     def _check_not_attached(self, verb: str, nodes: Container[NodeId]) -> None:
         for node in self._lab.target.attached:

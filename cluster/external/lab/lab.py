@@ -130,10 +130,8 @@ class UserNodeLab(Lab):
             event_hub,
             self.checkers.idle_faults,
             self.checkers.report_problem,
-            self.fault_table,
-            self.injector.end_and_reconcile,
+            self.injector,
             tasks.create_task,
-            now_us,
         )
         self.actions = LiveActions(parts, self.fleet, self.launcher, self.clock)
 
@@ -265,7 +263,7 @@ class UserNodeLab(Lab):
         self.workload.set_rate(0)
         if self.fault_table.frozen or self.time.freezes_on_new_leader:
             self.time.resume()
-        self.injector.end_and_reconcile(self.fault_table.active(), "healed")
+        self.injector.end(self.fault_table.active(), "healed")
         self.tasks.create_task(self._run_final_checks())
 
     async def _run_final_checks(self) -> None:

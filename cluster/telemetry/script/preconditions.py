@@ -12,6 +12,8 @@ from __future__ import annotations
 
 from collections.abc import Container, Sequence, Sized
 
+from msgspec.structs import replace
+
 from cluster.commands import model
 from cluster.commands.roster import Roster
 from cluster.commands.targets import format_targets
@@ -24,12 +26,15 @@ from cluster.telemetry.view import ClusterView
 _GROUP_TARGETS = frozenset(("followers", "minority", "majority", "rest", "all"))
 
 
-def select_stop_targets(fault: model.Pause | model.Crash, down: Container[NodeId]) -> tuple[NodeId, ...]:
-    """Return the targets of a resolved pause or crash that are not already down."""
+def omit_down_targets(fault: model.Fault, down: Container[NodeId]) -> model.Fault:
+    """Limit a resolved pause or crash to the targets that are not already down. Return other faults unchanged."""
+    # The machine of a node that is already down can still lose power.
+    if not isinstance(fault, model.Pause | model.Crash) or isinstance(fault, model.Power):
+        return fault
     targets = tuple(node for node in fault.targets if node not in down)
     if not targets:
         raise UsageError(f"{_subject_with_verb(fault.targets)} already down")
-    return targets
+    return replace(fault, targets=targets)
 
 
 def select_restart_targets(

@@ -6,7 +6,10 @@ either indefinitely or for the duration in its `for` clause.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+import heapq
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import repeat
+from typing import NamedTuple, cast
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
@@ -18,6 +21,32 @@ RUN_MIN_US: Micros = 10 * SECOND
 SETTLE_TIME_US: Micros = 3 * SECOND
 # A much longer fault, such as `crash n2 for 1h`, usually means "until the end of the run".
 _FAULT_WAIT_MAX_US: Micros = 60 * SECOND
+
+
+class Execution(NamedTuple):
+    """One execution of a line. An `every` line has many. A line `is_random` if the seed chose it, and not the user."""
+
+    at_us: Micros
+    line_index: int
+    line: ScriptLine
+    is_random: bool
+
+    @property
+    def command(self) -> model.Command:
+        return cast("model.Command", executed_command(self.line.command))
+
+    @property
+    def is_repeated(self) -> bool:
+        return isinstance(self.line.command, model.Repeat)
+
+
+def iter_executions(lines: Sequence[ScriptLine], until_us: Micros, *, is_random: bool = False) -> Iterator[Execution]:
+    """Return the executions of the lines in time order, with each `every` line expanded lazily."""
+    times = repetition_times([(line.at_us, line.command) for line in lines], until_us)
+    per_line = [
+        map(Execution, times[index], repeat(index), repeat(line), repeat(is_random)) for index, line in enumerate(lines)
+    ]
+    return heapq.merge(*per_line, key=lambda execution: execution.at_us)
 
 
 def default_run_length_us(lines: Sequence[ScriptLine]) -> Micros:

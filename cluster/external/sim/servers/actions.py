@@ -84,10 +84,10 @@ class SimulatedActions(ActionRunner):
         self._fleet.wipe(node)
         self._fleet.extra_args[node] = extra_args
 
-    def wipe(self, wipe: model.Wipe, issuer: str) -> None:
+    def wipe(self, wipe: model.Wipe, issuer: str) -> str:
         for node in wipe.targets:
             self._fleet.wipe(node)
-        self._announce_wipe(wipe, issuer)
+        return self._lab.faults.report_wipe(wipe, issuer, wipe.canonical())
 
     async def _sleep(self, duration_us: Micros) -> None:
         await asyncio.sleep(duration_us / SECOND)

@@ -77,9 +77,7 @@ class ServerRun(Run):
                     self._checkers.idle_faults,
                     self._handle_problem,
                     self._commands.faults,
-                    self._commands.end_faults,
                     engine.observe,
-                    lambda: self.clock.lab_us,
                 )
                 self._commands.actions = SimulatedActions(parts, self._nodes, engine)
                 voters = tuple(server.node for server in file.servers if server.role) or setup.nodes
