@@ -13,8 +13,9 @@ from itertools import takewhile
 from typing import Final, NamedTuple
 
 from cluster.causes.claim_builders import responsible_fault_id
-from cluster.causes.silence import CLOCK_FAULTS, faults_on, find_delaying_faults, time_in_flight_us
+from cluster.causes.silence import faults_on, find_delaying_faults, time_in_flight_us
 from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turns import LostMessage, Turn

@@ -18,14 +18,14 @@ from cluster.causes.claim_builders import build_external_event_claim, build_gap_
 from cluster.causes.claims import Claim, Losses
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.commands import Roster, parse
+from cluster.commands.verbs import CLOCK_FAULTS, select_verbs
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turns import LostMessage, Turn
 
 PROCESS_FAULTS: Final = ("crash", "pause")
-CLOCK_FAULTS: Final = ("skew", "drift")
 _NODE_FAULTS: Final = (*PROCESS_FAULTS, *CLOCK_FAULTS, "disk", "wipe")
-_DELAYING_FAULTS: Final = ("slow", "reorder", "throttle")
+_DELAYING_FAULTS: Final = select_verbs(lambda verb: verb.message_effect in ("delay", "reorder"))
 # A shorter time in flight explains nothing, because the protocols' timers are longer.
 _DELAY_MIN_US: Final[Micros] = 20 * MS
 

@@ -44,7 +44,6 @@ _SUGGESTED_VERBS = {
     "check": "expect",
     "repeat": "every",
 }
-_SIMULATED_SERVER_VERBS = ("skew", "drift", "dup", "reorder")  # beyond those that servers have in real time
 # The arguments of these verbs are user data, in which `|` and `>` have no special meaning.
 _VERBS_WITH_FREE_TEXT = ("put", "get", "rumour", "type", "edit", "send")
 
@@ -75,8 +74,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     # A verb for servers, such as `stop`, can elsewhere be a common word for another fault.
     if verb is None or (name in _SUGGESTED_VERBS and not dialect.is_servers and dialect.lab_kind not in verb.labs):
         raise UnknownVerb(first, _suggest_verb(name, dialect))
-    is_for_simulated_servers = dialect.is_servers and dialect.is_simulated and verb.verb in _SIMULATED_SERVER_VERBS
-    if dialect.lab_kind not in verb.labs and not (is_for_simulated_servers and LabKind.BUILT_IN in verb.labs):
+    if dialect.lab_kind not in verb.labs and not (dialect.is_simulated and verb.is_simulated_in(dialect.lab_kind)):
         raise UsageError(_describe_unsupported(verb, dialect.lab_kind))
     line = Line(
         text,
@@ -88,7 +86,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     )
     line.accepts_endpoints = verb.group == "network" or verb.verb == "heal"
     if verb.lasts:
-        _take_duration_at_end(line)
+        _take_duration_at_end(line, verb)
     return cast("Command", verb.read(line))
 
 
@@ -168,11 +166,10 @@ def _suggest_verb(verb: str, dialect: Dialect) -> str:
     )
 
 
-def _take_duration_at_end(line: Line) -> None:
+def _take_duration_at_end(line: Line, verb: Verb) -> None:
     """Move a trailing `for 3s` into `line.for_us`.
 
-    The word `for` is optional, as in `pause n1 3s`. It is required after `slow`, `skew` and `disk`, because these verbs
-    take another duration as an argument.
+    The word `for` is optional, as in `pause n1 3s`, unless the verb `ends_with_time`.
     """
     words = line.words
     for word in words:
@@ -184,7 +181,7 @@ def _take_duration_at_end(line: Line) -> None:
     if len(words) >= 2 and words[-2].key == "for":
         line.for_us = _parse_fault_duration(words[-1])
         del words[-2:]
-    elif words and line.verb.text not in ("slow", "skew", "disk") and parse_duration(words[-1].text) is not None:
+    elif words and not verb.ends_with_time and parse_duration(words[-1].text) is not None:
         line.for_us = _parse_fault_duration(words.pop())
     for word in words:
         if word.key == "for":

@@ -13,7 +13,7 @@ from cluster.commands.verbs.keep import Keep
 from cluster.commands.verbs.lab_time import Freeze, RunTo, SetPace, StepPace, Thaw
 from cluster.commands.verbs.machine import Disk, Drift, Skew
 from cluster.commands.verbs.membership import Add, Forget, Remove, Replace, Rumour, Timeout, Transfer
-from cluster.commands.verbs.network import Latency, RandomLinkFault, Throttle, Truncate
+from cluster.commands.verbs.network import Latency, LinkCommand, RandomLinkFault, Throttle, Truncate
 from cluster.commands.verbs.partitions import Blackhole, Isolate, Partition, Refuse, Reject, ShapedPartition
 from cluster.commands.verbs.processes import Action, Crash, Pause, Power, Restart, Resume, Stop, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
@@ -25,22 +25,7 @@ from cluster.core.types import Micros
 FAULT_DEFAULT_US: Micros = 600_000_000
 PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 
-Fault = (
-    Partition
-    | ShapedPartition
-    | Isolate
-    | Pause
-    | Crash
-    | Latency
-    | RandomLinkFault
-    | Throttle
-    | Truncate
-    | Refuse
-    | Skew
-    | Drift
-    | Disk
-    | Action
-)
+Fault = Partition | ShapedPartition | Isolate | Pause | Crash | LinkCommand | Refuse | Skew | Drift | Disk | Action
 SelectiveFault = Partition | Latency | Throttle | Truncate  # the faults that can have a `Selection`
 MembershipCommand = Add | Remove | Replace
 IncidentCommand = DropResponse | HoldResponse | ArmFailpoint | TypeInEditor  # only in an incident run
@@ -110,6 +95,7 @@ __all__ = [
     "Isolate",
     "Keep",
     "Latency",
+    "LinkCommand",
     "Links",
     "MembershipCommand",
     "Messages",

@@ -6,7 +6,7 @@ Parsing, help, completion and dialogs derive from it, and so do a fault's glyph,
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -33,7 +33,10 @@ ANY_NON_VOTER = "N"  # nodes that are not Raft voters, and the name that the nex
 ANY_FAULT_ID = "ID"
 ANY_DISK_MODE = "MODE"
 
-EVERY_LAB = tuple(LabKind)  # a value of `Verb.labs`
+# Values of `Verb.labs` and similar fields.
+EVERY_LAB = tuple(LabKind)
+BUILT_IN_ONLY = (LabKind.BUILT_IN,)
+BUILT_IN_AND_SERVERS = (LabKind.BUILT_IN, LabKind.SERVERS)
 
 
 class Choice(NamedTuple):
@@ -86,6 +89,12 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
         aliases: Further spellings that the parser accepts.
         labs: The kinds of lab that accept the command. The others reject it, and omit it from their help and menus.
         fault: Set if the command injects a fault that stays active.
+        simulated_in: The kinds of lab whose simulator accepts the command, if they differ from `labs`.
+        random_in: The kinds of lab whose simulator can inject the fault at random, as in `--faults loss`.
+        default_in: Those that do so without `--faults`. The built-in simulator's default is always all of its kinds.
+        message_effect: What a network fault does to single messages. The debugger blames a late message on "delay" and
+            "reorder", and `--ordered` rejects "copy" and "reorder".
+        ends_with_time: Whether the last argument can be a time, so that the command's duration needs the word `for`.
     """
 
     verb: str
@@ -100,8 +109,16 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     lasts: bool = False
     display_name: str = ""
     aliases: tuple[str, ...] = ()
-    labs: tuple[LabKind, ...] = (LabKind.BUILT_IN,)
+    labs: tuple[LabKind, ...] = BUILT_IN_ONLY
     fault: FaultDisplay | None = None
+    simulated_in: tuple[LabKind, ...] | None = None
+    random_in: tuple[LabKind, ...] = ()
+    default_in: tuple[LabKind, ...] = ()
+    message_effect: Literal["drop", "delay", "copy", "reorder", "alter"] | None = None
+    ends_with_time: bool = False
+
+    def is_simulated_in(self, lab: LabKind) -> bool:
+        return lab in (self.labs if self.simulated_in is None else self.simulated_in)
 
     @property
     def name(self) -> str:

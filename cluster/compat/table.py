@@ -398,7 +398,6 @@ NAMES: Final[dict[str, str]] = {
     "cluster.commands.model:GroupCommand": "MembershipCommand",
     "cluster.commands.model:LEASE_DEFAULT_US": "FAULT_DEFAULT_US",
     "cluster.commands.model:Leased": "ExpiringCommand",
-    "cluster.commands.model:LinkCommand": "cluster.commands.verbs.network:LinkCommand",
     "cluster.commands.model:RunCommand": "IncidentCommand",
     "cluster.commands.model:SetToggle": "SetSetting",
     "cluster.commands.model:Slow": "Latency",

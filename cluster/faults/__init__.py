@@ -1,31 +1,57 @@
 """Active faults: the table that tracks each fault's owner and deadline, and the fault plan that nodes apply.
 
 The *fault plan* is the versioned combination of all active link, clock and disk faults.
+`cluster/telemetry/script/fault_lifecycle.py` begins and ends the faults in every runtime.
 
-To add a fault, declare its `Verb`. Parsing, help, completion, the glyph, the legend, the narration and the menu entry
-derive from it, and so does the error in a lab that does not support the fault. For a fault that affects a share of the
-messages, follow `corrupt`:
+A new fault that drops, copies or delays messages needs two files. These steps add `spike T 10%`, which delays that
+share of the messages by 700 ms. `tests/e2e/test_fault_recipe.py` applies them as written, and runs the result.
 
-1. Add a `Verb` to `cluster/commands/verbs/network.py`. Set `labs` to the kinds of lab that apply the fault, and `fault`
-   to a `FaultDisplay`.
-2. In `cluster/faults/plan.py`, append the probability to `LinkFault` (recordings decode fields by position), and add it
-   to `CHANCE_FIELDS` and `compose_links`.
-3. Apply the fault in each runtime that `labs` lists. If it only drops, copies or delays messages, extend `decide` in
-   `plan.py`, which all of them call.
-   - Built-in nodes: `cluster/node/fault_shim.py` (links), `cluster/core/clock.py` (clocks), `cluster/node/storage.py`
-     (disks).
-   - Simulator: `cluster/sim/network.py`, `cluster/sim/host.py`. To inject the fault at random, also extend `FAULTS` in
-     `cluster/sim/setup.py`, `FAULT_SEQUENCES` in `cluster/sim/schedule.py` and `_count_fault` in
-     `cluster/sim/fault_injector.py`.
-   - Message nodes: `cluster/external/maelstrom/network.py`. Count each affected message in `Link.effects`, or the run
-     warns that the fault had no effect.
-   - Real servers: `cluster/external/proxy/` (links), `cluster/external/servers/disks.py` (disks).
-4. If a correct system can fail under the fault, add a note to the report in `cluster/external/lab/checkers.py`.
-5. Add the verb to `tests/cluster/commands/test_verbs.py`, and regenerate the tables in `docs/`.
+1. In `cluster/commands/verbs/network.py`, append to `VERBS`:
 
-A fault with other arguments also needs a command struct and a parser beside its verb, a place in the `Fault` union in
-`cluster/commands/model.py`, and a case in `cluster/faults/fault_table.py`. A fault in an incident's spec has its
-descriptor in `scenarios/spec/fault_types.py`, and `scenarios/faults/` applies it.
+       Verb(
+           verb="spike",
+           read=_parse_random_link_fault,
+           usage="spike T 10% · spike A>B 10%",
+           group="network",
+           lasts=True,
+           words=(ANY_TARGET,),
+           help="Delay this percentage of messages by 700 ms.",
+           undo="stop delaying messages",
+           example="spike all 10%",
+           labs=EVERY_LAB,
+           random_in=EVERY_LAB,
+           message_effect="delay",
+           fault=FaultDisplay("^", "^", "latency spike"),
+       ),
+
+2. In `cluster/faults/plan.py`, append to `LinkFault` a probability that is named after the verb. It must be the last
+   field, because recordings decode fields by position:
+
+       spike: float = 0.0
+
+3. In `cluster/faults/plan.py`, append to `MESSAGE_RULES`:
+
+       "spike": lambda delays_us, fault, rng: tuple(each + 700 * MS for each in delays_us),
+
+Parsing, help, completion, the legend, `--faults` and the check that the fault had an effect derive from these. So does
+the error in a lab that `labs` omits. Between servers, a rule applies to UDP and TCP. TCP turns a drop into a delay and
+discards copies, so servers reject a fault whose `message_effect` is "copy".
+
+Then regenerate the manual's tables and the golden screens, as CONTRIBUTING.md describes. `random_in` adds the fault to
+`--faults all`, and so changes those seeds' runs, but no saved repro. `all` is the built-in simulator's default, on
+which many tests depend.
+
+Other faults need more:
+
+- Further arguments: subclass `RandomLinkFault` beside the verb, with its own `canonical` and parser, and append fields
+  of the same names to `LinkFault`, where the rule reads them. Of two overlapping values, the larger applies. If the
+  fault is random, either make these arguments optional or generate them in `cluster/sim/schedule.py` and
+  `cluster/external/sim/plan.py`.
+- A change to a message's body: follow `corrupt` in `cluster/external/maelstrom/network.py`.
+- A clock or disk fault: add its command to `Fault` in `cluster/commands/model.py`, its field to `NodeFault`, and its
+  case to `cluster/faults/fault_table.py`. Apply it wherever `skew_us` or `disk_delay_us` is read, and declare only
+  those runtimes in `labs` and `simulated_in`.
+- A fault in an incident's spec: describe it in `scenarios/spec/fault_types.py`, and apply it in `scenarios/faults/`.
 """
 
 from cluster.faults.plan import FaultPlan, NodeFault

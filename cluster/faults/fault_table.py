@@ -14,11 +14,12 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
 from cluster.commands import display_command, model
+from cluster.commands.command import BaseCommand
 from cluster.commands.model import active_duration_us
 from cluster.commands.roster import Roster
 from cluster.commands.targets import CLIENT, is_port, without_port
@@ -173,6 +174,8 @@ class FaultTable:
         """
         if len(self._faults) >= ACTIVE_FAULTS_MAX:
             raise UsageError(f"too many active faults (maximum {ACTIVE_FAULTS_MAX}): heal a fault first")
+        if reason := explain_unimplemented(command):
+            raise UsageError(reason)
         fault_id = self._last_id + 1
         plan = _build_plan(command, roster, fault_id)
         if (
@@ -271,18 +274,24 @@ def describe_ended(faults: tuple[ActiveFault, ...]) -> str:
     return text + more + (f" ({'; '.join(damage)})" if damage else "")
 
 
+def explain_unimplemented(command: BaseCommand) -> str:
+    """Return an error for a link fault that no runtime would apply, or ""."""
+    if not isinstance(command, model.LinkCommand) or isinstance(command, model.SelectiveFault):
+        return ""
+    if isinstance(command, model.RandomLinkFault) and CHANCE_FIELDS.get(command.verb) in LinkFault.__struct_fields__:
+        return ""
+    return f"'{command.verb}' needs a probability and a message rule: follow the steps in cluster/faults/__init__.py"
+
+
 def _build_plan(command: model.ExpiringCommand, roster: Roster, fault_id: int) -> FaultPlan:
     """Build the link, clock and disk faults of one command."""
     nodes = tuple(
         _build_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command)
     )
-    links = tuple(
-        _build_link_fault(command, source, target, fault_id) for source, target in command.affected_links(roster)
-    )
+    fields = _list_link_fields(command)
     if isinstance(command, model.SelectiveFault) and (selection := command.selection) is not None:
-        links = tuple(
-            msgspec.structs.replace(link, once=selection.once, connection_chance=selection.chance) for link in links
-        )
+        fields |= {"once": selection.once, "connection_chance": selection.chance}
+    links = tuple(LinkFault(*pair, fault_id=fault_id, **fields) for pair in command.affected_links(roster))
     return FaultPlan(links=links, nodes=nodes)
 
 
@@ -298,24 +307,20 @@ def _is_node_fault(command: model.ExpiringCommand) -> bool:
     return isinstance(command, model.Skew | model.Drift | model.Disk)
 
 
-def _build_link_fault(command: model.ExpiringCommand, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
+def _list_link_fields(command: model.ExpiringCommand) -> dict[str, Any]:
     match command:
-        case model.Latency(delay_us=delay, jitter_us=jitter):
-            return LinkFault(source, target, delay_us=delay, jitter_us=jitter, fault_id=fault_id)
-        case model.RandomLinkFault(verb=verb, chance=chance):
-            link = LinkFault(source, target, fault_id=fault_id)
-            return msgspec.structs.replace(link, **{CHANCE_FIELDS[verb]: chance})
+        case model.LinkCommand():
+            fields = {name: getattr(command, name) for name in LinkFault.__struct_fields__ if hasattr(command, name)}
+            if isinstance(command, model.RandomLinkFault):
+                fields[CHANCE_FIELDS[command.verb]] = command.chance
+            return fields
         case model.Reject():
-            return LinkFault(source, target, cut=True, reject=True, fault_id=fault_id)
+            return {"cut": True, "reject": True}
         case model.Refuse():
-            return LinkFault(source, target, cut=True, reject=True, refuse=True, fault_id=fault_id)
+            return {"cut": True, "reject": True, "refuse": True}
         case model.Blackhole():
-            return LinkFault(source, target, cut=True, blackhole=True, fault_id=fault_id)
-        case model.Truncate(bytes_max=size):
-            return LinkFault(source, target, bytes_max=size, fault_id=fault_id)
-        case model.Throttle(bytes_per_s=rate):
-            return LinkFault(source, target, bytes_per_s=rate, fault_id=fault_id)
-    return LinkFault(source, target, cut=True, fault_id=fault_id)
+            return {"cut": True, "blackhole": True}
+    return {"cut": True}
 
 
 def _build_node_fault(command: model.ExpiringCommand, node: NodeId) -> NodeFault:

@@ -7,11 +7,13 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import operator
+from collections.abc import Callable, Iterable
+from typing import Any
 
 import msgspec
 
-from cluster.core.types import Micros, NodeId, Rng, node_number, sorted_by_number
+from cluster.core.types import MS, Micros, NodeId, Rng, node_number, sorted_by_number
 
 
 class LinkFault(msgspec.Struct, frozen=True, array_like=True):
@@ -43,8 +45,16 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
         return self.once or self.connection_chance < 1.0
 
 
-# For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability.
-CHANCE_FIELDS = {"loss": "loss", "dup": "duplicate", "reorder": "reorder", "corrupt": "corrupt"}
+# A *message rule* takes the delay of each copy of a message, and returns new delays: none to drop the message.
+MessageRule = Callable[[tuple[Micros, ...], LinkFault, Rng], tuple[Micros, ...]]
+# By verb. `decide` applies them in this order, each with its probability.
+MESSAGE_RULES: dict[str, MessageRule] = {
+    "loss": lambda delays_us, fault, rng: (),
+    "dup": lambda delays_us, fault, rng: delays_us * 2,
+}
+# For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability. `reorder` is
+# sampled for each copy, and `corrupt` needs the message's body, so they have no rule.
+CHANCE_FIELDS = {verb: verb for verb in (*MESSAGE_RULES, "reorder", "corrupt")} | {"dup": "duplicate"}
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
@@ -92,6 +102,7 @@ DRIFT_MIN = 0.01
 DRIFT_MAX = 100.0
 
 PASS = Decision(delays_us=(0,))  # the message is delivered once, without delay
+RETRANSMIT_US: Micros = 200 * MS  # Linux's shortest TCP timeout
 
 
 def decide(fault: LinkFault | None, size_bytes: int, rng: Rng) -> Decision:
@@ -100,12 +111,16 @@ def decide(fault: LinkFault | None, size_bytes: int, rng: Rng) -> Decision:
         return PASS
     if fault.cut:
         return Decision((), fault.fault_id)
-    if fault.loss > 0 and rng.random() < fault.loss:
-        return Decision((), fault.fault_id, ("loss",))
-    effects = ["dup"] if fault.duplicate > 0 and rng.random() < fault.duplicate else []
+    effects = []
+    copies_us = PASS.delays_us
+    for verb, rule in MESSAGE_RULES.items():
+        chance = getattr(fault, CHANCE_FIELDS[verb])
+        if chance and copies_us and rng.random() < chance:
+            copies_us = rule(copies_us, fault, rng)
+            effects.append(verb)
     delays_us = []
-    for _ in range(2 if effects else 1):
-        delay_us = fault.delay_us
+    for copy_us in copies_us:
+        delay_us = copy_us + fault.delay_us
         if fault.jitter_us:
             delay_us += rng.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
         if fault.reorder > 0 and rng.random() < fault.reorder:
@@ -114,6 +129,15 @@ def decide(fault: LinkFault | None, size_bytes: int, rng: Rng) -> Decision:
             effects.append("reorder")
         delays_us.append(max(0, delay_us))
     return Decision(tuple(delays_us), fault.fault_id, tuple(effects))
+
+
+def decide_stream(fault: LinkFault | None, size_bytes: int, rng: Rng) -> Decision:
+    """Decide the one delay of a chunk of a TCP stream, which retransmits what is dropped and discards copies."""
+    decision = decide(fault, size_bytes, rng)
+    if fault is None or len(decision.delays_us) == 1:
+        return decision
+    delay_us = min(decision.delays_us, default=RETRANSMIT_US + fault.delay_us)
+    return Decision((delay_us,), decision.fault_id, decision.effects)
 
 
 def compose(plans: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> FaultPlan:
@@ -148,23 +172,8 @@ def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
     """Combine two faults on one link: probabilities are independent, delays add up, the lowest rate limit applies."""
     # Attribute drops to the most likely cause: `reject` first, then a partition, then the higher loss rate.
     worse = max(first, second, key=lambda fault: (fault.reject, fault.cut, fault.loss, fault.fault_id))
-    return LinkFault(
-        source=first.source,
-        target=first.target,
-        cut=first.cut or second.cut,
-        loss=_combined_chance(first.loss, second.loss),
-        duplicate=_combined_chance(first.duplicate, second.duplicate),
-        reorder=_combined_chance(first.reorder, second.reorder),
-        delay_us=first.delay_us + second.delay_us,
-        jitter_us=first.jitter_us + second.jitter_us,
-        bytes_per_s=min(first.bytes_per_s or second.bytes_per_s, second.bytes_per_s or first.bytes_per_s),
-        fault_id=worse.fault_id,
-        reject=first.reject or second.reject,
-        corrupt=_combined_chance(first.corrupt, second.corrupt),
-        blackhole=first.blackhole or second.blackhole,
-        bytes_max=min((fault.bytes_max for fault in (first, second) if fault.bytes_max is not None), default=None),
-        refuse=first.refuse or second.refuse,
-    )
+    fields = {name: combine(getattr(first, name), getattr(second, name)) for name, combine in _COMBINERS.items()}
+    return LinkFault(first.source, first.target, fault_id=worse.fault_id, **fields)
 
 
 def _combined_chance(first: float, second: float) -> float:
@@ -172,6 +181,15 @@ def _combined_chance(first: float, second: float) -> float:
     return 1.0 - (1.0 - first) * (1.0 - second)
 
 
+_UNCOMBINED_FIELDS = ("source", "target", "fault_id", "once", "connection_chance")
+_COMBINERS: dict[str, Callable[[Any, Any], Any]] = {
+    **{name: max for name in LinkFault.__struct_fields__ if name not in _UNCOMBINED_FIELDS},
+    **dict.fromkeys(CHANCE_FIELDS.values(), _combined_chance),
+    "delay_us": operator.add,
+    "jitter_us": operator.add,
+    "bytes_per_s": lambda first, second: min(first or second, second or first),
+    "bytes_max": lambda *limits: min((limit for limit in limits if limit is not None), default=None),
+}
 _DISK_MODES_BY_SEVERITY = ("ok", "slow", "full", "hang", "fail")
 
 

@@ -4,6 +4,16 @@ from __future__ import annotations
 
 import msgspec
 
+from cluster.commands.verbs import BY_STORED_NAME
+
+_COUNTERS_BY_VERB = {"crash": "crashes", "pause": "pauses", "cut": "cuts", "isolate": "cuts", "transfer": "transfers"}
+_COUNTERS_BY_GROUP = {"disk": "disk_faults", "clock": "clock_faults"}
+
+
+def name_fault_counter(verb: str) -> str:
+    """Return the field of `RunCounters` that counts a fault."""
+    return _COUNTERS_BY_VERB.get(verb) or _COUNTERS_BY_GROUP.get(BY_STORED_NAME[verb].group, "link_faults")
+
 
 class RunCounters(msgspec.Struct):
     """The counters of one run, or the sum of several. They show whether a passing run tested anything."""

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import msgspec
 
+from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import MS, Micros
 from cluster.sim.rng import SeededRng
-from cluster.sim.setup import CLOCK_FAULTS, FAULTS, Setup, StagedSetup
+from cluster.sim.setup import FAULTS, Setup, StagedSetup
 
 
 class SimEnvironment(msgspec.Struct, frozen=True, kw_only=True):

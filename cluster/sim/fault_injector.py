@@ -12,6 +12,7 @@ from cluster.faults.effects import DISK
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.commands import SCHEDULE_ISSUER
+from cluster.sim.counters import name_fault_counter
 from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.events import ENDED_BY_FORGET, FaultBegan, FaultEnded, FaultPlanChanged
 from cluster.telemetry.script.fault_lifecycle import FaultLifecycle
@@ -83,19 +84,11 @@ class FaultInjector(FaultLifecycle):
 
     def _count_fault(self, command: model.Fault) -> None:
         counters = self._world.checker.counters
-        match command:
-            case model.Crash(targets=targets):
-                counters.crashes += sum(self._world.hosts[node].replica is not None for node in targets)
-            case model.Pause():
-                counters.pauses += 1
-            case model.Partition() | model.ShapedPartition() | model.Isolate():
-                counters.cuts += 1
-            case model.Disk():
-                counters.disk_faults += 1
-            case model.Skew() | model.Drift():
-                counters.clock_faults += 1
-            case _:
-                counters.link_faults += 1
+        if isinstance(command, model.Crash):
+            counters.crashes += sum(self._world.hosts[node].replica is not None for node in command.targets)
+        else:
+            name = name_fault_counter(command.verb)
+            setattr(counters, name, getattr(counters, name) + 1)
 
     def _apply(self, changed: Sequence[ActiveFault], cause: str = "") -> None:
         for fault in changed:

@@ -44,7 +44,7 @@ def search_for_violation(repro: Repro, seeds: range) -> SearchResult:
 def _iter_candidate_setups(stored: Setup, seeds: range) -> Iterator[Setup]:
     """Yield the setups to try, in order. A seed may be tried twice: with the stored faults, and with random ones."""
     same_faults = _adapt_for_search(stored)
-    random_faults = replace(same_faults, schedule=None, fault_kinds=tuple(FAULTS), uniform_environment=False, clients=0)
+    random_faults = replace(same_faults, schedule=None, fault_kinds=FAULTS, uniform_environment=False, clients=0)
     # An explicit schedule was minimized for the stored seed, and rarely triggers the bug with another seed.
     needs_random_faults = stored.schedule is not None and not stored.script
     yield same_faults

@@ -11,6 +11,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from types import MappingProxyType
 
 from cluster.commands import Command, parse, parse_script
@@ -51,7 +52,8 @@ def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[Time
         now += rng.long_tailed_us(environment.fault_gap_us)
         kind = rng.choice(environment.fault_kinds)
         at_us = now
-        for wait_us, text in sequences[kind](_FaultGenerator(rng, setup.nodes, environment.fault_duration_us)):
+        generate = sequences.get(kind) or partial(_generate_percentage_fault, kind)
+        for wait_us, text in generate(_FaultGenerator(rng, setup.nodes, environment.fault_duration_us)):
             at_us += wait_us
             yield at_us, parse(text)
         now = at_us
@@ -174,15 +176,10 @@ def _generate_lingering_leader(generator: _FaultGenerator) -> FaultSequence:
     ]
 
 
-def _build_link_fault_generator(verb: str) -> Callable[[_FaultGenerator], FaultSequence]:
-    """Return a function that generates the command `verb` for a random percentage of the messages on some links."""
-
-    def generate(generator: _FaultGenerator) -> FaultSequence:
-        links = generator.pick_links()
-        percent = generator.rng.choice((2, 10, 30, 60))
-        return [(0, f"{verb} {links} {percent}% {generator.pick_duration_clause()}")]
-
-    return generate
+def _generate_percentage_fault(verb: str, generator: _FaultGenerator) -> FaultSequence:
+    links = generator.pick_links()
+    percent = generator.rng.choice((2, 10, 30, 60))
+    return [(0, f"{verb} {links} {percent}% {generator.pick_duration_clause()}")]
 
 
 def _generate_throttle(generator: _FaultGenerator) -> FaultSequence:
@@ -243,15 +240,13 @@ def _generate_membership_changes(generator: _FaultGenerator) -> FaultSequence:
     return [*sequence, (rng.between(100, 1_500) * MS, f"add {initial_voters}")]
 
 
+# The kinds whose commands do not have the form `loss LINKS 20%`.
 FAULT_SEQUENCES: Mapping[str, Callable[[_FaultGenerator], FaultSequence]] = MappingProxyType(
     {
         "crash": _generate_crash,
         "cut": _generate_partition,
         "pause": _generate_pause,
         "slow": _generate_latency,
-        "loss": _build_link_fault_generator("loss"),
-        "dup": _build_link_fault_generator("dup"),
-        "reorder": _build_link_fault_generator("reorder"),
         "throttle": _generate_throttle,
         "disk": _generate_disk_fault,
         "skew": _generate_skew,

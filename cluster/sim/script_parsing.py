@@ -6,29 +6,13 @@ from collections.abc import Sequence
 
 from cluster.commands import display_command, model
 from cluster.commands.command import BaseCommand
+from cluster.commands.dialect import LabKind
 from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
+from cluster.commands.verbs import can_simulate
 from cluster.core.types import NodeId
 from cluster.sim.commands import added_nodes
 from cluster.sim.schedule import format_timed_command
 
-_SUPPORTED = (
-    model.Fault
-    | model.Heal
-    | model.Undo
-    | model.Restart
-    | model.Wipe
-    | model.Transfer
-    | model.Timeout
-    | model.MembershipCommand
-    | model.Forget
-    | model.Rumour
-    | model.Tune
-    | model.Put
-    | model.Get
-    | model.Workload
-    | model.Expect
-    | model.Resume
-)
 _UNSUPPORTED_REASONS = {
     model.Freeze: "only a live lab can be frozen",
     model.Thaw: "without a node, this command unfreezes a live lab; to resume a paused node, use 'resume NODE'",
@@ -66,7 +50,7 @@ def unsupported_reason(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
     """Return the reason why a command cannot be simulated, or "" if it can."""
     if isinstance(command, model.Repeat):
         return unsupported_reason(command.command, nodes)
-    if not isinstance(command, _SUPPORTED):
+    if not can_simulate(command, LabKind.BUILT_IN):
         why = _UNSUPPORTED_REASONS.get(type(command), "it needs a live lab")
         return f"{display_command(command.verb)} cannot be simulated: {why}"
     if missing := [node for node in added_nodes(command) if node not in nodes]:

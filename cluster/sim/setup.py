@@ -5,40 +5,20 @@ For example, `Setup(seed=7, fault_kinds=("crash",))` simulates five nodes under 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from types import MappingProxyType
-
 import msgspec
 
+from cluster.commands.dialect import LabKind
 from cluster.commands.settings import check_bug_names
 from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, with_tuning
+from cluster.commands.verbs import display_command, list_random_kinds
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy
 from cluster.core.types import NODES_MAX, Micros, NodeId
 
-# The fault kinds that a run can generate, with their descriptions.
-# A new kind needs an entry here, a generator in `schedule.FAULT_SEQUENCES`, and support in `fault_injector`.
-FAULTS: Mapping[str, str] = MappingProxyType(
-    {
-        "crash": "kill one, several or all processes, then restart them from disk",
-        "cut": "partition the network: two sides, one-way, ring, bridge or an isolated node",
-        "pause": "pause processes, then resume them with a backlog of stale messages",
-        "slow": "add network latency",
-        "loss": "drop messages",
-        "dup": "duplicate messages",
-        "reorder": "deliver messages out of order",
-        "throttle": "limit bandwidth",
-        "disk": "slow down, hang or fail disks",
-        "skew": "step clocks forward or back",
-        "drift": "run clocks fast or slow",
-        "transfer": "transfer leadership",
-        "group": "add, remove and replace voters and learners, one or several at a time",
-    }
-)
-# Maps the name that users see to the key in `FAULTS`, for the fault kinds where the two differ.
-FAULT_ALIASES: Mapping[str, str] = MappingProxyType({"partition": "cut", "latency": "slow", "membership": "group"})
-CLOCK_FAULTS = ("skew", "drift")
+FAULTS = list_random_kinds(LabKind.BUILT_IN)
+# Maps the name that users see to the kind in `FAULTS`.
+FAULT_ALIASES = {"membership" if kind == "group" else display_command(kind): kind for kind in FAULTS}
 STEPS_DEFAULT = 20_000
 STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
@@ -68,7 +48,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         nodes: The number of nodes.
         steps: The number of simulation steps during which faults are injected.
-        fault_kinds: The keys of `FAULTS` from which the seed may generate the schedule.
+        fault_kinds: The kinds in `FAULTS` from which the seed may generate the schedule.
         clients: The number of clients, or 0 to derive it from the seed.
         think_us: A client's typical pause between operations, or 0 to derive it from the seed.
         uniform_environment: Use a fast, uniform network and fast disks instead of random ones.
@@ -82,7 +62,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     seed: int
     nodes: int = 5
     steps: int = STEPS_DEFAULT
-    fault_kinds: tuple[str, ...] = msgspec.field(default=tuple(FAULTS), name="faults")
+    fault_kinds: tuple[str, ...] = msgspec.field(default=FAULTS, name="faults")
     injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
     schedule: tuple[str, ...] | None = None
     clients: int = 0
@@ -118,7 +98,7 @@ class StagedSetup(Setup, frozen=True, kw_only=True):
 
 
 def display_fault_kind(kind: str) -> str:
-    """Return the name that users see for a key of `FAULTS`."""
+    """Return the name that users see for a kind in `FAULTS`."""
     return next((alias for alias, stored in FAULT_ALIASES.items() if stored == kind), kind)
 
 

@@ -63,5 +63,5 @@ def parse_fault_kinds(text: str) -> tuple[str, ...]:
     names = (match_name(part, known) or part for part in map(str.strip, text.split(",")))
     wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))
     if wanted == ("all",):
-        return tuple(FAULTS)
+        return FAULTS
     return () if wanted == ("none",) else wanted

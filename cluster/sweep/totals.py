@@ -12,7 +12,7 @@ import msgspec
 
 from cluster.check.violation import Violation
 from cluster.core.types import Micros
-from cluster.sim.counters import RunCounters
+from cluster.sim.counters import RunCounters, name_fault_counter
 from cluster.sim.run import Outcome
 from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import FAULTS, Setup, display_fault_kind
@@ -23,17 +23,6 @@ from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.skips import RunWarning, Skips
 from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count
-
-# The field of `RunCounters` that counts each kind of random fault. No field counts only membership changes.
-_FAULT_COUNTERS = {
-    "crash": "crashes",
-    "cut": "cuts",
-    "pause": "pauses",
-    "disk": "disk_faults",
-    "transfer": "transfers",
-    **dict.fromkeys(("slow", "loss", "dup", "reorder", "throttle"), "link_faults"),
-    **dict.fromkeys(("skew", "drift"), "clock_faults"),
-}
 
 
 class Failure(msgspec.Struct, frozen=True):
@@ -135,9 +124,8 @@ class SweepTotals(BaseTotals):
         """List what the user asked for and the sweep did not test. Warnings do not change the verdict."""
         warnings = self.skips.list_warnings()
         kinds = self.template.fault_kinds
-        missing = [
-            kind for kind in kinds if kind in _FAULT_COUNTERS and not getattr(self.counters, _FAULT_COUNTERS[kind])
-        ]
+        # No counter has only the membership changes.
+        missing = [kind for kind in kinds if kind != "group" and not getattr(self.counters, name_fault_counter(kind))]
         # Each seed picks only some of the allowed kinds, so a short sweep with all kinds is expected to miss several.
         if missing and (len(kinds) < len(FAULTS) or not self.counters.faults):
             names = ", ".join(map(display_fault_kind, missing))

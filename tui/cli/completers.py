@@ -66,14 +66,15 @@ def list_causes(ctx: click.Context) -> Iterable[str]:
 
 
 def list_faults(ctx: click.Context) -> Iterable[str]:
-    from cluster.external.sim.plan import FAULT_KINDS, SERVER_KINDS
+    from cluster.commands.dialect import LabKind
+    from cluster.commands.verbs import list_random_kinds
     from cluster.server_file.loading import is_server_file
     from cluster.sim.setup import FAULTS, display_fault_kind
 
     program = (ctx.params["program"] or ctx.args) if ctx.command.name == "sim" else ()
     if not program:
         return map(display_fault_kind, FAULTS)
-    return SERVER_KINDS if is_server_file(program[0]) else (*FAULT_KINDS, "power")
+    return list_random_kinds(LabKind.SERVERS if is_server_file(program[0]) else LabKind.MESSAGE_NODES)
 
 
 def list_bugs(ctx: click.Context) -> Iterable[str]:

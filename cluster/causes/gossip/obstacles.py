@@ -16,7 +16,6 @@ from cluster.causes.claims import Claim, MessagePending
 from cluster.causes.gossip.claims import GossipLost
 from cluster.causes.reasons import remove_repeats
 from cluster.causes.silence import (
-    CLOCK_FAULTS,
     PROCESS_FAULTS,
     classify_undelivered,
     faults_on,
@@ -24,6 +23,7 @@ from cluster.causes.silence import (
     relevant_fault_claims,
 )
 from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.input_kinds import GOSSIP
 from cluster.telemetry.turns import SentMessage

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
+from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.gossip.status import DetectorSettings
 from cluster.core.types import MS, NodeId
 from cluster.telemetry.events import ClockGap, FaultBegan, NodeReady, SuspicionChanged
@@ -51,7 +52,7 @@ class NoConvictionAfterLocalPause(Monitor):
         self._last_pause.pop(event.node, None)
 
     def _on_fault_began(self, event: FaultBegan) -> None:
-        if event.kind in ("skew", "drift"):
+        if event.kind in CLOCK_FAULTS:
             self._with_clock_fault.update(event.targets)
 
     def _on_clock_gap(self, pause: ClockGap) -> None:

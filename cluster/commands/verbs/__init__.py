@@ -11,6 +11,9 @@ Invariant: the example in each verb's help is a valid command.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
+from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import LabKind
 from cluster.commands.normalization import normalize_characters
 from cluster.commands.verb import FaultDisplay, Verb
@@ -53,6 +56,11 @@ FAULT_DISPLAYS: dict[str, FaultDisplay] = {verb.verb: verb.fault for verb in _KN
 # The verbs that are available only while an incident (a scripted failure scenario) is running.
 INCIDENT_VERBS: tuple[Verb, ...] = incident.VERBS
 INCIDENT_VERBS_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in INCIDENT_VERBS}
+_WITH_POWER = {**BY_STORED_NAME, "power": processes.POWER_VERB}
+CLOCK_FAULTS = tuple(verb.verb for verb in _KNOWN_VERBS if verb.group == "clock")
+# Seeds sample the random faults in these orders, so a change would alter every run. Unlisted faults follow.
+_BUILT_IN_ORDER = "crash cut pause slow loss dup reorder throttle disk skew drift transfer group"
+_USER_NODE_ORDER = "partition latency loss pause dup reorder crash power skew drift disk"
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
 _TIMING_WORDS = ("at", "before", "every", "for")
 
@@ -61,6 +69,29 @@ def faults_of(lab: LabKind) -> list[FaultDisplay]:
     """Return the faults that this kind of lab supports, in help order."""
     faults = (verb.fault for verb in _KNOWN_VERBS if verb.fault and lab in verb.labs)
     return [fault._replace(choices=tuple(each for each in fault.choices if lab in each.labs)) for fault in faults]
+
+
+def select_verbs(is_wanted: Callable[[Verb], bool]) -> tuple[str, ...]:
+    """Return the stored names of the matching verbs."""
+    return tuple(name for name, verb in _WITH_POWER.items() if is_wanted(verb))
+
+
+def list_random_kinds(lab: LabKind, *, only_defaults: bool = False) -> tuple[str, ...]:
+    """Return the kinds of fault that `sim --faults` accepts, under the names that this simulator's repros store."""
+    kinds = select_verbs(lambda verb: lab in (verb.default_in if only_defaults else verb.random_in))
+    if lab is LabKind.BUILT_IN:
+        kinds += ("group",)  # a mix of `add`, `remove` and `replace`
+        order = _BUILT_IN_ORDER.split()
+    else:
+        kinds = tuple(map(display_command, kinds))
+        order = _USER_NODE_ORDER.split()
+    return tuple(sorted(kinds, key=[*order, *kinds].index))
+
+
+def can_simulate(command: BaseCommand, lab: LabKind) -> bool:
+    verb = _WITH_POWER.get(command.verb)
+    # `resume` is one verb with two commands, and only a live lab can be unfrozen.
+    return verb is not None and verb.is_simulated_in(lab) and not isinstance(command, lab_time.Thaw)
 
 
 def find_leading_verb(line: str) -> Verb | None:

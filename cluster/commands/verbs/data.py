@@ -5,11 +5,7 @@ from __future__ import annotations
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.quantities import parse_ops_rate
-from cluster.commands.verb import (
-    DANGER_NONE,
-    EVERY_LAB,
-    Verb,
-)
+from cluster.commands.verb import BUILT_IN_ONLY, DANGER_NONE, EVERY_LAB, Verb
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import READ_MODES
@@ -123,5 +119,6 @@ VERBS = (
         help="Start or stop the clients, or set their total rate in operations per second.",
         example="workload 40",
         labs=EVERY_LAB,
+        simulated_in=BUILT_IN_ONLY,
     ),
 )

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.verb import (
-    DANGER_NONE,
-    Verb,
-)
+from cluster.commands.verb import DANGER_NONE, Verb
 from cluster.commands.words import invalid_word
 
 
@@ -37,5 +34,6 @@ VERBS = (
         words=("on", "off"),
         help="Also record all messages between nodes, for `faultline debug`.",
         example="messages on",
+        simulated_in=(),
     ),
 )

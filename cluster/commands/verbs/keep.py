@@ -3,11 +3,7 @@
 from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.verb import (
-    DANGER_NONE,
-    EVERY_LAB,
-    Verb,
-)
+from cluster.commands.verb import DANGER_NONE, EVERY_LAB, Verb
 
 
 class Keep(BaseCommand, frozen=True):
@@ -27,5 +23,6 @@ VERBS = (
         help="Keep the lab running after all clients detach, like --keep.",
         example="keep",
         labs=EVERY_LAB,
+        simulated_in=(),
     ),
 )

@@ -114,6 +114,7 @@ VERBS = (
         help="Freeze all nodes, clients and clocks to inspect the cluster.",
         example="freeze",
         labs=EVERY_LAB,
+        simulated_in=(),
     ),
     Verb(
         verb="thaw",
@@ -139,6 +140,7 @@ VERBS = (
         help="Run until the next leader is elected, then freeze the lab.",
         example="to role leader",
         labs=EVERY_LAB,
+        simulated_in=(),
     ),
     Verb(
         verb="pace",
@@ -149,5 +151,6 @@ VERBS = (
         words=("slower", "faster", *PACES),
         help="Run the lab in slow motion, to see brief states such as two leaders.",
         example="pace 1/4",
+        simulated_in=(),
     ),
 )

@@ -12,6 +12,7 @@ from cluster.commands.quantities import format_exact_duration, format_number, pa
 from cluster.commands.verb import (
     ANY_DISK_MODE,
     ANY_TARGET,
+    BUILT_IN_AND_SERVERS,
     Choice,
     FaultDisplay,
     Verb,
@@ -103,6 +104,9 @@ VERBS = (
         help="Step the nodes' clocks forward or back.",
         undo="remove the clock skew",
         example="skew n2 +500ms",
+        simulated_in=BUILT_IN_AND_SERVERS,
+        random_in=BUILT_IN_AND_SERVERS,
+        ends_with_time=True,
         fault=FaultDisplay(
             "◷",
             "c",
@@ -121,6 +125,8 @@ VERBS = (
         help="Run the nodes' clocks faster (factor above 1) or slower.",
         undo="restore the normal clock rate",
         example="drift n2 1.02",
+        simulated_in=BUILT_IN_AND_SERVERS,
+        random_in=BUILT_IN_AND_SERVERS,
         fault=FaultDisplay(
             "◷",
             "c",
@@ -139,7 +145,9 @@ VERBS = (
         help="Make the nodes' disks slow, hang or fail. Only a server's disk can be full.",
         undo="restore the disks",
         example="disk leader hang",
-        labs=(LabKind.BUILT_IN, LabKind.SERVERS),
+        labs=BUILT_IN_AND_SERVERS,
+        random_in=BUILT_IN_AND_SERVERS,
+        ends_with_time=True,
         fault=FaultDisplay(
             "▤",
             "d",

@@ -15,12 +15,7 @@ from cluster.commands.command import BaseCommand, NodeCommand
 from cluster.commands.line_reader import Line, parse_target_list, take_targets
 from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
-from cluster.commands.verb import (
-    ANY_NON_VOTER,
-    ANY_TARGET,
-    DANGER_NONE,
-    Verb,
-)
+from cluster.commands.verb import ANY_NON_VOTER, ANY_TARGET, BUILT_IN_ONLY, DANGER_NONE, Verb
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, is_node_id
@@ -182,6 +177,7 @@ VERBS = (
         danger=DANGER_NONE,
         help="Transfer leadership to T.",
         example="transfer followers.1",
+        random_in=BUILT_IN_ONLY,
     ),
     Verb(
         verb="timeout",

@@ -23,13 +23,7 @@ from cluster.commands.quantities import (
 )
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import Links, Selection, Targets, format_targets
-from cluster.commands.verb import (
-    ANY_TARGET,
-    EVERY_LAB,
-    Choice,
-    FaultDisplay,
-    Verb,
-)
+from cluster.commands.verb import ANY_TARGET, BUILT_IN_ONLY, EVERY_LAB, Choice, FaultDisplay, Verb
 from cluster.commands.verbs.links import (
     SELECTION_WORDS,
     format_suffix,
@@ -47,9 +41,10 @@ _BYTES_PER_S_MAX = 10_000_000_000
 
 
 class LinkCommand(BaseCommand, frozen=True, kw_only=True):
-    """A command that names links."""
+    """A fault that degrades links. Each field that `LinkFault` also has is copied to it."""
 
     links: Links
+    for_us: Micros = 0
 
     def target_expressions(self) -> tuple[Targets, ...]:
         return (self.links.source, self.links.target)
@@ -84,7 +79,6 @@ class Latency(LinkCommand, frozen=True, kw_only=True):
 
     delay_us: Micros
     jitter_us: Micros = 0
-    for_us: Micros = 0
     selection: Selection | None = None
 
     def canonical(self) -> str:
@@ -98,7 +92,6 @@ class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
 
     verb: str
     chance: float
-    for_us: Micros = 0
 
     def canonical(self) -> str:
         return f"{self.verb} {self.links_text} {format_percent(self.chance)}{duration_suffix(self.for_us)}"
@@ -112,7 +105,6 @@ class Throttle(LinkCommand, frozen=True, kw_only=True):
     """Limits the bandwidth of the links."""
 
     bytes_per_s: int
-    for_us: Micros = 0
     selection: Selection | None = None
 
     def canonical(self) -> str:
@@ -124,7 +116,6 @@ class Truncate(LinkCommand, frozen=True, kw_only=True):
     """Closes each TCP connection once it has delivered `bytes_max` on the links. A limit of 0 waits for data."""
 
     bytes_max: int
-    for_us: Micros = 0
     selection: Selection | None = None
 
     def canonical(self) -> str:
@@ -192,6 +183,10 @@ VERBS = (
         undo="remove the added latency",
         example="latency n1>n2 80ms ±20ms",
         labs=EVERY_LAB,
+        random_in=EVERY_LAB,
+        default_in=EVERY_LAB,
+        message_effect="delay",
+        ends_with_time=True,
         fault=FaultDisplay(
             "»",
             ">",
@@ -216,6 +211,9 @@ VERBS = (
         undo="stop dropping messages",
         example="loss all 20%",
         labs=EVERY_LAB,
+        random_in=EVERY_LAB,
+        default_in=(LabKind.MESSAGE_NODES,),
+        message_effect="drop",
         fault=FaultDisplay(
             "∴",
             ":",
@@ -237,6 +235,9 @@ VERBS = (
         undo="stop duplicating messages",
         example="dup all 5%",
         labs=(LabKind.BUILT_IN, LabKind.MESSAGE_NODES),
+        simulated_in=EVERY_LAB,
+        random_in=EVERY_LAB,  # not by default: Maelstrom never duplicates, so most nodes are not written for it
+        message_effect="copy",
         fault=FaultDisplay(
             "∷",
             ":",
@@ -256,6 +257,9 @@ VERBS = (
         undo="stop reordering messages",
         example="reorder followers 10%",
         labs=(LabKind.BUILT_IN, LabKind.MESSAGE_NODES),
+        simulated_in=EVERY_LAB,
+        random_in=EVERY_LAB,
+        message_effect="reorder",
         fault=FaultDisplay(
             "↕",
             "%",
@@ -275,6 +279,7 @@ VERBS = (
         undo="stop corrupting messages",
         example="corrupt all 5%",
         labs=(LabKind.MESSAGE_NODES,),
+        message_effect="alter",
         fault=FaultDisplay("≠", "#", "corruption", choices=(Choice("degrade", "c", "corrupt", "corrupt {T} 5%"),)),
     ),
     Verb(
@@ -288,6 +293,8 @@ VERBS = (
         undo="remove the bandwidth limit",
         example="throttle leader 64kB/s",
         labs=EVERY_LAB,
+        random_in=BUILT_IN_ONLY,
+        message_effect="delay",
         fault=FaultDisplay(
             "▾",
             "v",

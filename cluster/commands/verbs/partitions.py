@@ -15,13 +15,7 @@ from cluster.commands.line_reader import (
 )
 from cluster.commands.roster import Pair, Roster, resolve
 from cluster.commands.targets import CLIENT, Selection, Targets, format_targets
-from cluster.commands.verb import (
-    ANY_TARGET,
-    EVERY_LAB,
-    Choice,
-    FaultDisplay,
-    Verb,
-)
+from cluster.commands.verb import ANY_TARGET, EVERY_LAB, Choice, FaultDisplay, Verb
 from cluster.commands.verbs.links import (
     SELECTION_WORDS,
     format_suffix,
@@ -273,6 +267,8 @@ VERBS = (
         example="partition leader | rest",
         words=(ANY_TARGET, *PARTITION_SHAPES, "|", ">", *SELECTION_WORDS),
         labs=EVERY_LAB,
+        random_in=EVERY_LAB,
+        default_in=EVERY_LAB,
         fault=FaultDisplay(
             "╳",
             "/",

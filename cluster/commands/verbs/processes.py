@@ -13,6 +13,7 @@ from cluster.commands.line_reader import Line, take_targets
 from cluster.commands.roster import Roster
 from cluster.commands.verb import (
     ANY_TARGET,
+    BUILT_IN_AND_SERVERS,
     DANGER_DATA_LOSS,
     DANGER_MEMORY_LOSS,
     DANGER_NONE,
@@ -152,6 +153,7 @@ POWER_VERB = Verb(
     help="Cut the power; only synced data is sure to survive.",
     example="power all for 1s",
     labs=EVERY_LAB,
+    random_in=(LabKind.MESSAGE_NODES, LabKind.SERVERS),
 )
 
 VERBS = (
@@ -167,6 +169,8 @@ VERBS = (
         undo="resume with SIGCONT",
         example="pause leader 2s",
         labs=EVERY_LAB,
+        random_in=EVERY_LAB,
+        default_in=EVERY_LAB,
         fault=FaultDisplay("‖", "=", "pause", style="paused", label="‖ pause"),
     ),
     Verb(
@@ -182,6 +186,8 @@ VERBS = (
         undo="restart from disk",
         example="crash leader",
         labs=EVERY_LAB,
+        random_in=EVERY_LAB,
+        default_in=(LabKind.SERVERS,),  # by default Maelstrom restarts no node, so most cannot recover
         fault=FaultDisplay("✖", "x", "crash", style="dead", label="✖ crash"),
     ),
     Verb(
@@ -220,6 +226,7 @@ VERBS = (
         help="Erase the disks of crashed nodes: log, term and vote.",
         example="wipe n3",
         labs=EVERY_LAB,
+        simulated_in=BUILT_IN_AND_SERVERS,
     ),
     Verb(
         verb="action",

@@ -108,5 +108,6 @@ VERBS = (
         danger=DANGER_DATA_LOSS,
         help="Reset the cluster: heal all faults, revert all tuning, erase all disks and restart all nodes.",
         example="reset",
+        simulated_in=(),
     ),
 )

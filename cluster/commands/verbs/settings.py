@@ -11,10 +11,7 @@ from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, require_parameter
 from cluster.commands.tuning import TuningChange, parse_change
-from cluster.commands.verb import (
-    DANGER_REVERSIBLE,
-    Verb,
-)
+from cluster.commands.verb import DANGER_REVERSIBLE, Verb
 from cluster.core.errors import UsageError
 
 
@@ -67,6 +64,7 @@ VERBS = (
         help="Change a protocol setting. Takes effect on each node at its next start.",
         example="set pre_vote off",
         undo="restore the old value and restart",
+        simulated_in=(),
     ),
     Verb(
         verb="tune",

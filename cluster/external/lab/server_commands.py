@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
 from cluster.commands.targets import is_client_or_port
+from cluster.commands.verbs import select_verbs
 from cluster.server_file.model import Server
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 
@@ -16,6 +17,8 @@ NO_WORKLOAD = (
 
 
 _MACHINE_FAULTS = model.Pause | model.Crash | model.Refuse | model.Disk | model.Skew | model.Drift | model.Action
+# TCP discards copies and damaged segments. `dup` is documented to apply only to UDP.
+_HIDDEN_BY_TCP = select_verbs(lambda verb: verb.message_effect in ("copy", "alter") and verb.verb != "dup")
 
 
 def explain_for_servers(command: BaseCommand, servers: Sequence[Server], workload: str) -> str:
@@ -26,6 +29,8 @@ def explain_for_servers(command: BaseCommand, servers: Sequence[Server], workloa
         return f"keys that start with {SINGLE_WRITER_KEY_PREFIX} are reserved for the write durability check"
     if not isinstance(command, model.Fault):
         return ""
+    if command.verb in _HIDDEN_BY_TCP:
+        return f"'{command.verb}' copies or alters messages, which TCP hides from servers; use it with message nodes"
     targets = [target for side in command.target_expressions() for target in side]
     if isinstance(command, model.Action) and command.for_us:
         actions = (server.actions[command.name] for server in servers if command.name in server.actions)

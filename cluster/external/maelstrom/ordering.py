@@ -7,12 +7,12 @@ from typing import Final
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.script import ScriptLine
-from cluster.commands.verbs import user_nodes
+from cluster.commands.verbs import select_verbs, user_nodes
 from cluster.core.errors import UsageError
 from cluster.external.maelstrom.network import Network
 from cluster.telemetry.script.schedule import executed_command
 
-UNORDERED_FAULTS: Final = ("dup", "reorder")
+UNORDERED_FAULTS: Final = select_verbs(lambda verb: verb.message_effect in ("copy", "reorder"))
 
 
 def check_ordered_verbs(verbs: Iterable[str]) -> None:

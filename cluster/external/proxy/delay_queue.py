@@ -9,12 +9,13 @@ Invariants:
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterable
 
 import msgspec
 
 from cluster.core.types import Micros, Rng
 from cluster.faults.bandwidth import Reservation, Throttle
-from cluster.faults.plan import LinkFault, decide
+from cluster.faults.plan import LinkFault, decide, decide_stream
 
 WAITING_BYTES_MAX = 256 * 1024
 
@@ -37,6 +38,7 @@ class DelayQueue:
         self._reservation: Reservation | None = None  # for the start of the first chunk
         self._is_healthy = True
         self.cut = False
+        self.on_effects: Callable[[Iterable[str]], None] = lambda verbs: None  # receives `Decision.effects`
 
     def set_fault(self, fault: LinkFault, throttle: Throttle | None = None) -> None:
         """Apply `fault`, and the link's bandwidth limit if any, from now on. Queued chunks keep their delays."""
@@ -58,7 +60,9 @@ class DelayQueue:
 
     def put(self, chunk: bytes, now_us: Micros) -> None:
         """Queue a chunk with the link's current delay. A lossy queue may drop it instead."""
-        for delay_us in decide(self._fault, len(chunk), self._rng).delays_us:
+        decision = (decide if self._lossy else decide_stream)(self._fault, len(chunk), self._rng)
+        self.on_effects(decision.effects)
+        for delay_us in decision.delays_us:
             self._last_due_us = max(self._last_due_us, now_us + delay_us)
             self._waiting.append((self._last_due_us, chunk))
             self._waiting_bytes += len(chunk)

@@ -24,7 +24,7 @@ from cluster.commands.roster import Pair
 from cluster.commands.targets import CLIENT, is_port, without_port
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.bandwidth import Throttle
-from cluster.faults.plan import CHANCE_FIELDS, LinkFault, compose_links, decide
+from cluster.faults.plan import CHANCE_FIELDS, LinkFault, compose_links, decide, decide_stream
 
 
 class LinkCounters(msgspec.Struct):
@@ -111,14 +111,24 @@ class Link:
         if self.fault.cut:
             self.count_blocked(dropped_packets=1)
         decision = decide(self._datagram_fault, size_bytes, rng)
-        for effect in decision.effects:
-            self._table.effective_faults.update(
-                fault.fault_id for fault in self._faults if getattr(fault, CHANCE_FIELDS[effect])
-            )
+        self.count_effects(decision.effects)
         if self.throttle is None or not decision.delays_us:
             return list(decision.delays_us)
         queued_us = self.throttle.admit(size_bytes, self.fault.bytes_per_s, now_us)
         return [] if queued_us is None else [queued_us + delay_us for delay_us in decision.delays_us]
+
+    def delay_segment(self, size_bytes: int, rng: Rng) -> Micros:
+        """Return the delay that latency and message rules add to a segment of a simulated connection."""
+        if not self._faults or self.fault.cut:  # a partition holds the segment instead
+            return 0
+        decision = decide_stream(self.fault, size_bytes, rng)
+        self.count_effects(decision.effects)
+        return decision.delays_us[0]
+
+    def count_effects(self, verbs: Iterable[str]) -> None:
+        for verb in verbs:
+            field = CHANCE_FIELDS[verb]
+            self._table.effective_faults.update(fault.fault_id for fault in self._faults if getattr(fault, field))
 
     def decide_loss(self, rng: Rng) -> bool:
         """Return whether `loss` drops a packet of a simulated connection."""
@@ -254,5 +264,5 @@ class LinkTable:
 
 def _combine(source: str, target: str, faults: Iterable[LinkFault]) -> LinkFault:
     combined = reduce(compose_links, faults, LinkFault(source, target))
-    # A byte stream cannot lose, duplicate or reorder data.
+    # These three are documented to spare a byte stream, except for `decide_loss`. Every other fault applies to it.
     return msgspec.structs.replace(combined, loss=0.0, duplicate=0.0, reorder=0.0)

@@ -115,6 +115,7 @@ class ServerConnection(Relay):
             if link.fault.cut and not queue.cut and queue.waiting_bytes:
                 link.count_blocked(held_bytes=queue.waiting_bytes)
             queue.set_fault(link.fault, link.throttle)
+            queue.on_effects = link.count_effects
             queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
         if self._dialing is None and not self._may_be_partitioned():
             self._dialing = self._dial(self)

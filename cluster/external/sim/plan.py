@@ -13,7 +13,9 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands import model
+from cluster.commands.dialect import LabKind
 from cluster.commands.script import ScriptLine
+from cluster.commands.verbs import list_random_kinds, select_verbs
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
@@ -26,14 +28,15 @@ from cluster.sweep.options import parse_fault_kinds
 from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
 from cluster.telemetry.specs import UserNodeOptions
 
-FAULT_KINDS: Final = ("partition", "latency", "loss", "pause", "dup", "reorder", "crash")
-_KNOWN_KINDS: Final = (*FAULT_KINDS, "power")  # `all` omits power loss, which only a node that calls fsync survives
-# Maelstrom never duplicates a message or restarts a node by default, so most nodes are not written for that.
-DEFAULT_FAULT_KINDS: Final = ("partition", "latency", "loss", "pause")
-SERVER_KINDS: Final = (*_KNOWN_KINDS, "skew", "drift", "disk")
-_DEFAULT_SERVER_KINDS: Final = ("partition", "latency", "pause", "crash")
+_KNOWN_KINDS: Final = list_random_kinds(LabKind.MESSAGE_NODES)
+# `all` omits power loss, which only a node that calls fsync survives.
+FAULT_KINDS: Final = tuple(kind for kind in _KNOWN_KINDS if kind != "power")
+DEFAULT_FAULT_KINDS: Final = list_random_kinds(LabKind.MESSAGE_NODES, only_defaults=True)
+SERVER_KINDS: Final = list_random_kinds(LabKind.SERVERS)
+_DEFAULT_SERVER_KINDS: Final = list_random_kinds(LabKind.SERVERS, only_defaults=True)
 _SERVER_STRIKE_KINDS: Final = ("partition", "pause", "crash", "power")
-_MACHINE_KINDS: Final = ("pause", "crash", "power", "skew", "drift", "disk")  # the others need two nodes
+# The other kinds need two nodes.
+_MACHINE_KINDS: Final = select_verbs(lambda verb: verb.group != "network")
 DEFAULT_DURATION_US: Final[Micros] = 20 * SECOND
 OPERATIONS_MAX: Final = 100_000
 
@@ -240,7 +243,7 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
 
 def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -> list[str]:
     """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
-    possible = [kind for kind in _list_possible(plan.fault_kinds, plan.nodes) if kind in SERVER_KINDS]
+    possible = [kind for kind in _list_possible(plan.fault_kinds, plan.nodes) if kind in _KNOWN_KINDS + SERVER_KINDS]
     kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
     timed: list[tuple[int, str]] = []
     duration_ms = plan.duration_us // MS

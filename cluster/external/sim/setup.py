@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import SIMULATED_PROGRAM
+from cluster.commands.dialect import SIMULATED_PROGRAM, LabKind
 from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
-from cluster.commands.verbs import display_command, user_nodes
+from cluster.commands.verbs import can_simulate, display_command, user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
@@ -21,6 +21,7 @@ from cluster.external.maelstrom.ordering import check_ordered_script
 from cluster.external.targets import kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES
+from cluster.faults.fault_table import explain_unimplemented
 from cluster.server_file.model import ServerFile
 from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
 from cluster.telemetry.script.schedule import executed_command
@@ -32,7 +33,6 @@ HOP_US: Final[Micros] = 100
 DURATION_MAX_US: Final[Micros] = 3_600 * SECOND
 # When a loop stops a run. Older repros use "at-limit", and "at-once" shortens the repro of a known loop.
 LoopStop = Literal["at-limit", "early", "at-once"]
-_SCRIPT_COMMANDS = model.FaultChange | model.Expect | model.Put | model.Get | user_nodes.Send
 
 
 class PlannedOperation(msgspec.Struct, frozen=True, array_like=True):
@@ -155,7 +155,9 @@ def list_verbs(setup: ProgramSetup) -> set[str]:
 
 def explain_unsupported(command: BaseCommand, workload: str, servers: ServerFile | None = None) -> str:
     """Return why a command cannot be simulated, or "" if it can."""
-    if not isinstance(command, _SCRIPT_COMMANDS) and not (servers and isinstance(command, model.Wipe)):
+    is_declared = can_simulate(command, LabKind.SERVERS if servers else LabKind.MESSAGE_NODES)
+    # `dup m7` only shares its verb with a fault, and the debugger cannot start an `every`.
+    if isinstance(command, user_nodes.Duplicate | model.Repeat) or not (is_declared or command.verb == "send"):
         subject = "servers" if servers else "a program"
         return f"{display_command(command.verb)} cannot be simulated with {subject}; use it with `faultline own`"
     if servers and (reason := explain_for_servers(command, servers.servers, workload)):
@@ -166,7 +168,7 @@ def explain_unsupported(command: BaseCommand, workload: str, servers: ServerFile
         return f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
     if isinstance(command, model.Expect) and command.condition in kind_of(servers).unsupported_conditions:
         return f"'{command.condition}' is supported only by the built-in nodes"
-    return ""
+    return explain_unimplemented(command)
 
 
 def check_setup(setup: ProgramSetup) -> None:

@@ -20,7 +20,7 @@ from tests.cluster.commands.strategies import COMMANDS, RUN
 
 
 def test_strategies_cover_every_command() -> None:
-    assert set(COMMANDS) == set(get_args(model.Command))
+    assert set(COMMANDS) == {*get_args(model.Command), *model.LinkCommand.__subclasses__()} - {model.LinkCommand}
 
 
 @pytest.mark.exhaustive(keep=5)

@@ -23,7 +23,7 @@ import msgspec
 from cluster.commands.tuning import TuningChange
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
+from cluster.sim.setup import FAULT_ALIASES, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input, read_script, starts_with
@@ -49,8 +49,6 @@ if TYPE_CHECKING:
 
 # Runs the debugger with its opening notices and a source of extra JSON fields, and returns the exit code.
 _RunDebugger = Callable[[Sequence[str], Callable[[], Mapping[str, object]]], int]
-_FAULT_DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
-_FAULT_NAMES = tuple(_FAULT_DISPLAY_NAMES.get(name, name) for name in FAULTS)
 COMMANDS_HELP = """\
   to TARGET              Go to a step (877), message (m906), time (1.2s),
                          end, violation or a PATTERN
@@ -133,7 +131,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     "--faults",
     metavar="LIST",
     shell_complete=complete(list_faults, is_list=True),
-    help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(_FAULT_NAMES)}.  "
+    help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(FAULT_ALIASES)}.  "
     "[default: all; with --calm or --script, none]",
 )
 @click.option(

@@ -7,19 +7,18 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.commands.targets import CLIENT
-from cluster.core.types import MS, Micros
+from cluster.core.types import Micros
 from cluster.external.maelstrom.network import sample_latency
 from cluster.external.proxy.links import Link, LinkTable
 from cluster.external.sim.run.operations import KeyedRng
 from cluster.external.sim.servers.loop import VirtualLoop
 from cluster.external.sim.setup import HOP_US
-from cluster.faults.plan import decide
+from cluster.faults.plan import RETRANSMIT_US
 from cluster.telemetry import traffic
 from cluster.telemetry.specs import UserNodeOptions
 
 OBSERVER: Final = "observer"  # the machine of the probes
 
-_RETRANSMIT_US: Final[Micros] = 200 * MS  # Linux's shortest timeout, which doubles with each loss
 _RETRANSMITS_MAX: Final = 5  # so that a connection recovers within seconds, even after a loss of 100%
 _PACKETS_MAX: Final = 100_000  # the debugger needs seconds to load this many
 _NEARBY: Final = (CLIENT, OBSERVER)  # as with message nodes, the base latency applies only between nodes
@@ -92,15 +91,13 @@ class Wires:
         if OBSERVER in (link.counters.source, link.counters.target):
             return 0  # so that a server accepts a probe and responds in one turn
         delay_us = self._sample_base_delay(link)
-        fault = link.fault
-        if fault.delay_us or fault.jitter_us:
-            delay_us += sum(decide(fault, size_bytes, self._rng).delays_us)
+        delay_us += link.delay_segment(size_bytes, self._rng)
         for attempt in range(_RETRANSMITS_MAX):
             if not link.decide_loss(self._rng):
                 break
-            delay_us += _RETRANSMIT_US << attempt
+            delay_us += RETRANSMIT_US << attempt  # the timeout doubles with each loss
         if link.throttle is not None:
-            delay_us += link.throttle.transmit(size_bytes, fault.bytes_per_s, self._step_us)
+            delay_us += link.throttle.transmit(size_bytes, link.fault.bytes_per_s, self._step_us)
         return delay_us
 
     def _sample_base_delay(self, link: Link) -> Micros:
