@@ -51,6 +51,8 @@ from setuptools import setup
 files, python = json.loads(sys.argv[1])
 options = ["--config-file=", "--cache-dir=/dev/null", "--ignore-missing-imports", f"--python-executable={python}"]
 extensions = mypycify([*options, *files], opt_level="2")
+for extension in extensions:  # GCC spends half a minute on this warning, in 30 MB of generated code
+    extension.extra_compile_args = [*extension.extra_compile_args, "-Wno-misleading-indentation"]
 arguments = ["-q", "build_ext", "--inplace", f"-j{os.cpu_count() or 1}"]
 setup(name="native", packages=[], ext_modules=extensions, script_args=arguments)
 """
