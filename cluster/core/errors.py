@@ -37,6 +37,15 @@ class CorruptLog(FaultlineError):
         self.reason = reason
 
 
+class LineError(FaultlineError):
+    """An input is invalid at `line`, which counts from 1."""
+
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(f"line {line}: {reason}")
+        self.line = line
+        self.reason = reason
+
+
 class UsageError(FaultlineError):
     """The operator's request is invalid or cannot be carried out. The message is shown as one line."""
 

@@ -16,7 +16,7 @@ import codecs
 import re
 import unicodedata
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import LineError, UsageError
 from cluster.text.escaping import CONTROL_CHARACTER
 
 GZIP_MAGIC = b"\x1f\x8b"
@@ -64,13 +64,8 @@ _JSON_TRUNCATED = "Input data was truncated"
 UNDECODABLE_BYTE = re.compile("[\udc80-\udcff]")
 
 
-class TextDecodeError(UsageError):
-    """The input cannot be decoded as text. `line` counts from 1."""
-
-    def __init__(self, line: int, reason: str) -> None:
-        super().__init__(f"line {line}: {reason}")
-        self.line = line
-        self.reason = reason
+class TextDecodeError(LineError, UsageError):
+    """The input cannot be decoded as text."""
 
 
 def is_streamable(line: bytes) -> bool:

@@ -23,7 +23,7 @@ from unicodedata import is_normalized
 
 import msgspec
 
-from cluster.core.errors import FaultlineError
+from cluster.core.errors import LineError
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX, NESTING_MAX
 
 DEPTH_MAX = NESTING_MAX
@@ -31,13 +31,8 @@ RECORD_TOO_LONG = f"a record is longer than the limit of {HISTORY_RECORD_CHARS_M
 NUMBER_TOO_LONG = f"a number has more than {HISTORY_VALUE_DIGITS_MAX} digits"
 
 
-class EdnError(FaultlineError):
-    """The text is not valid EDN. `line` is 1-based."""
-
-    def __init__(self, line: int, reason: str) -> None:
-        super().__init__(f"line {line}: {reason}")
-        self.line = line
-        self.reason = reason
+class EdnError(LineError):
+    """The text is not valid EDN."""
 
 
 class Keyword(msgspec.Struct, frozen=True):

@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from cluster.check.formats.edn import Keyword, Symbol, edn_text
-from cluster.core.errors import FaultlineError
+from cluster.core.errors import LineError
 from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
 KINDS = ("invoke", "ok", "fail", "info")
@@ -27,13 +27,8 @@ COMMENT = re.compile(r"(?://|;|#(?=[\s!#]))[^\n]*")
 SkipReasons = Counter[str]
 
 
-class Malformed(FaultlineError):
+class Malformed(LineError):
     """The history is invalid at `line`."""
-
-    def __init__(self, line: int, reason: str) -> None:
-        super().__init__(f"line {line}: {reason}")
-        self.line = line
-        self.reason = reason
 
 
 class MissingValue(msgspec.Struct, frozen=True):

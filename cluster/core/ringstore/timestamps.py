@@ -25,7 +25,6 @@ class TimestampGenerator:
 
     Attributes:
         offset_us: The measured lead of the wall clock over true time. Only the `NTP` clock subtracts it.
-        ignored_count: The number of observed timestamps that were ignored for being too far in the future.
     """
 
     def __init__(self, clock: str) -> None:
@@ -33,7 +32,6 @@ class TimestampGenerator:
         self._clock = clock
         self._last = 0
         self.offset_us: Micros = 0
-        self.ignored_count = 0
 
     def next(self, wall_us: Micros, after: int = 0) -> int:
         """Return a timestamp greater than all earlier ones and than `after`."""
@@ -43,9 +41,5 @@ class TimestampGenerator:
 
     def observe(self, stamp: int, wall_us: Micros) -> None:
         """Advance a hybrid clock to `stamp`, the timestamp of a value that was read. Other clocks do nothing."""
-        if self._clock != HYBRID:
-            return
-        if stamp > wall_us + AHEAD_MAX_US:
-            self.ignored_count += 1
-        else:
+        if self._clock == HYBRID and stamp <= wall_us + AHEAD_MAX_US:
             self._last = max(self._last, stamp)

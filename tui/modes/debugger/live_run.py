@@ -14,8 +14,6 @@ from collections.abc import Callable
 from threading import Lock
 from typing import Final
 
-from msgspec.structs import replace
-
 from cluster.causes import debug_commands
 from cluster.causes.diagram import Diagram
 from cluster.causes.lab.protocols import PROTOCOLS
@@ -23,8 +21,8 @@ from cluster.causes.reasons import Reason
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
 from cluster.session.live_debugger import LiveDebugger
-from tui.modes.debugger.run import CLEARED_OUTPUT_FIELDS, build_branch
-from tui.modes.debugger.target import Destination
+from tui.modes.debugger.run import build_branch
+from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
 from tui.modes.debugger.view import Branch, DebugView
 
 _REDRAW_INTERVAL_S: Final = 0.5  # faster updates would be unreadable
@@ -35,7 +33,7 @@ STATUS_STOPPED = "live cluster: stopped"
 _RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug_commands.MoveBySteps)
 
 
-class LiveDebugRun:
+class LiveDebugRun(DebugTarget):
     """Executes debugger commands on a live cluster. Calls `on_change(view)` whenever the screen's data changes."""
 
     def __init__(self, debugger: LiveDebugger) -> None:
@@ -74,14 +72,6 @@ class LiveDebugRun:
             if self._diagram.trace is not run.trace:
                 self._diagram = Diagram(run.trace)
             return build_branch(run, self._debugger.held, self._diagram)
-
-    def _update_view(self, **fields: object) -> None:
-        self.view = replace(self.view, **fields)
-        self.on_change(self.view)
-
-    def clear_output(self) -> None:
-        if self.view.command:
-            self._update_view(**CLEARED_OUTPUT_FIELDS)
 
     def cancel_command(self) -> bool:
         """Freeze the cluster, and return whether it was running. This ends any command that waits for an event."""

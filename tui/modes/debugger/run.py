@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -31,18 +31,16 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
 from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
-from tui.modes.debugger.target import Destination
+from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
 from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # simulating this many steps takes about 20 ms
-# The `DebugView` field values that clear the command output.
-CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "output_lines": (), "reasons": ()}
 # The diagram is first drawn after this many steps, which is enough for an election. It is then redrawn each time the
 # number of steps doubles.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
 
 
-class DebugRun:
+class DebugRun(DebugTarget):
     """Advances a run and executes commands on it. Calls `on_change(view)` after every change.
 
     Args:
@@ -88,14 +86,6 @@ class DebugRun:
             if cached is None or cached.step_count != run.steps_available or cached.is_finished != run.over:
                 self._branches[name] = build_branch(run)
         return tuple(self._branches.values())
-
-    def _update_view(self, **fields: object) -> None:
-        self.view = replace(self.view, **fields)
-        self.on_change(self.view)
-
-    def clear_output(self) -> None:
-        if self.view.command:
-            self._update_view(**CLEARED_OUTPUT_FIELDS)
 
     # ---- commands -----------------------------------------------------------------------------------------------
 

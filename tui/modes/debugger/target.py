@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol
+from typing import Final, Protocol
 
 import msgspec
+from msgspec.structs import replace
 
 from tui.modes.debugger.view import DebugView
+
+# The `DebugView` field values that clear the command output.
+CLEARED_OUTPUT_FIELDS: Final[dict[str, object]] = {"command": "", "output_lines": (), "reasons": ()}
 
 
 class Destination(msgspec.Struct, frozen=True):
@@ -42,3 +46,9 @@ class DebugTarget(Protocol):
 
     def clear_output(self) -> None:
         """Clear the output of the last command."""
+        if self.view.command:
+            self._update_view(**CLEARED_OUTPUT_FIELDS)
+
+    def _update_view(self, **fields: object) -> None:
+        self.view = replace(self.view, **fields)
+        self.on_change(self.view)
