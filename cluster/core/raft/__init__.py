@@ -13,6 +13,9 @@ All mutable state is in `state.RaftState`. The protocol rules are functions that
 A *configuration* is a cluster membership, stored as a log entry. It lists the voters and the *learners*, which receive
 the log but do not vote. A *broadcast* is a numbered heartbeat to all followers. The *hard state* is the term and vote.
 
+An `assert` states what the node's own bookkeeping guarantees, whatever its peers, its disk or an injected bug do. A
+property that those can break raises `InvariantViolation` instead, which is reported as a failed check.
+
 Design choices:
 - The leader replicates entries while it writes them to its own disk. Its copy counts towards the quorum only after that
   write is durable.

@@ -80,6 +80,8 @@ def on_request_vote(state: RaftState, candidate: NodeId, message: RequestVote, n
         return
     state.ready.events.append(VoteDecided(candidate, message.term, message.pre, True, describe_vote(reason), reason))
     if not message.pre:
+        assert message.term == state.term, "a vote is for the current term"
+        assert state.vote in (None, candidate), "a node votes once per term"
         state.vote = candidate
         state.reset_election_timer(now)
     state.send(candidate, RequestVoteResponse(message.term, True, message.pre, encode_vote_reason(reason)))

@@ -62,6 +62,7 @@ class Log:
         self.last_term = entries[-1].term
 
     def _extend_runs(self, entries: Sequence[Entry]) -> None:
+        assert len(self._entries) == self.last_index - self.first_index + 1, "indexes are contiguous"
         self._runs_cache = None
         term = self.last_term if self._run_starts else None
         for index, entry in enumerate(entries, self.last_index + 1):

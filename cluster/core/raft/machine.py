@@ -380,19 +380,12 @@ def _compute_deadline(state: RaftState) -> Micros:
 def _persist(state: RaftState, hard_state: HardState | None, now: Micros) -> None:
     """Put the step's changes to the term, vote, log and snapshot into one `Persist`."""
     last = state.log.last_index
+    assert state.log.first_index - 1 <= state.commit <= last, "the commit index stays in the log"
+    assert state.storage.durable_index <= last, "a deleted entry does not count as durable"
     first = state.unsaved_from if state.unsaved_from is not None else last + 1
     token = state.storage.submit(hard_state, last, now)
-    persist = Persist(
-        token,
-        hard_state,
-        state.truncated_from,
-        first,
-        tuple(state.log.slice(first, last)),
-        None,
-        False,
-        0,
-        state.commit,
-    )
+    entries = tuple(state.log.slice(first, last))
+    persist = Persist(token, hard_state, state.truncated_from, first, entries, commit=state.commit)
     state.ready.persist = persist if state.unsaved_snapshot is None else _with_snapshot(state, persist)
     state.truncated_from = state.unsaved_from = state.unsaved_snapshot = None
 
@@ -422,6 +415,7 @@ def _collect_committed(state: RaftState, ready: Ready) -> None:
     eager = state.policy.apply_before_commit and state.role is Role.LEADER
     last = min(state.log.last_index if eager else state.commit, state.applied + APPLY_ENTRIES_MAX)
     if last > state.applied:
+        assert state.applied >= state.log.first_index - 1, "only applied entries are compacted"
         ready.committed_first = state.applied + 1
         ready.committed = state.log.slice(state.applied + 1, last)
         state.applied = last

@@ -69,6 +69,7 @@ class Progress:
 
     def record_sent(self, last_index: int) -> None:
         """Record that entries up to `last_index` were sent."""
+        assert self.match_index < self.next_index, "acknowledged entries are not sent again"
         if self.state == PROBE:
             self._probed = True
         else:

@@ -47,6 +47,7 @@ class ReadIndexQueue:
     def begin_round(self, seq: int, commit: int) -> None:
         """Assign all waiting reads to broadcast `seq`, with `commit` as their read index."""
         if self.waiting:
+            assert not self._rounds or self._rounds[-1].seq < seq, "rounds are in the order of their broadcasts"
             self._rounds.append(ReadRound(seq, commit, tuple(self.waiting)))
             self.waiting = []
 

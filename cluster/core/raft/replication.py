@@ -36,6 +36,7 @@ from cluster.core.types import Micros, NodeId, Role
 
 def become_leader(state: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None:
     """Initialize leader state, append a no-op entry to commit earlier entries (§5.4.2, §8), and send heartbeats."""
+    assert state.vote == state.node, "a leader has voted for itself"
     # Also replicate to nodes whose removal is not committed yet.
     targets = [
         *state.peers,
@@ -78,6 +79,7 @@ def propose(state: RaftState, batch: tuple[bytes, ...], now: Micros) -> None:
 
 def broadcast(state: RaftState, now: Micros) -> None:
     """Send a heartbeat to every follower, with entries where flow control allows, and start a ReadIndex round."""
+    assert state.role is Role.LEADER, "only a leader sends heartbeats"
     state.seq += 1
     state.heartbeat_due_us = now + state.policy.heartbeat_us
     state.broadcast_index = state.log.last_index

@@ -104,6 +104,7 @@ def become_follower(
         state.ready.reads.extend(state.reads.reject_all(encode_step_down_error(reason)))
         state.progress = {}
         state.transfer = None
+    assert not state.progress, "only a leader tracks followers"
     if state.role is not Role.FOLLOWER or leader is not None:
         state.reset_election_timer(now)
     state.votes = {}
