@@ -33,7 +33,8 @@ _PROGRAMS = {
     "server-causes.md": ("redis-server", "redis-cli"),
     "server-tutorial.md": ("native", "gdb"),
 }
-_SIMULATED = ("simulation.md",)  # its sweeps occupy every core, and nothing in it runs in real time
+# Nothing on these pages runs in real time, so their sweeps need not delay the tests that do.
+_SIMULATED = ("simulation.md", "own-library.md", "own-state.md", "server-tutorial.md")
 
 
 def _blocks(text: str) -> list[tuple[str, str]]:
@@ -135,7 +136,8 @@ def _run_page(text: str, folder: Path) -> None:
 
 
 def _marks(page: Path) -> list[pytest.MarkDecorator]:
-    return [] if page.name in _SIMULATED else [pytest.mark.processes, needs(*_PROGRAMS.get(page.name, ()))]
+    programs = needs(*_PROGRAMS.get(page.name, ()))
+    return [programs] if page.name in _SIMULATED else [programs, pytest.mark.processes]
 
 
 @pytest.mark.exhaustive

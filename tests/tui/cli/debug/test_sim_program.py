@@ -27,7 +27,6 @@ from tests.marks import exhaustive_except
 from tui.cli import run
 from tui.cli.own.sim_command import format_sim_command
 
-pytestmark = pytest.mark.processes
 NODE = (PYTHON, planted_node.__file__)
 SMALL = ("-w", "g-counter", "-n", "2", "--rate", "10", "--for", "2s", "--calm", "--faults", "partition")
 # Responds to its first echo request twice, and never to the second.
@@ -269,7 +268,7 @@ def test_service_that_recovers_slowly_is_only_vacuous(sim):
 
 @pytest.mark.parametrize(
     "command",
-    [("sim", "--seeds", "0..0", "--faults", "none"), pytest.param(("own", "--headless"), marks=pytest.mark.exhaustive)],
+    [("sim", "--seeds", "0..0", "--faults", "none"), pytest.param(("own", "--headless"), marks=pytest.mark.processes)],
 )
 def test_hang_warning_shows_the_exception_of_a_dead_thread(tmp_path, command):
     Path("node.py").write_text(DYING_WORKER, encoding="utf-8")
@@ -279,7 +278,7 @@ def test_hang_warning_shows_the_exception_of_a_dead_thread(tmp_path, command):
     assert "its last error was IndexError: pop from empty list (node.py, line 8)" in result.stdout
 
 
-@pytest.mark.exhaustive
+@pytest.mark.processes
 def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeypatch, capsys):
     monkeypatch.setattr(pipes, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
     monkeypatch.setitem(process.NodeProcess.__init__.__kwdefaults__, "busy_limit_s", 2)
@@ -337,7 +336,7 @@ def test_error_is_one_line(sim, arguments, code, text):
     assert text in err
 
 
-@pytest.mark.exhaustive
+@pytest.mark.processes
 @pytest.mark.parametrize("ending", exhaustive_except([signal.SIGKILL, signal.SIGINT], [signal.SIGKILL]))
 def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     temporary = tmp_path / "tmp"
@@ -359,6 +358,7 @@ def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     assert not list(temporary.glob("faultline-sim-*"))
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(("ending", "jobs"), [(signal.SIGTERM, "1"), (signal.SIGHUP, "2")])
 def test_failure_is_saved_at_once_and_reported_in_full_after_a_signal(sim, tmp_path, ending, jobs):
     arguments = ["sim", *NODE, "no retry", *SMALL, "--seeds", "0..999999", "--stop", "0", "--jobs", jobs, "--json"]

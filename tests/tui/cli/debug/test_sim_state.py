@@ -19,8 +19,6 @@ from tests.e2e.conftest import runtime  # noqa: F401 - fixture
 from tests.programs import needs
 from tui.cli import run
 
-pytestmark = pytest.mark.processes
-
 # Each node takes the third echo request for its election as the leader of term 1.
 USURPER = """
 import json, sys
@@ -180,6 +178,7 @@ def test_javascript_node_reports_its_state(cli):
     assert "--watch needs a Python program" in cli("sim", "node.js", *SMALL, *WATCHES)[2]
 
 
+@pytest.mark.processes
 def test_state_is_checked_in_real_time(runtime, tmp_path):  # noqa: F811
     rules = tmp_path / "roles.py"
     rules.write_text("def nobody_leads(states): return all(each['role'] != 'leader' for each in states.values())")

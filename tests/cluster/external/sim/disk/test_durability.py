@@ -26,7 +26,7 @@ from tests.cluster.external.sim.test_driver import make_plan
 from tests.macos.interpreter import build_interpreter
 from tests.programs import require
 
-pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
+pytestmark = pytest.mark.exhaustive
 
 # Each program leaves "x" in files that it syncs (s…), does not sync (u…), or writes in a way that pins them (p…).
 PYTHON_WRITERS = """
