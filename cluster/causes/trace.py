@@ -164,7 +164,18 @@ class RunTrace:
             last = self.turns_of(node, step)
             if last:
                 reports = self.protocols.snapshot_state(self, node, step)
-                snapshot = Turn(step, last[-1].at_us, node, TRACE_STARTED, 0, Tick(), changed, (), (), reports)
+                snapshot = Turn(
+                    step,
+                    last[-1].at_us,
+                    node,
+                    TRACE_STARTED,
+                    trigger=0,
+                    input=Tick(),
+                    changed=changed,
+                    sent=(),
+                    writes=(),
+                    reports=reports,
+                )
                 trimmed.add(msgspec.structs.replace(snapshot, clock_offset_us=last[-1].clock_offset_us))
             if last and (gap := self.gap_at(node, step)) is not None:
                 trimmed._gaps[node].append(Gap(node, gap.cause, step - 1, None))

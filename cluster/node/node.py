@@ -181,16 +181,16 @@ class Node:
     def _build_replica(self, recovered: RecoveredState) -> Replica:
         spec = self.spec
         replica = Replica(
-            spec.node,
-            self._gossip_members(),
-            spec.voters,
-            self._policy,
-            self._rng,
-            spec.epoch,
-            recovered.hard,
-            recovered.entries,
-            recovered.snapshot,
-            recovered.base,
+            node=spec.node,
+            members=self._gossip_members(),
+            voters=spec.voters,
+            policy=self._policy,
+            dice=self._rng,
+            generation=spec.epoch,
+            hard=recovered.hard,
+            entries=recovered.entries,
+            snapshot=recovered.snapshot,
+            base=recovered.base,
         )
         # A long log is many small, long-lived objects. Keep the garbage collector from scanning them repeatedly.
         gc.freeze()

@@ -93,7 +93,16 @@ class NodeTurnRecorder:
         """Build a `Turn` with only the fields that breakpoints examine. The other fields are 0 or empty."""
         kind = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
         return Turn(
-            0, 0, self.replica.node, kind, 0, input, self._field_tracker.update(self._fields, 0), (), (), events
+            step=0,
+            at_us=0,
+            node=self.replica.node,
+            input_kind=kind,
+            trigger=0,
+            input=input,
+            changed=self._field_tracker.update(self._fields, 0),
+            sent=(),
+            writes=(),
+            reports=events,
         )
 
     def record_drop(self, sender: NodeId, receiver: NodeId, message: Any, reason: str, fault_id: int) -> None:

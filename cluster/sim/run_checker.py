@@ -13,6 +13,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, cast
 
+from msgspec.structs import replace
+
 from cluster.check.invariants import MONITORS, Monitors
 from cluster.check.invariants.check_quorum import CheckQuorum
 from cluster.check.invariants.leader_completeness import ExactLeaderCompleteness, LeaderCompleteness
@@ -40,7 +42,6 @@ from cluster.telemetry.events import (
     FaultBegan,
     NodeForgotten,
     NodeReady,
-    NodeState,
     SuspicionChanged,
     TermRun,
     TuningChanged,
@@ -48,6 +49,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
+from cluster.telemetry.reported_state import BLANK_NODE_STATE
 from cluster.telemetry.skips import Skips
 
 if TYPE_CHECKING:
@@ -215,35 +217,21 @@ class RunChecker:
         host.last_checked_state = state_summary
         now = host.node_time_us()
         self.check_event(
-            NodeState(
-                host.node,
-                world.now,
-                host.epoch,
-                raft.role.value,
-                raft.term,
-                raft.vote,
-                raft.leader,
-                raft.commit,
-                replica.store.applied,
-                log.last_index,
-                host.reported_term_runs,
-                (),
-                replica.raft.quorum_age_us(now) if is_leader else -1,
-                -1,
-                0,
-                0,
-                0 if host.disk.idle else max(1, replica.raft.disk_busy_us(now)),
-                0,
-                (),
-                0,
-                0,
-                0,
-                0,
-                (),
-                (),
-                0,
-                0,
-                0,
+            replace(
+                BLANK_NODE_STATE,
+                node=host.node,
+                at_us=world.now,
+                epoch=host.epoch,
+                role=raft.role.value,
+                term=raft.term,
+                vote=raft.vote,
+                leader=raft.leader,
+                commit=raft.commit,
+                applied=replica.store.applied,
+                last_index=log.last_index,
+                log=host.reported_term_runs,
+                quorum_age_us=replica.raft.quorum_age_us(now) if is_leader else -1,
+                disk_busy_us=0 if host.disk.idle else max(1, replica.raft.disk_busy_us(now)),
             )
         )
 

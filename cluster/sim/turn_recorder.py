@@ -115,18 +115,18 @@ class TurnRecorder:
             changed = self._hosts[host.node].raft_fields.update(read_fields(replica), self._ahead_us)
             self._on_record(
                 Turn(
-                    self._step,
-                    self._now,
-                    host.node,
-                    self._input_kind,
-                    self._trigger,
-                    self._input,
-                    changed,
-                    tuple(sent),
-                    writes,
-                    reports,
-                    self._ahead_us,
-                    tuple([effect for effect in effects if type(effect) is SendReply]),
+                    step=self._step,
+                    at_us=self._now,
+                    node=host.node,
+                    input_kind=self._input_kind,
+                    trigger=self._trigger,
+                    input=self._input,
+                    changed=changed,
+                    sent=tuple(sent),
+                    writes=writes,
+                    reports=reports,
+                    clock_offset_us=self._ahead_us,
+                    replies=tuple([effect for effect in effects if type(effect) is SendReply]),
                 )
             )
         if self._records_after_turn:

@@ -86,15 +86,15 @@ def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: flo
 
     return tuple(
         FaultStep(
-            index,
-            fault,
-            parse_trigger(fault.on) if fault.on else None,
-            None if fault.at_ms is None else evaluate_ms(fault.at_ms),
-            evaluate_ms(fault.after_ms),
-            None if fault.duration_ms == "" else evaluate_ms(fault.duration_ms),
-            evaluate_ms(fault.delay_ms),
-            evaluate_ms(fault.jitter_ms),
-            fault.skew_ms * scale,
+            index=index,
+            fault=fault,
+            trigger=parse_trigger(fault.on) if fault.on else None,
+            at_ms=None if fault.at_ms is None else evaluate_ms(fault.at_ms),
+            after_ms=evaluate_ms(fault.after_ms),
+            duration_ms=None if fault.duration_ms == "" else evaluate_ms(fault.duration_ms),
+            delay_ms=evaluate_ms(fault.delay_ms),
+            jitter_ms=evaluate_ms(fault.jitter_ms),
+            skew_ms=fault.skew_ms * scale,
         )
         for index, fault in enumerate(faults)
         if condition_holds(fault.when, settings)

@@ -232,5 +232,16 @@ def outcome_without_run(
 ) -> Outcome:
     """Return the ERROR outcome of a run whose servers were unusable. It has no directory and no records."""
     return Outcome(
-        slug, variant, settings, seed, scale, "ERROR", ViolationSummary(0, {}, ()), {}, {}, 0.0, run_dir="", error=error
+        slug=slug,
+        variant=variant,
+        settings=settings,
+        seed=seed,
+        scale=scale,
+        verdict="ERROR",
+        violations=ViolationSummary(0, {}, ()),
+        coverage={},
+        metrics={},
+        duration_s=0.0,
+        run_dir="",
+        error=error,
     )

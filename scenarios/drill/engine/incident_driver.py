@@ -167,16 +167,16 @@ class IncidentDriver:
         share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.affected else 1.0
         truth = await asyncio.to_thread(self._find_ground_truth, outcome) if batch.affected else GroundTruth()
         return BatchResult(
-            batch.number,
-            batch.affected,
-            round(journal.batch_offset_s, 3),
-            journal.now_s(),
-            outcome.verdict,
-            outcome.violations.count,
-            outcome.settings,
-            outcome.run_dir,
-            self._evidence_files(outcome),
-            share,
+            number=batch.number,
+            affected=batch.affected,
+            began_s=round(journal.batch_offset_s, 3),
+            ended_s=journal.now_s(),
+            verdict=outcome.verdict,
+            violations=outcome.violations.count,
+            settings=outcome.settings,
+            run_dir=outcome.run_dir,
+            evidence_files=self._evidence_files(outcome),
+            served=share,
             truth=truth,
             began_ns=self._batch_began_ns,
         )

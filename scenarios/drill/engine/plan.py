@@ -146,16 +146,16 @@ def plan_incident_drill(
             decoys = plan_cause_decoys(spec, cause, baseline_batches, difficulty.max_decoys, rng)
     root_cause = spec.drill.root_cause
     plan = Plan(
-        spec.slug,
-        seed,
-        level,
-        batch_list,
-        tuple(choice.text for choice in choices),
-        root_cause.text,
-        tuple(decoys),
-        choices,
-        root_cause.id,
-        former_choices,
+        slug=spec.slug,
+        seed=seed,
+        level=level,
+        batches=batch_list,
+        choice_texts=tuple(choice.text for choice in choices),
+        root_cause=root_cause.text,
+        decoys=tuple(decoys),
+        choices=choices,
+        root_cause_id=root_cause.id,
+        former_choices=former_choices,
         cause=spec.drill.cause_name,
         unlisted_settings=unlisted,
     )

@@ -208,16 +208,16 @@ class LabDriver:
             else GroundTruth()
         )
         return BatchResult(
-            batch.number,
-            batch.affected,
-            round(self._journal.batch_offset_s, 3),
-            self._journal.now_s(),
-            "FAIL" if alerting_s else "PASS",
-            alerting_s,
-            self.settings,
-            "",
-            self._spec.drill.evidence_logs,
-            served_share,
+            number=batch.number,
+            affected=batch.affected,
+            began_s=round(self._journal.batch_offset_s, 3),
+            ended_s=self._journal.now_s(),
+            verdict="FAIL" if alerting_s else "PASS",
+            violations=alerting_s,
+            settings=self.settings,
+            run_dir="",
+            evidence_files=self._spec.drill.evidence_logs,
+            served=served_share,
             truth=truth,
         )
 

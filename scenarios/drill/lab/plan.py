@@ -30,16 +30,16 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     choices, former_choices = shuffle_choices(_build_choices(fault, seed, level), former, rng)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     return Plan(
-        LAB,
-        seed,
-        level,
-        batch_list,
-        tuple(choice.text for choice in choices),
-        fault.description,
-        (),
-        choices,
-        fault.cause.id,
-        former_choices,
+        slug=LAB,
+        seed=seed,
+        level=level,
+        batches=batch_list,
+        choice_texts=tuple(choice.text for choice in choices),
+        root_cause=fault.description,
+        decoys=(),
+        choices=choices,
+        root_cause_id=fault.cause.id,
+        former_choices=former_choices,
     )
 
 

@@ -185,16 +185,16 @@ def _render_node_rows(
         lag = None if leader is not None and leader.node == name else highest_commit - _commit_index(node)
         note = tuple(_render_fault_column(view, ui, node, states[name], faults.get(name, ())))
         inputs = _RowInputs(
-            states[name],
-            suspicion.get(name, NO_EVIDENCE),
-            threshold,
-            lag,
-            is_selected,
-            marked,
-            style,
-            ui.ascii,
-            spell_roles,
-            note,
+            display_state=states[name],
+            phi_tenths=suspicion.get(name, NO_EVIDENCE),
+            threshold_tenths=threshold,
+            commit_lag=lag,
+            is_selected=is_selected,
+            is_marked=marked,
+            name_style=style,
+            ascii=ui.ascii,
+            spell_roles=spell_roles,
+            fault_column=note,
         )
         body.append((name, _render_node_row(node, inputs, tuple(columns), width)))
     return body
