@@ -63,7 +63,7 @@ class LiveActions(ActionRunner):
 
     def _release(self, node: NodeId) -> None:
         self._launcher.held_down.discard(node)
-        if not self._lab.faults.is_crashed(node):
+        if not self._lab.faults.table.is_crashed(node):
             self._launcher.start_node(node, "restarted by an action")
 
     def _replace(self, node: NodeId, extra_args: Sequence[str]) -> None:

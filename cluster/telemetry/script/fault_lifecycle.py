@@ -121,7 +121,7 @@ class FaultLifecycle(ABC):
                 cancel(None if heal == model.Heal() else [fault.id for fault in faults])
                 preconditions.check_heal(command, heal, faults)
                 self.end(faults, "healed")
-            case model.Undo():
+            case _:  # undo
                 faults = (self.find_undoable(issuer),)
                 cancel([faults[0].id])
                 self.end(faults, "undone")
