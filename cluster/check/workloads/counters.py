@@ -30,6 +30,11 @@ SUM_RANGE_MAX = 1_000_000
 # Well below Python's limit for converting an integer to text, so that a sum of deltas can be printed too.
 _DELTA_DIGITS_MAX = 4_000
 _DELTA_BOUND = 10**_DELTA_DIGITS_MAX
+_TEMPLATES = {
+    "wrong-total": "a final read returned {value}{on_key}, but the acknowledged adds sum to {acknowledged}",
+    "excess-total": "a read returned {value}{on_key}, but clients had tried to add only {attempted} in all",
+    "stale-read": "a read returned {value}{on_key}, although adds that sum to {acknowledged} had been acknowledged",
+}
 
 
 class SubsetSums:
@@ -78,8 +83,8 @@ def check_grow_only_counter(operations: Sequence[Operation]) -> Result:
     result = check_counter(operations)
     if result.anomalies or any(operation.is_final for operation in operations):
         return result
-    log = AnomalyLog()
-    warnings = AnomalyLog()
+    log = AnomalyLog(_TEMPLATES)
+    warnings = AnomalyLog(_TEMPLATES)
     has_observed_add = _check_bounds(operations, log, warnings)
     # Reads that are all up to date need no final read. But if the history names nodes, each must show convergence.
     is_up_to_date = has_observed_add and not warnings.anomalies() and not any(one.node for one in operations)
@@ -119,7 +124,7 @@ def check_counter(operations: Sequence[Operation]) -> Result:
             indefinite.append(delta)
 
     sums = SubsetSums(indefinite)
-    log = AnomalyLog()
+    log = AnomalyLog(_TEMPLATES)
     doubt = final.inconclusive_reason
     totals = _parse_totals(operations)
     for read in final.reads:

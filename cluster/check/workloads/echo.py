@@ -15,7 +15,7 @@ def check_echo(operations: Sequence[Operation]) -> Result:
     An operation's result may be the payload itself, or a Maelstrom response body such as `{"echo": payload}`.
     Maelstrom also rejects a request that fails or times out. That shows no wrong data, so the verdict is unknown.
     """
-    log = AnomalyLog()
+    log = AnomalyLog({"wrong-echo": "sent {sent}, received {received}"})
     for operation in operations:
         if operation.outcome != "ok":
             continue

@@ -19,6 +19,7 @@ from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, S
 from cluster.check.formats.order import sort_entries
 from cluster.check.formats.records import FINAL_FIELDS, UNKNOWN_FIELD_PREFIX
 from cluster.check.formats.unsupported_models import SAMPLE_ENTRIES, reject_unsupported_model
+from cluster.check.operations import KV_FUNCTIONS
 from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.independent import has_keys, strip_key
 from cluster.check.workloads.log_records import is_unrecorded
@@ -28,7 +29,8 @@ from cluster.check.workloads.values import is_array
 
 _PEEKED_MAX = 20_000  # the most entries that `peek_is_non_register` examines
 _READ = "read"  # the only operation that occurs in both register and non-register histories
-_NON_REGISTER_OPERATION_NAMES = {f for workload in WORKLOADS.values() for f in workload.functions}
+# Without the registers' names, or a workload with a `write` would claim every history of registers.
+_NON_REGISTER_OPERATION_NAMES = {f for workload in WORKLOADS.values() for f in workload.functions} - KV_FUNCTIONS.keys()
 # Narrows the type of an entry's `kind` from `str` to `Outcome`.
 _OUTCOMES: Final[dict[str, Outcome]] = {"ok": "ok", "fail": "fail", "info": "info"}
 _SCALARS = frozenset((int, str, float, bool, type(None)))
@@ -46,7 +48,7 @@ def peek_is_non_register(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterato
     while f == _READ and len(peeked) < _PEEKED_MAX and (entry := next(entries, None)) is not None:
         peeked.append(entry)
         f = entry.f
-    return f != _READ and f in _NON_REGISTER_OPERATION_NAMES, chain(peeked, entries)
+    return f in _NON_REGISTER_OPERATION_NAMES, chain(peeked, entries)
 
 
 def load_operations(
@@ -150,9 +152,7 @@ def _convert_map_key(text: str) -> str:
 
 def detect_workload(operations: Sequence[Operation]) -> str:
     """Return the name of the workload of a non-register history."""
-    f = next(
-        operation.f for operation in operations if operation.f != _READ and operation.f in _NON_REGISTER_OPERATION_NAMES
-    )
+    f = next(operation.f for operation in operations if operation.f in _NON_REGISTER_OPERATION_NAMES)
     if f == "txn":
         return "txn-list-append" if _is_list_append(operations) else "txn-rw-register"
     if f != "add":

@@ -44,6 +44,21 @@ _REPOSITIONING_FUNCTIONS = ("assign", "subscribe", "crash")
 LOG_FUNCTIONS = ("send", "poll", *_REPOSITIONING_FUNCTIONS, "commit_offsets", "list_committed_offsets")
 # Maelstrom polls about five times a second for up to 10 s. Final polls that end well before that limit have converged.
 _CONVERGED_WITHIN_NS = 9 * 10**9
+_TEMPLATES = {
+    "inconsistent-offsets": "offset {offset} of key {key} has two messages: {messages}",
+    "never-sent": "a poll returned {element}{on_key}, which no client had sent",
+    "lost-write": "message {element} at offset {offset} of key {key} was never polled, but offset {polled} was",
+    "unseen": "message {element} at offset {offset} of key {key} was acknowledged, but even the final polls lack it",
+    "nonmonotonic-send": "a client's message got offset {previous} of key {key}, and its next one got offset {offset}",
+    "missing-commit": "offset {offset} of key {key} was committed, but a later listing returned {listed}",
+    "unrecorded-polls": "this file lacks the results of the final polls, so {unpolled} messages were not checked; "
+    "Maelstrom's history.txt has the results",
+    "nonmonotonic-poll": "a client polled offset {previous} of key {key}, and its next poll returned offset {offset}",
+    "int-nonmonotonic-poll": "one poll returned offset {previous} of key {key} and then offset {offset}",
+    "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
+    "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
+    "uncommitted-offset": "key {key} lists committed offset {offset}, but no client committed past {highest}",
+}
 
 
 def check_logs(operations: Sequence[Operation]) -> Result:
@@ -53,8 +68,8 @@ def check_logs(operations: Sequence[Operation]) -> Result:
 class _LogChecker:
     def __init__(self, operations: Sequence[Operation]) -> None:
         self._operations = operations
-        self._log = AnomalyLog()
-        self._warnings = AnomalyLog()
+        self._log = AnomalyLog(_TEMPLATES)
+        self._warnings = AnomalyLog(_TEMPLATES)
         self._attempts: dict[tuple[str, Hashable], list[Operation]] = {}  # sends by key and message
         self._acknowledged: list[LogRecord] = []
         self._polls: dict[Operation, list[LogRecord]] = {}

@@ -22,31 +22,13 @@ _OPERATIONS_SHOWN_MAX = 2 * _DEPENDENCIES_SHOWN_MAX
 _STEPS_SHOWN_MAX = 8
 _VALUE_CHARS_MAX = 160
 
-# Templates for `Anomaly.details`. `{on_key}` becomes " in key K", or "" for a workload without keys.
+# For the anomalies that have no `template` of their own.
 _ANOMALY_TEMPLATES = {
-    "wrong-echo": "sent {sent}, received {received}",
-    "duplicate-id": "ID {id} was generated twice",
     "lost": "acknowledged or read, but missing from a final read{on_key}: {elements}",
     "never-added": "a read returned {element}{on_key}, which no client had added",
     "aborted-read": "{element}{on_key} was read although its write failed",
     "duplicate": "{element}{on_key} appears more than once",
-    "wrong-total": "a final read returned {value}{on_key}, but the acknowledged adds sum to {acknowledged}",
-    "excess-total": "a read returned {value}{on_key}, but clients had tried to add only {attempted} in all",
-    "stale-read": "a read returned {value}{on_key}, although adds that sum to {acknowledged} had been acknowledged",
     "unfinished": "an operation has no result record, so the file may be truncated",
-    "inconsistent-offsets": "offset {offset} of key {key} has two messages: {messages}",
-    "never-sent": "a poll returned {element}{on_key}, which no client had sent",
-    "lost-write": "message {element} at offset {offset} of key {key} was never polled, but offset {polled} was",
-    "unseen": "message {element} at offset {offset} of key {key} was acknowledged, but even the final polls lack it",
-    "nonmonotonic-send": "a client's message got offset {previous} of key {key}, and its next one got offset {offset}",
-    "missing-commit": "offset {offset} of key {key} was committed, but a later listing returned {listed}",
-    "unrecorded-polls": "this file lacks the results of the final polls, so {unpolled} messages were not checked; "
-    "Maelstrom's history.txt has the results",
-    "nonmonotonic-poll": "a client polled offset {previous} of key {key}, and its next poll returned offset {offset}",
-    "int-nonmonotonic-poll": "one poll returned offset {previous} of key {key} and then offset {offset}",
-    "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
-    "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
-    "uncommitted-offset": "key {key} lists committed offset {offset}, but no client committed past {highest}",
     **TRANSACTION_TEMPLATES,
 }
 _CYCLE_SUMMARIES = {
@@ -114,7 +96,7 @@ def summarize_anomaly(anomaly: Anomaly) -> str:
         return f"{name}: {_CYCLE_SUMMARIES[kind]} among {len(anomaly.cycle):,} transactions"
     details = {field: format_value(value, _VALUE_CHARS_MAX) for field, value in anomaly.details.items()}
     on_key = f" in key {details['key']}" if "key" in details else ""
-    summary = _ANOMALY_TEMPLATES[anomaly.name].format(**details, on_key=on_key)
+    summary = (anomaly.template or _ANOMALY_TEMPLATES[anomaly.name]).format(**details, on_key=on_key)
     if anomaly.details.get("indefinite"):
         summary += f", and no subset of the indefinite adds {details['indefinite']} makes up the difference"
     return f"{name}: {summary}"

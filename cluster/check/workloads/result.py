@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from enum import StrEnum
 from typing import Any
 
@@ -74,6 +74,7 @@ class Anomaly(msgspec.Struct, frozen=True):
         details: JSON values that locate it, such as `key` and `element`.
         cycle: The dependency cycle, for a cyclic transaction anomaly.
         count: The number of instances found. The witness shows one of them.
+        template: Its summary, as a format string for `details`. `{on_key}` becomes " in key K", or "" without a key.
     """
 
     name: str
@@ -81,6 +82,7 @@ class Anomaly(msgspec.Struct, frozen=True):
     details: dict[str, Any] = {}
     cycle: tuple[Dependency, ...] = ()
     count: int = 1
+    template: str = ""
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -135,9 +137,10 @@ def reject_warnings(result: Result) -> Result:
 
 
 class AnomalyLog:
-    """Keeps the first witness of each anomaly name, and counts all instances."""
+    """Keeps the first witness of each anomaly name, and counts all instances. `templates` are by name."""
 
-    def __init__(self) -> None:
+    def __init__(self, templates: Mapping[str, str] | None = None) -> None:
+        self._templates = templates or {}
         self._first: dict[str, Anomaly] = {}
         self._counts: dict[str, int] = {}
         self._subjects: set[tuple[str, Hashable]] = set()
@@ -145,7 +148,8 @@ class AnomalyLog:
     def add(self, name: str, *operations: Operation, **details: Any) -> None:
         self._counts[name] = self._counts.get(name, 0) + 1
         if name not in self._first:
-            self._first[name] = Anomaly(name, tuple(dict.fromkeys(operations)), details)
+            witness = tuple(dict.fromkeys(operations))
+            self._first[name] = Anomaly(name, witness, details, template=self._templates.get(name, ""))
 
     def add_once(self, subject: Hashable, name: str, *operations: Operation, **details: Any) -> None:
         """Add an instance, unless one with this name was already added for `subject`, such as a key."""

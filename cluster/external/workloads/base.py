@@ -49,6 +49,8 @@ class Workload:
     until they succeed and `has_converged` returns True, or until a deadline passes.
     """
 
+    # The fields of `UserNodeOptions` that this workload uses and others ignore. The CLI warns about an ignored option.
+    option_names: ClassVar[tuple[str, ...]] = ()
     # Whether the final reads must succeed on every running node. If False, one node is enough.
     reads_every_node: ClassVar[bool] = False
     # Maelstrom waits this long after the last fault before it reads.

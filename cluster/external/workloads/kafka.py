@@ -33,6 +33,7 @@ class _Consumer:
 class Kafka(Workload):
     """Generates a random mix of sends, polls, offset commits and queries for the committed offsets."""
 
+    option_names = ("key_count", "max_writes_per_key")
     convergence_timeout_us = 20 * SECOND  # after its wait, Maelstrom polls for another 10 s
 
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:

@@ -23,6 +23,8 @@ _INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
 
 
 class LinKv(Workload):
+    option_names = ("key_count",)
+
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = KeyPool(options.key_count or _HOT_KEYS, _OPERATIONS_PER_KEY, rng)

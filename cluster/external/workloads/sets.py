@@ -54,6 +54,7 @@ class GrowOnlySet(Workload):
 
 class Broadcast(GrowOnlySet):
     # The same operations under other names. Each node is also sent the network topology at startup.
+    option_names = ("topology",)
     add_type = "broadcast"
     element_field = "message"
     read_field = "messages"

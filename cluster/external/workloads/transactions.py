@@ -23,6 +23,7 @@ MicroOp = list[Any]  # [f, key, value]
 class RwRegister(Workload):
     """Transactions that read and overwrite registers."""
 
+    option_names = ("consistency", "key_count", "max_txn_length", "max_writes_per_key")
     write_name: ClassVar[str] = "w"  # the `f` of a micro-operation that writes
 
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:

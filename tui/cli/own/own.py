@@ -31,15 +31,6 @@ from tui.cli.share_options import reject_share, share_options
 from tui.option_types import Duration, OperationsPerSecond
 
 HEADLESS_RUN_US: Micros = 20 * SECOND
-_TRANSACTION_WORKLOADS = ("txn-list-append", "txn-rw-register")
-# The options that only some workloads use.
-_WORKLOADS_BY_OPTION = {
-    "topology": ("broadcast",),
-    "consistency": _TRANSACTION_WORKLOADS,
-    "key_count": ("lin-kv", "kafka", *_TRANSACTION_WORKLOADS),
-    "max_txn_length": _TRANSACTION_WORKLOADS,
-    "max_writes_per_key": ("kafka", *_TRANSACTION_WORKLOADS),
-}
 # The options that imply a headless run: parameter name -> flag.
 _HEADLESS_OPTIONS = {
     "as_json": "--json",
@@ -309,7 +300,9 @@ def command(**options: Any) -> int:
 
 def warn_about_unused_options(options: dict[str, Any], own: UserNodeOptions) -> None:
     """Name the options that have no effect. They are not errors, because Maelstrom accepts them."""
-    for name, workloads in _WORKLOADS_BY_OPTION.items():
+    names = {name for workload in WORKLOADS.values() for name in workload.option_names}
+    for name in sorted(names, key=lambda name: (name != "topology", name)):  # the released order
+        workloads = [each for each, workload in WORKLOADS.items() if name in workload.option_names]
         if options[name] is not None and own.workload not in workloads:
             option = f"--{name.replace('_', '-')}"
             print_error(
