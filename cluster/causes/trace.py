@@ -165,16 +165,7 @@ class RunTrace:
             if last:
                 reports = self.protocols.snapshot_state(self, node, step)
                 snapshot = Turn(
-                    step,
-                    last[-1].at_us,
-                    node,
-                    TRACE_STARTED,
-                    trigger=0,
-                    input=Tick(),
-                    changed=changed,
-                    sent=(),
-                    writes=(),
-                    reports=reports,
+                    step, last[-1].at_us, node, TRACE_STARTED, trigger=0, input=Tick(), changed=changed, reports=reports
                 )
                 trimmed.add(msgspec.structs.replace(snapshot, clock_offset_us=last[-1].clock_offset_us))
             if last and (gap := self.gap_at(node, step)) is not None:

@@ -100,8 +100,6 @@ class NodeTurnRecorder:
             trigger=0,
             input=input,
             changed=self._field_tracker.update(self._fields, 0),
-            sent=(),
-            writes=(),
             reports=events,
         )
 

@@ -315,18 +315,7 @@ class Host:
         raft = replica.raft if replica is not None else None
         busy_us = 0 if self.disk.idle else max(1, raft.disk_busy_us(now) if raft is not None else 0)
         skew_us = 0 if self._clock is None else self._clock.offset_us(world.now)
-        return ProcessMetrics(
-            self.epoch,
-            busy_us,
-            fsync_us=0,
-            sent=0,
-            received=0,
-            dropped=(),
-            rtt=(),
-            cpu_us=0,
-            telemetry_lost=0,
-            skew_us=skew_us,
-        )
+        return ProcessMetrics(self.epoch, disk_busy_us=busy_us, skew_us=skew_us)
 
     def _disarm_timer(self) -> None:
         self._timer_sim_us = self._timer_node_us = NEVER_US

@@ -26,14 +26,14 @@ class ProcessMetrics(msgspec.Struct, frozen=True):
 
     epoch: int
     disk_busy_us: Micros  # the age of the oldest write that is not durable yet; 0 when idle
-    fsync_us: Micros  # the median of recent fsync durations
-    sent: int
-    received: int
-    dropped: tuple[tuple[NodeId, int], ...]  # (peer, messages that injected faults dropped)
-    rtt: tuple[tuple[NodeId, int], ...]  # (peer, smoothed round-trip time in microseconds)
-    cpu_us: Micros
-    telemetry_lost: int
-    skew_us: Micros
+    fsync_us: Micros = 0  # the median of recent fsync durations
+    sent: int = 0
+    received: int = 0
+    dropped: tuple[tuple[NodeId, int], ...] = ()  # (peer, messages that injected faults dropped)
+    rtt: tuple[tuple[NodeId, int], ...] = ()  # (peer, smoothed round-trip time in microseconds)
+    cpu_us: Micros = 0
+    telemetry_lost: int = 0
+    skew_us: Micros = 0
     heartbeats: bytes = b""  # the encoded heartbeat arrivals since the previous state
     gossip_bytes_sent: int = 0
 

@@ -130,10 +130,10 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     input_kind: str
     trigger: int
     input: ReplicaInput | ObservedInput
-    changed: tuple[FieldChange, ...]
-    sent: tuple[SentMessage, ...]
-    writes: tuple[int, ...]
-    reports: tuple[TraceReport, ...]
+    changed: tuple[FieldChange, ...] = ()
+    sent: tuple[SentMessage, ...] = ()
+    writes: tuple[int, ...] = ()
+    reports: tuple[TraceReport, ...] = ()
     clock_offset_us: Micros = 0
     replies: tuple[SendReply, ...] | None = None
 

@@ -132,9 +132,7 @@ class TraceBuilder:
             reports = (state,) if state.deleted_range is None else (state, Truncated(*state.deleted_range, 0))
         changed = tuple(FieldChange(name, self.trace.value(node, name, step), value) for name, value in values.items())
         trigger = received_message_id or -step
-        self.trace.add(
-            Turn(step, at_us, node, input_kind, trigger, input, changed, sent=(), writes=(), reports=reports)
-        )
+        self.trace.add(Turn(step, at_us, node, input_kind, trigger, input, changed, reports=reports))
 
     # ---- messages -----------------------------------------------------------------------------------------------
 
@@ -161,11 +159,7 @@ class TraceBuilder:
             for message in messages
         ]
         emitted = Emitted(messages[0], is_edit)
-        self.trace.add(
-            Turn(
-                step, at_us, sender, SEND_TURN_KIND, -step, emitted, changed=(), sent=tuple(sent), writes=(), reports=()
-            )
-        )
+        self.trace.add(Turn(step, at_us, sender, SEND_TURN_KIND, -step, emitted, sent=tuple(sent)))
 
     def add_message_update(self, record: MessageRecord, report: StateReported | None = None) -> None:
         """Add what is new about a message: an edit of its body by the user, its delivery or its loss.
