@@ -90,6 +90,9 @@ class NodeState:
         else:
             self.effects.append(Send(to, message))
 
+    def reject_unavailable(self, client_request_id: int, *, alive: int, replicas: int) -> None:
+        self.reply(client_request_id, Reply("fail", f"unavailable: {alive} of {replicas} replicas are alive"))
+
     def reply(self, client_request_id: int, reply: Reply) -> None:
         self.effects.append(SendReply(client_request_id, reply))
 

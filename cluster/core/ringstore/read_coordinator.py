@@ -64,10 +64,7 @@ class ReadCoordinator:
         required = required_responses(read.level, replicas, state.own_dc, state.placement.dc_of)
         order = self._replicas_by_preference([node for node in replicas.natural if state.alive(node)])
         if not required.is_met_by(map(state.placement.dc_of, order)):
-            state.reply(
-                client_request_id,
-                Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive"),
-            )
+            state.reject_unavailable(client_request_id, alive=len(order), replicas=len(replicas.natural))
             return
         needed = next(n for n in range(1, len(order) + 1) if required.is_met_by(map(state.placement.dc_of, order[:n])))
         request_id = state.next_id()

@@ -63,10 +63,7 @@ class WriteCoordinator:
             return
         targets = [node for node in (*live.natural, *live.pending) if state.alive(node)]
         if not required.is_met_by(map(state.placement.dc_of, targets)):
-            state.reply(
-                client_request_id,
-                Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive"),
-            )
+            state.reject_unavailable(client_request_id, alive=len(targets), replicas=len(replicas.natural))
             return
         stamp = (0 if state.policy.coordinator_stamps else write.timestamp) or state.timestamps.next(state.wall_us)
         cells = {
