@@ -21,8 +21,10 @@ from typing import Any
 import click
 import msgspec
 
+from cluster.commands.dialect import LabKind
 from cluster.commands.script import ScriptLine
 from cluster.commands.tuning import TuningChange
+from cluster.commands.verbs import list_random_kinds
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
@@ -35,6 +37,7 @@ from cluster.sweep.report import build_report
 from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import sweep
 from cluster.text.input_files import read_script
+from cluster.text.phrases import join_words
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.completers import complete, list_bugs, list_faults
 from tui.cli.debug.sim_report import format_sweep_report
@@ -123,6 +126,12 @@ class _SimCommand(ProgramCommand):
             raise UsageError(f"{error.format_message()} {advice}") from error
 
 
+def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str:
+    defaults = list_random_kinds(lab, only_defaults=True)
+    others = [kind for kind in list_random_kinds(lab) if kind not in (*defaults, omitted)]
+    return f"{join_words(defaults)} by default, and also {accepts} {', '.join(others)}"
+
+
 @click.command("sim", cls=_SimCommand, groups=_OPTION_GROUPS, epilog=EPILOG)
 @click.argument(
     "program",
@@ -151,10 +160,10 @@ class _SimCommand(ProgramCommand):
     shell_complete=complete(list_faults, is_list=True),
     help="Random faults to inject: all, none, or a comma-separated list of "
     f"{', '.join(map(display_fault_kind, FAULTS))}. "
-    "A PROGRAM gets partition, latency, loss and pause by default, and also accepts dup, reorder, crash "
+    f"A PROGRAM gets {_describe_random_kinds(LabKind.MESSAGE_NODES, 'accepts', omitted='power')} "
     "and power (a crash that loses unsynced data; not part of all). "
-    "Servers get partition, latency, pause and crash by default, and also accept loss, dup, reorder, power, skew, "
-    "drift, disk (each part of all) and the names of their actions.  "
+    f"Servers get {_describe_random_kinds(LabKind.SERVERS, 'accept')} "
+    "(each part of all) and the names of their actions.  "
     "[default: all; with --script, none]",
 )
 @click.option(
