@@ -4,7 +4,7 @@ The command syntax is always the same, but the valid targets and settings differ
 lab:
 - `LAB` is for the built-in nodes. A target is a node, numbered from n1, or a role such as `leader`.
 - `USER_NODE_LAB` is for node programs that the user supplies. It also accepts n0.
-- `SIMULATED_PROGRAM` is for the same programs in virtual time, where they can also lose power.
+- With `is_simulated`, the same programs run in virtual time, where they can also lose power.
 - `server_dialect` is for real servers, such as etcd, that the user declares in a server file. It also accepts the
   servers' names, and in network faults their proxied ports and `client`.
 - `incident_dialect` is for an incident run. A target is one of its processes.
@@ -132,7 +132,6 @@ USER_NODE_LAB = msgspec.structs.replace(
     target_noun_with_examples="a node (n0, n1 …) or a role (leader, followers, rest …)",
     has_user_nodes=True,
 )
-SIMULATED_PROGRAM = msgspec.structs.replace(USER_NODE_LAB, is_simulated=True)
 
 
 def server_dialect(

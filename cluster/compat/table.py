@@ -89,6 +89,7 @@ MODULES: Final[dict[str, str]] = {
     "cluster.core.ringstore.stamps": "cluster.core.ringstore.timestamps",
     "cluster.core.store_node": "cluster.core.ringstore_node",
     "cluster.core.waiting": "cluster.core.proposals",
+    "cluster.external.lab.server_commands": "cluster.external.targets",
     "cluster.external.maelstrom.clients": "cluster.external.clients.requests",
     "cluster.external.maelstrom.control": "cluster.external.protocol.control",
     "cluster.external.maelstrom.errors": "cluster.external.protocol.errors",

@@ -11,11 +11,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
+from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.nemesis import check_kinds
+from cluster.external.targets import kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
@@ -25,7 +26,7 @@ from cluster.server_file.config import check_addresses, check_workload
 from cluster.server_file.host import resolve_localhost
 from cluster.server_file.loading import load_server_file, require_programs
 from cluster.server_file.model import Server, ServerFile
-from cluster.telemetry.servers import build_server_dialect, count_ports
+from cluster.telemetry.servers import count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 
 READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
@@ -130,7 +131,7 @@ def dialect_of(spec: LabSpec) -> Dialect:
     """Return the command syntax that the lab will accept, so that a script can be parsed before the lab starts."""
     if spec.user_nodes is None:
         return LAB
-    return USER_NODE_LAB if spec.user_nodes.servers is None else build_server_dialect(spec.user_nodes.servers.servers)
+    return kind_of(spec.user_nodes.servers).build_dialect()
 
 
 def _check_nemesis(kinds: Sequence[str], file: ServerFile) -> None:

@@ -1,4 +1,4 @@
-"""`TargetKind`: the facts about message nodes and servers that the code which they share depends on.
+"""`TargetKind`: how message nodes and servers differ, for the code that they share.
 
 Ask for the fact that matters, such as `has_crash_points`, and not whether the target has servers. Larger differences
 have a class for each kind in their own package: `router.loop.RouterTarget`, `sim.run.phases.Run` and
@@ -7,14 +7,31 @@ have a class for each kind in their own package: `router.loop.RouterTarget`, `si
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
+from cluster.commands import model
+from cluster.commands.command import BaseCommand
+from cluster.commands.dialect import USER_NODE_LAB, Dialect, LabKind
+from cluster.commands.targets import is_client_or_port
+from cluster.commands.verbs import select_verbs
+from cluster.core.types import NodeId
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import PART_CHARS_MIN, list_spellings
 from cluster.server_file.placeholders import list_passwords
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
+from cluster.telemetry.servers import build_server_dialect
+
+NO_WORKLOAD = (
+    "the lab has no workload client: add a `client` setting to the server file, or use the server's own client"
+)
+_MACHINE_FAULTS = model.Pause | model.Crash | model.Refuse | model.Disk | model.Skew | model.Drift | model.Action
+# TCP discards copies and damaged segments. `dup` is documented to apply only to UDP.
+_HIDDEN_BY_TCP = select_verbs(lambda verb: verb.message_effect in ("copy", "alter") and verb.verb != "dup")
 
 
 class TargetKind:
+    lab_kind: LabKind  # as the verbs name it
+    subject: str  # the target, in a sentence
     noun: str  # what the user passes
     argument: str  # the same, in a suggested command
     has_messages: bool  # the traffic consists of messages with IDs, and is not a byte stream
@@ -23,6 +40,15 @@ class TargetKind:
     is_quick: bool  # a simulated run takes about a second, and not up to a minute
     unsupported_conditions: tuple[str, ...]  # of `expect`
     servers: tuple[Server, ...] = ()
+    names: Mapping[NodeId, str] = {}  # of the nodes that have one besides their ID
+    actions: tuple[str, ...] = ()
+
+    def build_dialect(self) -> Dialect:
+        return USER_NODE_LAB
+
+    def explain_impossible(self, command: BaseCommand, workload: str) -> str:
+        """Return why the target can run a command neither in real time nor in simulation, or else ""."""
+        return ""
 
     def count_client_nodes(self, node_count: int) -> int:
         """Return the `n` of `--clients 2n`."""
@@ -38,6 +64,8 @@ class TargetKind:
 
 
 class MessageNodes(TargetKind):
+    lab_kind = LabKind.MESSAGE_NODES
+    subject = "a program"
     noun = "program"
     argument = "PROGRAM"
     has_messages = True
@@ -48,6 +76,8 @@ class MessageNodes(TargetKind):
 
 
 class Servers(TargetKind):
+    lab_kind = LabKind.SERVERS
+    subject = "servers"
     noun = "server file"
     argument = "FILE.toml"
     has_messages = False
@@ -59,6 +89,41 @@ class Servers(TargetKind):
     def __init__(self, file: ServerFile) -> None:
         self._file = file
         self.servers = file.servers
+        self.names = {server.node: server.name for server in file.servers}
+        self.actions = tuple(file.actions)
+
+    def build_dialect(self) -> Dialect:
+        return build_server_dialect(self.servers)
+
+    def explain_impossible(self, command: BaseCommand, workload: str) -> str:
+        if isinstance(command, model.Put | model.Get) and workload != "lin-kv":
+            return f"'{command.verb}' needs the lin-kv workload, not {workload}" if workload else NO_WORKLOAD
+        if isinstance(command, model.Put) and command.key.startswith(SINGLE_WRITER_KEY_PREFIX):
+            return f"keys that start with {SINGLE_WRITER_KEY_PREFIX} are reserved for the write durability check"
+        if not isinstance(command, model.Fault):
+            return ""
+        if command.verb in _HIDDEN_BY_TCP:
+            return (
+                f"'{command.verb}' copies or alters messages, which TCP hides from servers; use it with message nodes"
+            )
+        targets = [target for side in command.target_expressions() for target in side]
+        if isinstance(command, model.Action) and command.for_us:
+            actions = (server.actions[command.name] for server in self.servers if command.name in server.actions)
+            if not any(action.undo for action in actions):
+                return f"the action {command.name} has no `undo`, so it takes no duration"
+        if (
+            len(self.servers) == 1
+            and not isinstance(command, _MACHINE_FAULTS)
+            and not any(map(is_client_or_port, targets))
+        ):
+            name = self.servers[0].name
+            return (
+                f"{name} is the only server: to affect its clients, name them, "
+                f"as in 'latency client>{name} 500ms' or 'partition client | {name}'"
+            )
+        if "leader" in targets and not any(server.role for server in self.servers):
+            return "'leader' needs a `role` probe in the server file; name a server instead"
+        return ""
 
     def count_client_nodes(self, node_count: int) -> int:
         return max(1, sum(server.client is not None for server in self.servers))

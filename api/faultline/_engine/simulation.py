@@ -19,8 +19,9 @@ from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.state_options import parse_state_options
 from cluster.external.sim.search.report import ProgramReport, build_program_report
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
-from cluster.external.sim.servers.files import add_servers, load_simulated_servers, name_nodes
+from cluster.external.sim.servers.files import add_servers, load_simulated_servers
 from cluster.external.sim.setup import parse_commands
+from cluster.external.targets import kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.shrink import RUNS_MAX
@@ -194,7 +195,7 @@ def _build_report(
 ) -> SimulationReport:
     if write_error:
         raise EnvironmentFailed(f"cannot save a failing run: {write_error}")
-    names = name_nodes(report.plan.options) if isinstance(report, ProgramReport) else {}
+    names = kind_of(report.plan.options.servers).names if isinstance(report, ProgramReport) else {}
     reason = substitute_names(names, report.verdict.reason)
     return SimulationReport(
         verdict=report.verdict.kind.value,

@@ -88,8 +88,7 @@ class UserNodeCheckers(Checkers):
         self._check = create_history_check(options)
         self._kind = kind_of(options.servers)
         self._servers = self._kind.servers
-        self._server_names = {server.node: server.name for server in self._servers}
-        self.durability = DurabilityCheck(self._server_names)
+        self.durability = DurabilityCheck(self._kind.names)
         self._overlaps = LeaderOverlaps()
         self.leader_warning = ""  # about the first two leaders without a term
         self._first_bypass = ""
@@ -192,7 +191,7 @@ class UserNodeCheckers(Checkers):
     def _describe_leaders(self, overlap: Overlap) -> str:
         count = "two" if len(overlap.nodes) == 2 else len(overlap.nodes)
         term = f" in term {overlap.term}" if overlap.term else ""
-        return f"{count} leaders{term}: {join_words([self._server_names[node] for node in overlap.nodes])}"
+        return f"{count} leaders{term}: {join_words([self._kind.names[node] for node in overlap.nodes])}"
 
     def report_problem(self, problem: Problem) -> None:
         """Log a node's misbehavior. If `_CHECK_BY_PROBLEM_KIND` has a check for its kind, mark that check violated."""

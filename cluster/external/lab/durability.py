@@ -1,6 +1,6 @@
 """Checks that acknowledged writes can still be read at the end of a run.
 
-A *slot* is a key that the workload writes only once (see `maelstrom.workloads.durable_kv`). The final reads read the
+A *slot* is a key that the workload writes only once (see `workloads.durable_kv`). The final reads read the
 slots back at the end of the run, and each of them must return the written value.
 
 A write is *lost* if its slot was read and no read returned the value. If some reads returned the value and others did

@@ -15,10 +15,9 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.external.lab.disk_faults import check_disk_fault
 from cluster.external.lab.lab import UserNodeLab
-from cluster.external.lab.server_commands import NO_WORKLOAD, explain_for_servers
 from cluster.external.maelstrom.ordering import check_ordered_verbs
 from cluster.external.protocol.control import AwaitQuiescence, Response, RunCommand
-from cluster.external.targets import kind_of
+from cluster.external.targets import NO_WORKLOAD, kind_of
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
@@ -41,8 +40,8 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Workload) and parsed.rate != 0 and not self._lab.options.workload:
             raise UsageError(NO_WORKLOAD)
         self._check_phase(parsed)
-        servers = self._lab.target.servers
-        if servers and (reason := explain_for_servers(parsed, servers, self._lab.options.workload)):
+        kind = kind_of(self._lab.options.servers)
+        if reason := kind.explain_impossible(parsed, self._lab.options.workload):
             raise UsageError(reason)
         if isinstance(parsed, user_nodes.Finish):
             self._expectations.cancel_repeated()
@@ -58,8 +57,7 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Put | model.Get):
             self._check_client_operation(parsed)
             return self._await_operation(self._send_to_router(parsed))
-        built_in_conditions = kind_of(self._lab.options.servers).unsupported_conditions
-        if isinstance(parsed, model.Expect) and parsed.condition in built_in_conditions:
+        if isinstance(parsed, model.Expect) and parsed.condition in kind.unsupported_conditions:
             raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
             self._lab.workload.rate = _DEFAULT_RATE

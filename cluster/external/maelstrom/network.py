@@ -17,7 +17,6 @@ Invariants:
 from __future__ import annotations
 
 import heapq
-import math
 from collections import Counter, deque
 from collections.abc import Callable, Iterable
 from typing import Final
@@ -25,6 +24,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.external.latency import sample_latency
 from cluster.external.maelstrom.corruption import corrupt
 from cluster.external.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
 from cluster.external.protocol.message import Message
@@ -120,14 +120,6 @@ class Link(Counters):
     def find_first_held(self, message: Message) -> Message | None:
         """Return the first held message with the same sender and receiver. Clients share a link, but not its holds."""
         return next((each for each in self.held if (each.sender, each.dest) == (message.sender, message.dest)), None)
-
-
-def sample_latency(distribution: str, mean_us: Micros, rng: Rng) -> Micros:
-    if distribution == "uniform":
-        return round(2 * mean_us * rng.random())
-    if distribution == "exponential":
-        return round(-mean_us * math.log(1 - rng.random()))
-    return mean_us
 
 
 class Network:

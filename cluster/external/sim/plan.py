@@ -22,18 +22,16 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
 from cluster.external.nemesis import Nemesis, add_duration
 from cluster.external.sim.setup import DURATION_MAX_US, PlannedOperation, ProgramSetup, check_setup, explain_unsupported
+from cluster.external.targets import kind_of
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import display_fault_kind
 from cluster.sweep.options import parse_fault_kinds
 from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
 from cluster.telemetry.specs import UserNodeOptions
 
-_KNOWN_KINDS: Final = list_random_kinds(LabKind.MESSAGE_NODES)
 # `all` omits power loss, which only a node that calls fsync survives.
-FAULT_KINDS: Final = tuple(kind for kind in _KNOWN_KINDS if kind != "power")
-DEFAULT_FAULT_KINDS: Final = list_random_kinds(LabKind.MESSAGE_NODES, only_defaults=True)
+FAULT_KINDS: Final = tuple(kind for kind in list_random_kinds(LabKind.MESSAGE_NODES) if kind != "power")
 SERVER_KINDS: Final = list_random_kinds(LabKind.SERVERS)
-_DEFAULT_SERVER_KINDS: Final = list_random_kinds(LabKind.SERVERS, only_defaults=True)
 _SERVER_STRIKE_KINDS: Final = ("partition", "pause", "crash", "power")
 # The other kinds need two nodes.
 _MACHINE_KINDS: Final = select_verbs(lambda verb: verb.group != "network")
@@ -95,7 +93,7 @@ def build_plan(
         kinds = _parse_faults(faults, options, nodes)
     else:
         # No node can respond while it is paused, so a pause would violate any availability requirement.
-        defaults = _list_possible(_DEFAULT_SERVER_KINDS if options.servers else DEFAULT_FAULT_KINDS, nodes)
+        defaults = _list_possible(list_random_kinds(kind_of(options.servers).lab_kind, only_defaults=True), nodes)
         kinds = tuple(kind for kind in defaults if kind not in _MACHINE_KINDS or not options.availability)
     plan = SweepPlan(
         nodes=nodes,
@@ -128,7 +126,7 @@ def _parse_faults(text: str, options: UserNodeOptions, nodes: Sequence[NodeId]) 
         kinds = _list_possible(SERVER_KINDS, nodes) if options.servers else FAULT_KINDS
         return tuple(kind for kind in kinds if not (options.is_ordered and kind in UNORDERED_FAULTS))
     words = dict.fromkeys(map(str.strip, text.split(",")))
-    actions = [word for word in words if options.servers and word in options.servers.actions]
+    actions = [word for word in words if word in kind_of(options.servers).actions]
     others = [word for word in words if word not in actions] or ["none"]
     return (*map(display_fault_kind, parse_fault_kinds(",".join(others))), *actions)
 
@@ -137,12 +135,13 @@ def check_plan(plan: SweepPlan) -> None:
     """Raise `UsageError` if a plan is invalid."""
     check_setup(_build_empty_setup(plan, 0))
     file = plan.options.servers
-    known, subject = ((*SERVER_KINDS, *file.actions), "servers") if file else (_KNOWN_KINDS, "a program")
+    target = kind_of(file)
+    known = (*list_random_kinds(target.lab_kind), *target.actions)
     for kind in plan.fault_kinds:
         if kind not in known:
             hint = did_you_mean(kind, known) or f" (choose from {', '.join(known)})"
-            raise UsageError(f"--faults: {kind[:40]!r} is not a fault for {subject}{hint}")
-        if file and kind in file.actions and (reason := explain_unsupported(model.Action((), name=kind), "", file)):
+            raise UsageError(f"--faults: {kind[:40]!r} is not a fault for {target.subject}{hint}")
+        if kind in target.actions and (reason := explain_unsupported(model.Action((), name=kind), "", file)):
             raise UsageError(f"--faults: {reason}")
     if plan.options.is_ordered:
         check_ordered_verbs(plan.fault_kinds)
@@ -243,7 +242,11 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
 
 def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -> list[str]:
     """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
-    possible = [kind for kind in _list_possible(plan.fault_kinds, plan.nodes) if kind in _KNOWN_KINDS + SERVER_KINDS]
+    possible = [
+        kind
+        for kind in _list_possible(plan.fault_kinds, plan.nodes)
+        if kind in list_random_kinds(LabKind.MESSAGE_NODES) + SERVER_KINDS
+    ]
     kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
     timed: list[tuple[int, str]] = []
     duration_ms = plan.duration_us // MS

@@ -10,13 +10,11 @@ from msgspec.structs import replace
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
-from cluster.commands.dialect import SIMULATED_PROGRAM, LabKind
 from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_lines
 from cluster.commands.verbs import can_simulate, display_command, user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
-from cluster.external.lab.server_commands import explain_for_servers
 from cluster.external.maelstrom.ordering import check_ordered_script
 from cluster.external.targets import kind_of
 from cluster.external.workloads import WORKLOADS
@@ -25,7 +23,6 @@ from cluster.faults.fault_table import explain_unimplemented
 from cluster.server_file.model import ServerFile
 from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
 from cluster.telemetry.script.schedule import executed_command
-from cluster.telemetry.servers import build_server_dialect
 from cluster.telemetry.specs import UserNodeOptions
 
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
@@ -129,7 +126,7 @@ def parse_commands(
     text: str, name: str, nodes: tuple[NodeId, ...], workload: str, servers: ServerFile | None = None
 ) -> list[ScriptLine]:
     """Parse a script. Raise a `UsageError` that lists the lines that are invalid or cannot be simulated."""
-    dialect = replace(build_server_dialect(servers.servers), is_simulated=True) if servers else SIMULATED_PROGRAM
+    dialect = replace(kind_of(servers).build_dialect(), is_simulated=True)
     lines = parse_script_lines(text, name, nodes, dialect)
     reasons = ((line.number, explain_unsupported(executed_command(line.command), workload, servers)) for line in lines)
     reject_bad_lines([f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason])
@@ -138,11 +135,9 @@ def parse_commands(
 
 def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script") -> list[ScriptLine]:
     """Parse the setup's faults or its script."""
-    parsed = (
-        parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload, setup.options.servers)
-        if lines
-        else []
-    )
+    if not lines:
+        return []
+    parsed = parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload, setup.options.servers)
     if setup.options.is_ordered:
         check_ordered_script(parsed)
     return parsed
@@ -155,18 +150,18 @@ def list_verbs(setup: ProgramSetup) -> set[str]:
 
 def explain_unsupported(command: BaseCommand, workload: str, servers: ServerFile | None = None) -> str:
     """Return why a command cannot be simulated, or "" if it can."""
-    is_declared = can_simulate(command, LabKind.SERVERS if servers else LabKind.MESSAGE_NODES)
+    kind = kind_of(servers)
+    is_declared = can_simulate(command, kind.lab_kind)
     # `dup m7` only shares its verb with a fault, and the debugger cannot start an `every`.
     if isinstance(command, user_nodes.Duplicate | model.Repeat) or not (is_declared or command.verb == "send"):
-        subject = "servers" if servers else "a program"
-        return f"{display_command(command.verb)} cannot be simulated with {subject}; use it with `faultline own`"
-    if servers and (reason := explain_for_servers(command, servers.servers, workload)):
+        return f"{display_command(command.verb)} cannot be simulated with {kind.subject}; use it with `faultline own`"
+    if reason := kind.explain_impossible(command, workload):
         return reason
     if isinstance(command, model.Put | model.Get) and workload != "lin-kv":
         return f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead"
     if isinstance(command, model.Get) and command != model.Get(command.key):
         return f"read mode '{command.mode}' is supported only by the built-in nodes: use 'get {command.key}'"
-    if isinstance(command, model.Expect) and command.condition in kind_of(servers).unsupported_conditions:
+    if isinstance(command, model.Expect) and command.condition in kind.unsupported_conditions:
         return f"'{command.condition}' is supported only by the built-in nodes"
     return explain_unimplemented(command)
 

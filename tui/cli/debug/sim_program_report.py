@@ -13,6 +13,7 @@ from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, format_faults
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
+from cluster.external.targets import kind_of
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
@@ -21,15 +22,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own.options import remove_options
-from tui.cli.script_report import (
-    Row,
-    format_rows,
-    list_rows,
-    script_rows,
-    unchecked_rows,
-    verdict_row,
-    warning_rows,
-)
+from tui.cli.script_report import Row, format_rows, list_rows, script_rows, unchecked_rows, verdict_row, warning_rows
 
 _SEEDS_SHOWN_MAX = 8
 _FAULTS_SHOWN_MAX = 8
@@ -41,15 +34,15 @@ _SWEEP_OPTIONS = ("--seeds", "--jobs", "--engine")
 def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
     """Format the report. `argv` is the program's command line, for the suggested commands."""
     totals = report.totals
-    has_servers = report.plan.options.servers is not None
-    nodes = format_count(len(report.plan.nodes), "server" if has_servers else "node")
+    kind = kind_of(report.plan.options.servers)
+    nodes = format_count(len(report.plan.nodes), "server" if kind.servers else "node")
     heading = f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
     replay = report.replay
     is_sweep = replay is None or replay.is_swept
     rows = _replay_rows(replay, is_checked=is_sweep or bool(totals.violations)) if replay else []
     if is_sweep and totals.seed_count:
-        rows += _summary_rows(totals, has_messages=not has_servers)
-    if has_servers or totals.seed_count == 1:
+        rows += _summary_rows(totals, has_messages=kind.has_messages)
+    if kind.servers or totals.seed_count == 1:
         rows += [("outage", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:
         rows += _state_check_rows(totals.state_checks)
@@ -59,13 +52,13 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
         rows.append(("", f"to shrink a warning: {report.strict_command}"))
     failures = report.failures
     for failure in failures:
-        rows += _failure_rows(failure, is_sweep, has_messages=not has_servers)
+        rows += _failure_rows(failure, is_sweep, has_messages=kind.has_messages)
     if totals.divergence:
         rows += _divergence_rows(totals.divergence)
     rows = [(label, report.name_servers(text)) for label, text in rows]
     rows += [("page", path) for path in dict.fromkeys((report.page, *(each.page for each in failures))) if path]
     repro = "" if totals.divergence else next(filter(None, (each.repro for each in failures)), "")
-    if has_servers:
+    if kind.servers:
         rows += _server_command_rows(report, repro, _quote_program(report, argv), log_dir)
     elif repro:
         program = _quote_program(report, argv)

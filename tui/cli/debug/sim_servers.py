@@ -14,8 +14,9 @@ from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome
-from cluster.external.sim.servers.files import load_simulated_servers, name_nodes
+from cluster.external.sim.servers.files import load_simulated_servers
 from cluster.external.sim.setup import ProgramSetup
+from cluster.external.targets import kind_of
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK
@@ -69,7 +70,7 @@ def run_with_logs(launcher: Launcher, setup: ProgramSetup, log_dir: str) -> Prog
         with ExitStack() as stack:
             logs = {
                 node: stack.enter_context(open(Path(log_dir, f"{name}.log"), "wb", buffering=0, opener=opener))
-                for node, name in name_nodes(setup.options).items()
+                for node, name in kind_of(setup.options.servers).names.items()
             }
             return run_program(launcher, setup, write)
     except OSError as error:

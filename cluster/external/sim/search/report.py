@@ -13,7 +13,7 @@ from cluster.external.sim.repros.repro import ProgramIdentity
 from cluster.external.sim.run.diagnostics import FSYNC_NOTE
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
-from cluster.external.sim.servers.files import name_nodes
+from cluster.external.targets import kind_of
 from cluster.telemetry.base_report import Report
 from cluster.telemetry.script.results import list_line_notes
 from cluster.telemetry.script.verdict import derive_verdict
@@ -60,12 +60,12 @@ class ProgramReport(Report, kw_only=True):
         return self.totals.violations + self.totals.unknowns
 
     def name_servers(self, text: str) -> str:
-        return substitute_names(name_nodes(self.plan.options), text)
+        return substitute_names(kind_of(self.plan.options.servers).names, text)
 
     def document(self) -> dict[str, object]:
         """Return the JSON report. Its fields mean the same as those of the built-in sweep with the same name."""
         plan, totals = self.plan, self.totals
-        servers = [{"node": node, "name": server} for node, server in name_nodes(plan.options).items()]
+        servers = [{"node": node, "name": server} for node, server in kind_of(plan.options.servers).names.items()]
         return {
             "verdict": self.verdict.kind.sweep_word,
             **self.verdict.document(),

@@ -16,7 +16,7 @@ from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
 from cluster.external.sim.search.shrink import shrink
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
-from cluster.external.sim.servers.files import name_nodes
+from cluster.external.targets import kind_of
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
@@ -50,7 +50,7 @@ class SweepRepros:
         """Report and save new groups, which must have the same run."""
         outcome = groups[0].first
         seed = outcome.setup.seed
-        names = name_nodes(self._plan.options)
+        names = kind_of(self._plan.options.servers).names
         for group in groups:
             check = group.kind[0]
             result = "" if check == UNKNOWN else f" failed: {display_check(check)}"

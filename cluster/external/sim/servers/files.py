@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import Micros
 from cluster.external.server_spec import READY_TIMEOUT_US, load_servers
 from cluster.external.sim.runtimes.base import USE_OWN
 from cluster.external.sim.runtimes.native.build import explain_unavailable
@@ -46,11 +46,6 @@ def add_servers(options: UserNodeOptions, file: ServerFile, ready_timeout_us: Mi
     )
     timeout_us = ready_timeout_us or file.ready_timeout_us or READY_TIMEOUT_US
     return replace(options, workload=file.workload, init_timeout_us=timeout_us, servers=outline, has_server_rules=True)
-
-
-def name_nodes(options: UserNodeOptions) -> dict[NodeId, str]:
-    """Return the name of each server. Message nodes have none."""
-    return {server.node: server.name for server in options.servers.servers} if options.servers else {}
 
 
 def outline_servers(file: ServerFile) -> tuple[Server, ...]:

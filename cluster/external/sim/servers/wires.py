@@ -8,7 +8,7 @@ from typing import Final
 
 from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros
-from cluster.external.maelstrom.network import sample_latency
+from cluster.external.latency import sample_latency
 from cluster.external.proxy.links import Link, LinkTable
 from cluster.external.sim.run.operations import KeyedRng
 from cluster.external.sim.servers.loop import VirtualLoop

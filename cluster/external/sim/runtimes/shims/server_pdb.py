@@ -1,4 +1,4 @@
-"""Opens pdb in a simulated Python server. `servers.python_prompt` injects this file, and then calls `start`."""
+"""Opens pdb in a simulated Python server. `debugger.python_prompt` injects this file, and then calls `start`."""
 
 from __future__ import annotations
 
