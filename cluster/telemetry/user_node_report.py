@@ -14,11 +14,10 @@ from typing import Self
 import msgspec
 
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.reported_state import format_facts
-from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.results import UNFINISHED_OUTCOMES, LineResult
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
@@ -26,7 +25,6 @@ from cluster.telemetry.traffic import PHASE_FAILED, RunChecked, WarningGroup
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.telemetry.view import ClusterView
 
-_UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
 # The fields that are copied from the report of a built-in lab (`Reporter.document`).
 _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
@@ -50,7 +48,7 @@ def derive_user_node_verdict(
     if traffic.phase == PHASE_FAILED:
         return RunVerdict(Verdict.ERROR, traffic.failure, ExitCode.USAGE if traffic.is_usage_error else None)
     if is_interactive:
-        line_results = [line for line in line_results if line.overall.outcome not in _UNFINISHED]
+        line_results = [line for line in line_results if line.overall.outcome not in UNFINISHED_OUTCOMES]
     unknown = ""
     if traffic.result is not None and traffic.result.vacuous_reason:
         unknown = f"vacuous run: {traffic.result.vacuous_reason}"

@@ -13,9 +13,8 @@ from typing import TYPE_CHECKING
 from cluster.clock.monotonic import now_us
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND
-from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.script.results import ScriptTracker
+from cluster.telemetry.script.results import UNFINISHED_OUTCOMES, ScriptTracker
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
@@ -25,7 +24,6 @@ if TYPE_CHECKING:
     from tui.shell.store import Store
 
 Steps = Sequence[ScriptLine]  # the lines of a script, each with its time and command
-_UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
 
 
 def is_cluster_ready(view: ClusterView) -> bool:
@@ -76,5 +74,5 @@ def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunV
         from cluster.telemetry.user_node_report import derive_user_node_verdict
 
         return derive_user_node_verdict(view, script.results.snapshot(), is_interactive=True)
-    finished = [line for line in script.results.snapshot() if line.overall.outcome not in _UNFINISHED_OUTCOMES]
+    finished = [line for line in script.results.snapshot() if line.overall.outcome not in UNFINISHED_OUTCOMES]
     return derive_verdict(finished, violated=any(check.state == "violated" for check in view.checks.values()))

@@ -26,6 +26,7 @@ from cluster.telemetry.script.schedule import executed_command, fault_duration_u
 VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
 NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line was reached")
+UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
 _OUTCOME_PRECEDENCE = (
     CommandOutcome.MISSED,
     CommandOutcome.MET,

@@ -31,11 +31,7 @@ from cluster.sweep.engines import Engine
 from cluster.text.input_files import read_input, read_script
 from tui.cli.debug.sim_pages import save_failure_pages, save_rerun_page
 from tui.cli.debug.sim_pdb import stop_at_breakpoints
-from tui.cli.debug.sim_program_report import (
-    add_experiment_commands,
-    format_program_report,
-    format_strict_command,
-)
+from tui.cli.debug.sim_program_report import add_experiment_commands, format_program_report, format_strict_command
 from tui.cli.debug.sim_servers import load_server_argument, run_with_logs
 from tui.cli.debug.sweep_progress import Progress
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error

@@ -19,12 +19,7 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
-from tui.cli.lab.summary import (
-    fault_rows,
-    format_operations,
-    format_time,
-    other_command_rows,
-)
+from tui.cli.lab.summary import fault_rows, format_operations, format_time, other_command_rows
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_report import Row, format_rows, list_rows, script_rows, unchecked_rows
 
