@@ -37,9 +37,9 @@ Parsing, help, completion, the legend, `--faults` and the check that the fault h
 the error in a lab that `labs` omits. Between servers, a rule applies to UDP and TCP. TCP turns a drop into a delay and
 discards copies, so servers reject a fault whose `message_effect` is "copy".
 
-Then regenerate the manual's tables and the golden screens, as CONTRIBUTING.md describes. `random_in` adds the fault to
-`--faults all`, and so changes those seeds' runs, but no saved repro. `all` is the built-in simulator's default, on
-which many tests depend.
+Then regenerate the manual's tables and the golden screens, as CONTRIBUTING.md describes, and update the tests that list
+the faults, such as `tests/tui/modes/lab/test_fault_menus.py`. `random_in` adds the fault to `--faults all`, and so
+changes those seeds' runs, but no saved repro. `all` is the built-in simulator's default, on which many tests depend.
 
 Other faults need more:
 
