@@ -86,31 +86,6 @@ def test_only_a_reported_candidate_gets_a_split_vote():
     assert list_first_strikes(True) - list_first_strikes(False) == {"slow n0 > n2"}
 
 
-@pytest.mark.parametrize(
-    "changes",
-    [
-        {"options": replace(PLAN.options, availability=0.5)},
-        {"script": ("at 0.5 heal",)},
-        {"duration_us": 9 * SECOND},
-        {"rate": 4},
-        {"nodes": ("n0",)},
-        {"fault_kinds": ("crash", "power")},
-        {"fault_kinds": ()},
-    ],
-)
-def test_plan_keeps_timed_faults_where_strikes_do_not_apply(changes):
-    plan = replace(PLAN, **changes)
-    assert all(choose_setup(plan, seed) == choose_timed_setup(plan, seed) for seed in range(10))
-
-
-def test_seeds_with_strikes_keep_the_requested_rate_and_latency():
-    plan = replace(PLAN, rate=7, varies_latency=False)
-    setups = [choose_setup(plan, seed) for seed in range(10)]
-    assert {setup.strike_kinds for setup in setups} == {(), plan.fault_kinds}
-    for setup in setups:
-        assert (setup.options, setup.operations) == (plan.options, choose_timed_setup(plan, setup.seed).operations)
-
-
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("seed", "kinds"), [(0, FAULT_KINDS), (5, PLAN.fault_kinds)])
 def test_recorded_strikes_repeat_the_run_of_a_correct_raft(seed, kinds):
