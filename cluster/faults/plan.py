@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from typing import Any
 
 import msgspec
@@ -168,6 +169,7 @@ def _link_sort_key(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
     return [(len(node), node) for node in key]
 
 
+@lru_cache(maxsize=1024)  # every change rebuilds the whole plan, mostly from the same pairs
 def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
     """Combine two faults on one link: probabilities are independent, delays add up, the lowest rate limit applies."""
     # Attribute drops to the most likely cause: `reject` first, then a partition, then the higher loss rate.
