@@ -47,15 +47,15 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
     print_progress(f"{title}: level {plan.level}, seed {plan.seed}, maximum request batches: {len(plan.batches)}")
     in_shell = asyncio.Event()  # the shell prints the events itself, between commands
     session = create_session(
-        spec=spec,
-        plan=plan,
-        script=actions,
-        runs=options.runs_dir,
-        scale=options.scale,
-        backends=options.backends,
-        listener=lambda text: None if in_shell.is_set() else _print_event(time.monotonic() - began_s, text),
-        blind=options.blind,
-        servers=options.servers,
+        spec,
+        plan,
+        actions,
+        options.runs_dir,
+        options.scale,
+        options.backends,
+        lambda text: None if in_shell.is_set() else _print_event(time.monotonic() - began_s, text),
+        options.blind,
+        options.servers,
     )
     session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
     session.interactive = interactive

@@ -165,15 +165,15 @@ class DrillRun:
     def _new_session(self) -> DrillSession:
         options = self._options
         session = create_session(
-            spec=options.spec,
-            plan=self._plan,
-            script=(),
-            runs=options.runs_dir,
-            scale=options.scale,
-            backends=options.backends,
-            listener=lambda text: None,
-            blind=options.blind,
-            servers=options.servers,
+            options.spec,
+            self._plan,
+            (),
+            options.runs_dir,
+            options.scale,
+            options.backends,
+            lambda text: None,
+            options.blind,
+            options.servers,
         )
         session.interactive = True
         session.rules_version = options.rules_version or session.rules_version
