@@ -9,32 +9,24 @@ from collections.abc import Iterator, Sequence
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, Rng
-from cluster.server_file.model import ServerFile
+from cluster.external.targets import MESSAGE_NODES, Servers, TargetKind
 
-NEMESIS_KINDS = ("partition", "pause", "kill", "blackhole", "disk")
-_SERVER_KINDS = ("blackhole", "disk")
 # A partition isolates one node together with a set of its peers. If there are more possible sets than this, `Nemesis`
 # picks one at random instead of using each in turn.
 _ENUMERATED_PEER_SETS_MAX = 1_000
 
 
-def check_kinds(kinds: Sequence[str], file: ServerFile | None) -> None:
-    """Raise `UsageError` for a kind of fault that these servers, or message nodes, do not have."""
-    known = [*NEMESIS_KINDS, *file.actions] if file else [kind for kind in NEMESIS_KINDS if kind not in _SERVER_KINDS]
+def check_kinds(kinds: Sequence[str], target: TargetKind) -> None:
+    """Raise `UsageError` for a kind of fault that the target does not have."""
+    known = [*target.nemesis_kinds, *target.actions]
     for kind in kinds:
-        if kind in _SERVER_KINDS and not file:
+        if kind in Servers.nemesis_kinds and kind not in known:
             raise UsageError(f"--nemesis {kind} applies only to a server file (FILE.toml)")
         if kind == "power":
             raise UsageError("--nemesis: a power loss can only be simulated; use `faultline sim --faults power`")
         if kind not in known:
             hint = did_you_mean(kind, known) or f" (choose from {', '.join(known)})"
             raise UsageError(f"--nemesis: unknown fault {kind[:40]!r}{hint}")
-
-
-def add_duration(command: str, length_ms: int, file: ServerFile | None) -> str:
-    """Limit a random fault's duration, unless it is an action that nothing undoes."""
-    verb, name, *_ = command.split()
-    return command if file and verb == "action" and not file.actions[name].undo else f"{command} for {length_ms}ms"
 
 
 class Nemesis:
@@ -56,10 +48,10 @@ class Nemesis:
         nodes: Sequence[NodeId],
         rng: Rng,
         voters: Sequence[NodeId] = (),
-        file: ServerFile | None = None,
+        target: TargetKind = MESSAGE_NODES,
     ) -> None:
         """`voters` are the nodes that can form a ring, if not all can, as with Redis and its Sentinels."""
-        self._kinds = itertools.cycle(file.omit_undos(kinds) if file else kinds)
+        self._kinds = itertools.cycle(target.omit_undos(kinds))
         self._nodes = list(nodes)
         self._voters = list(voters or nodes)
         self._rng = rng
@@ -67,7 +59,7 @@ class Nemesis:
         self._rotations = {kind: itertools.cycle(order) for kind in (*kinds, "one")}
         self._commands: dict[str, Iterator[str]] = {}
         for kind in kinds:
-            if file and (commands := _list_server_faults(kind, file)):
+            if commands := _list_server_faults(kind, target):
                 self._commands[kind] = itertools.cycle(rng.sample(commands, len(commands)))
         self._shapes = itertools.cycle(_list_shapes(len(nodes), len(self._voters)))
         # Peers are identified by their position among the other nodes, because the leader keeps changing.
@@ -111,12 +103,12 @@ class Nemesis:
         return [others[position] for position in self._unused_peers.pop(self._rng.randrange(len(self._unused_peers)))]
 
 
-def _list_server_faults(kind: str, file: ServerFile) -> list[str]:
+def _list_server_faults(kind: str, target: TargetKind) -> list[str]:
     if kind != "disk":
-        return [f"action {kind} {node}" for node in file.list_owners(kind)]
+        return [f"action {kind} {node}" for node in target.list_owners(kind)]
     modes = ("slow 500ms", "hang", "fail")
-    faults = [f"disk {server.node} {mode}" for server in file.servers if server.has_disk_faults for mode in modes]
-    return faults + [f"disk {server.node} full" for server in file.servers if server.disk_bytes]
+    faults = [f"disk {server.node} {mode}" for server in target.servers if server.has_disk_faults for mode in modes]
+    return faults + [f"disk {server.node} full" for server in target.servers if server.disk_bytes]
 
 
 def _list_shapes(node_count: int, voter_count: int) -> list[str]:

@@ -16,7 +16,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.nemesis import check_kinds
-from cluster.external.targets import kind_of
+from cluster.external.targets import Servers, kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
 from cluster.processes.valkey import find_embedded_valkey
@@ -135,7 +135,7 @@ def dialect_of(spec: LabSpec) -> Dialect:
 
 
 def _check_nemesis(kinds: Sequence[str], file: ServerFile) -> None:
-    check_kinds(kinds, file)
+    check_kinds(kinds, Servers(file))
     attached = next((server for server in file.servers if server.is_attached), None)
     for kind in kinds:
         if attached and kind in ("pause", "kill"):

@@ -15,7 +15,7 @@ from cluster.commands.dialect import USER_NODE_LAB, Dialect, LabKind
 from cluster.commands.targets import is_client_or_port
 from cluster.commands.verbs import select_verbs
 from cluster.core.types import NodeId
-from cluster.server_file.model import Server, ServerFile
+from cluster.server_file.model import Action, Server, ServerFile
 from cluster.server_file.passwords import PART_CHARS_MIN, list_spellings
 from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
@@ -33,15 +33,31 @@ class TargetKind:
     lab_kind: LabKind  # as the verbs name it
     subject: str  # the target, in a sentence
     noun: str  # what the user passes
+    node_noun: str
     argument: str  # the same, in a suggested command
     has_messages: bool  # the traffic consists of messages with IDs, and is not a byte stream
     has_crash_points: bool  # a simulated crash can strike in the middle of a turn
     may_be_forked: bool  # from a fork server, which can hide nondeterminism
     is_quick: bool  # a simulated run takes about a second, and not up to a minute
     unsupported_conditions: tuple[str, ...]  # of `expect`
+    nemesis_kinds: tuple[str, ...]  # besides the actions
+    can_find_leader: bool = True
     servers: tuple[Server, ...] = ()
     names: Mapping[NodeId, str] = {}  # of the nodes that have one besides their ID
-    actions: tuple[str, ...] = ()
+    actions: Mapping[str, Action] = {}
+
+    def list_owners(self, action: str) -> list[NodeId]:
+        return [server.node for server in self.servers if action in server.actions]
+
+    def omit_undos(self, kinds: Sequence[str]) -> tuple[str, ...]:
+        """Return the kinds of random fault, without the actions that already run to undo another of them."""
+        undos = {action.undo for name, action in self.actions.items() if name in kinds}
+        return tuple(kind for kind in kinds if kind not in undos)
+
+    def add_duration(self, command: str, length_ms: int) -> str:
+        """Limit a random fault's duration, unless it is an action that nothing undoes."""
+        verb, name, *_ = command.split()
+        return command if verb == "action" and not self.actions[name].undo else f"{command} for {length_ms}ms"
 
     def build_dialect(self) -> Dialect:
         return USER_NODE_LAB
@@ -67,30 +83,35 @@ class MessageNodes(TargetKind):
     lab_kind = LabKind.MESSAGE_NODES
     subject = "a program"
     noun = "program"
+    node_noun = "node"
     argument = "PROGRAM"
     has_messages = True
     has_crash_points = True
     may_be_forked = True
     is_quick = True
     unsupported_conditions = ("suspected", "voter")
+    nemesis_kinds = ("partition", "pause", "kill")
 
 
 class Servers(TargetKind):
     lab_kind = LabKind.SERVERS
     subject = "servers"
     noun = "server file"
+    node_noun = "server"
     argument = "FILE.toml"
     has_messages = False
     has_crash_points = False
     may_be_forked = False
     is_quick = False
     unsupported_conditions = ("voter",)
+    nemesis_kinds = (*MessageNodes.nemesis_kinds, "blackhole", "disk")
 
     def __init__(self, file: ServerFile) -> None:
         self._file = file
         self.servers = file.servers
         self.names = {server.node: server.name for server in file.servers}
-        self.actions = tuple(file.actions)
+        self.actions = file.actions
+        self.can_find_leader = any(server.role for server in file.servers)
 
     def build_dialect(self) -> Dialect:
         return build_server_dialect(self.servers)
@@ -121,7 +142,7 @@ class Servers(TargetKind):
                 f"{name} is the only server: to affect its clients, name them, "
                 f"as in 'latency client>{name} 500ms' or 'partition client | {name}'"
             )
-        if "leader" in targets and not any(server.role for server in self.servers):
+        if "leader" in targets and not self.can_find_leader:
             return "'leader' needs a `role` probe in the server file; name a server instead"
         return ""
 
@@ -136,5 +157,8 @@ class Servers(TargetKind):
         return list_spellings([*self.list_passwords(), *(value for value in variables if len(value) >= PART_CHARS_MIN)])
 
 
+MESSAGE_NODES = MessageNodes()
+
+
 def kind_of(file: ServerFile | None) -> TargetKind:
-    return MessageNodes() if file is None else Servers(file)
+    return MESSAGE_NODES if file is None else Servers(file)

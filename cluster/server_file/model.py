@@ -8,7 +8,6 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final, Literal
 
 import msgspec
@@ -278,14 +277,6 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def actions(self) -> dict[str, Action]:
         return {name: action for server in self.servers for name, action in server.actions.items()}
-
-    def list_owners(self, action: str) -> list[NodeId]:
-        return [server.node for server in self.servers if action in server.actions]
-
-    def omit_undos(self, kinds: Sequence[str]) -> tuple[str, ...]:
-        """Return the kinds of random fault, without the actions that already run to undo another of them."""
-        undos = {action.undo for name, action in self.actions.items() if name in kinds}
-        return tuple(kind for kind in kinds if kind not in undos)
 
     @property
     def names(self) -> tuple[str, ...]:

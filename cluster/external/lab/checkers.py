@@ -178,7 +178,7 @@ class UserNodeCheckers(Checkers):
                 began_us = self._clock.past_lab_time(event.at_us) - self._opened_us
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
                 self._has_nemesis_acted |= event.by == NEMESIS
-                self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or bool(self._servers)
+                self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or not self._kind.has_messages
                 self._partitions.record_began(event)
             case FaultEnded() if event.id in self._active_fault_ids:
                 self._active_fault_ids.discard(event.id)
@@ -354,8 +354,8 @@ class UserNodeCheckers(Checkers):
         if self._traffic.node_messages:
             effect = "blocked no traffic between servers" if self._servers else "dropped no message between nodes"
             return "" if number is None else f"partition #{number} {effect}"
-        if self._servers and self._partitions.has_partitions:
-            if self._options.servers is not None and self._options.servers.has_private_networks:
+        if (file := self._options.servers) and self._partitions.has_partitions:
+            if file.has_private_networks:
                 return "no server connected to another; on a private network, they can reach only each other's `ports`"
             return (
                 "no connection between servers passed through a proxy; to affect an application, write "

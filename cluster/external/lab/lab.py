@@ -27,8 +27,9 @@ from cluster.external.lab.live_actions import LiveActions
 from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.lab.router_link import RouterLink
 from cluster.external.lab.target import Program
-from cluster.external.nemesis import Nemesis, add_duration
+from cluster.external.nemesis import Nemesis
 from cluster.external.protocol import control
+from cluster.external.targets import kind_of
 from cluster.processes.limits import describe_full_disk
 from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, Refused, Report, Started
@@ -235,15 +236,14 @@ class UserNodeLab(Lab):
 
     async def _run_nemesis(self, execute: ExecuteCommand) -> None:
         rng = random.Random(self.launcher.seed)
-        nemesis = Nemesis(
-            self.options.nemesis, self.launcher.nodes, rng, self._spec.initial_voters, self.options.servers
-        )
+        kind = kind_of(self.options.servers)
+        nemesis = Nemesis(self.options.nemesis, self.launcher.nodes, rng, self._spec.initial_voters, kind)
         faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
         healed_us = self.options.nemesis_interval_us or NEMESIS_HEALED_US
         await self.clock.sleep(min(healed_us, self.options.first_fault_max_us or healed_us))
         while True:
             for command in nemesis.next_fault(find_running_leader(self.event_hub.view)):
-                execute(NEMESIS, 0, add_duration(command, faulty_us // 1_000, self.options.servers))
+                execute(NEMESIS, 0, kind.add_duration(command, faulty_us // 1_000))
             await self.clock.sleep(faulty_us + healed_us)
 
     def _cancel_schedules(self) -> None:
@@ -272,13 +272,9 @@ class UserNodeLab(Lab):
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
             notes = [*filter(None, [response.text]), *self._disk_exits.list_notes(), *self._describe_omissions()]
-            await self.checkers.finish([*notes, *self._describe_fallback()])
+            await self.checkers.finish([*notes, *self.target.notes])
             if self.phase == traffic.PHASE_FINISHING:
                 self._enter_phase(traffic.PHASE_FINISHED)
-
-    def _describe_fallback(self) -> list[str]:
-        reason = self.options.servers and self.options.servers.fallback_reason
-        return [f"the servers share the host's network and disk, because {reason}"] if reason else []
 
     def _describe_omissions(self) -> list[str]:
         """Return a note for each log that the rate limits cut short in the recording."""

@@ -58,6 +58,7 @@ class Target(NamedTuple):
         starting_error, finished_error: The responses to a command before and after the run.
         servers: The servers, with their placeholders expanded.
         server_infos: The same servers, as telemetry describes them.
+        notes: Remarks for the final report.
     """
 
     description: str
@@ -69,6 +70,7 @@ class Target(NamedTuple):
     finished_error: str
     servers: tuple[Server, ...] = ()
     server_infos: tuple[ServerInfo, ...] = ()
+    notes: tuple[str, ...] = ()
 
     @property
     def attached(self) -> list[NodeId]:
@@ -124,6 +126,7 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
         if server.client and server.client.command:
             name = adapter_process_name(server.name)
             programs[adapter_process_name(node)] = Program(node, name, _encode(server.client.command), is_adapter=True)
+    reason = file.fallback_reason
     return Target(
         description=file.path,
         programs=programs,
@@ -134,6 +137,7 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
         finished_error="the run has finished: use 'get' or your own client to inspect the servers",
         servers=servers,
         server_infos=tuple(describe_server(server, allocations[server.node]) for server in servers),
+        notes=(f"the servers share the host's network and disk, because {reason}",) if reason else (),
     )
 
 

@@ -61,16 +61,21 @@ def run(payload: bytes) -> None:
     os.dup2(stderr_write, 2)
     for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(signum, signal.SIG_DFL)  # an ignored signal would stay ignored in the program
-    if spec.server is not None and _needs_init(Path(spec.data_dir), spec.server):
-        remove_leaked_segments(Path(spec.data_dir))  # it imports a module, so it must precede the change of user
-    if spec.server is not None and spec.server.enters_namespaces:
-        _enter_namespaces(spec)
-    if spec.server is not None and spec.server.user:
-        _switch_user(spec.server.user, spec.data_dir)
-    environment = _build_environment(spec)
-    if spec.server is not None:
-        _prepare_data_dir(Path(spec.data_dir), spec.server, environment)
+    environment = _build_environment(spec) if spec.server is None else _prepare_server(spec, spec.server)
     _execute_or_exit(spec.command, environment)
+
+
+def _prepare_server(spec: LaunchSpec, server: ServerSetup) -> dict[str, str]:
+    """Take on the server's namespaces and user, fill its data directory, and return its environment."""
+    if _needs_init(Path(spec.data_dir), server):
+        remove_leaked_segments(Path(spec.data_dir))  # it imports a module, so it must precede the change of user
+    if server.enters_namespaces:
+        _enter_namespaces(spec)
+    if server.user:
+        _switch_user(server.user, spec.data_dir)
+    environment = _build_environment(spec)
+    _prepare_data_dir(Path(spec.data_dir), server, environment)
+    return environment
 
 
 def _fail(reason: str, status: int = EXIT_CANNOT_EXECUTE) -> NoReturn:

@@ -20,7 +20,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
-from cluster.external.nemesis import Nemesis, add_duration
+from cluster.external.nemesis import Nemesis
 from cluster.external.sim.setup import DURATION_MAX_US, PlannedOperation, ProgramSetup, check_setup, explain_unsupported
 from cluster.external.targets import kind_of
 from cluster.sim.rng import SeededRng
@@ -271,21 +271,20 @@ def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = (
 
 def _generate_actions(plan: SweepPlan, rng: SeededRng) -> Iterator[tuple[int, str]]:
     """Yield one action after another, with its time in ms. Every seed has some, because the user has named them."""
-    file = plan.options.servers
-    if file is None or not (names := [kind for kind in file.omit_undos(plan.fault_kinds) if kind in file.actions]):
+    target = kind_of(plan.options.servers)
+    if not (names := [kind for kind in target.omit_undos(plan.fault_kinds) if kind in target.actions]):
         return
     at_ms = rng.between(0, plan.duration_us // MS // 3)
     while at_ms < plan.duration_us // MS:
         name, length_ms = rng.choice(names), rng.choice(_FAULT_DURATIONS_MS)
-        yield at_ms, add_duration(f"action {name} {rng.choice(file.list_owners(name))}", length_ms, file)
+        yield at_ms, target.add_duration(f"action {name} {rng.choice(target.list_owners(name))}", length_ms)
         at_ms += length_ms + rng.choice(_FAULT_GAPS_MS)
 
 
 def _generate_commands(kind: str, plan: SweepPlan, rng: SeededRng) -> Iterator[list[str]]:
     """Yield the commands of one fault after another."""
     nemesis = Nemesis(("partition",), plan.nodes, rng)
-    servers = plan.options.servers
-    leader = "leader" if servers is None or any(server.role for server in servers.servers) else "any"
+    leader = "leader" if kind_of(plan.options.servers).can_find_leader else "any"
     isolates_leaders = rng.chance(0.25)
     while True:
         node = rng.choice((leader, "any"))

@@ -35,7 +35,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     """Format the report. `argv` is the program's command line, for the suggested commands."""
     totals = report.totals
     kind = kind_of(report.plan.options.servers)
-    nodes = format_count(len(report.plan.nodes), "server" if kind.servers else "node")
+    nodes = format_count(len(report.plan.nodes), kind.node_noun)
     heading = f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
     replay = report.replay
     is_sweep = replay is None or replay.is_swept

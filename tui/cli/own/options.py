@@ -21,6 +21,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.external.lab.options import PYTHON_NAME, parse_nodes
 from cluster.external.nemesis import check_kinds
+from cluster.external.targets import MESSAGE_NODES
 from cluster.text.input_files import read_text
 from tui.cli.completers import complete
 from tui.cli.exits import GOOD, print_error
@@ -133,7 +134,7 @@ def parse_nemesis(text: str, *, has_servers: bool) -> tuple[str, ...]:
     if kinds == ("none",):
         return ()
     if not has_servers:  # their file can name more kinds
-        check_kinds(kinds, None)
+        check_kinds(kinds, MESSAGE_NODES)
     return kinds
 
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
-from cluster.external.nemesis import NEMESIS_KINDS
+from cluster.external.targets import Servers
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
@@ -191,7 +191,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
     "--nemesis",
     default="",
     metavar="partition,pause,kill",
-    shell_complete=complete(lambda _: NEMESIS_KINDS, is_list=True),
+    shell_complete=complete(lambda _: Servers.nemesis_kinds, is_list=True),
     help="Inject faults until a check fails. Servers also accept blackhole, disk and their actions.",
 )
 @click.option(

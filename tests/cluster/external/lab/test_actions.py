@@ -11,6 +11,7 @@ from cluster.commands import Roster, parse
 from cluster.commands.completion import complete
 from cluster.core.errors import UsageError
 from cluster.external.nemesis import Nemesis, check_kinds
+from cluster.external.targets import MESSAGE_NODES, Servers
 from cluster.server_file.config import parse_server_file
 from cluster.telemetry.servers import build_server_dialect
 
@@ -62,13 +63,13 @@ def test_action_names_are_completed_and_checked():
 
 def test_nemesis_uses_each_server_fault_but_no_undo_action():
     file = load("disk_faults = true")
-    nemesis = Nemesis(("disk", "blackhole", "remove", "add"), file.nodes, random.Random(1), file=file)
+    nemesis = Nemesis(("disk", "blackhole", "remove", "add"), file.nodes, random.Random(1), target=Servers(file))
     forms = ("disk {} slow 500ms", "disk {} hang", "disk {} fail", "blackhole {} | rest", "action remove {}")
     assert {nemesis.next_fault(None)[0] for _ in range(18)} == {
         form.format(node) for form in forms for node in file.nodes
     }
     with pytest.raises(UsageError, match="only to a server file"):
-        check_kinds(["disk"], None)
+        check_kinds(["disk"], MESSAGE_NODES)
 
 
 @pytest.mark.processes
