@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from functools import partial
 from io import StringIO
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import click
 import msgspec
@@ -31,12 +31,13 @@ from cluster.core.errors import UsageError
 from cluster.runtime.platform.system import usable_core_count
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
 from cluster.session.history_input import source_name
+from cluster.telemetry.verdict import ExitCode
 from cluster.text.input_limits import MIB
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.check_progress import ProgressPrinter
-from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
+from tui.cli.exits import print_error
 
-_EXIT_CODES_WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
+_EXIT_CODES_WORST_FIRST = (ExitCode.VIOLATION, ExitCode.USAGE, ExitCode.UNKNOWN, ExitCode.PASS)
 
 EPILOG = """\b
 The workload is detected from the operation names:
@@ -107,6 +108,15 @@ _WORKERS_MAX = 8
 _WORKER_FILE_BYTES_MAX = 16 * MIB
 
 Result = TypeVar("Result")
+
+
+class _Checked(NamedTuple):
+    """What remains of one history's report. The report itself is too large to keep, or to send from a worker."""
+
+    code: ExitCode
+    verdict_word: str
+    document: dict[str, Any]  # only for output
+    error: str = ""
 
 
 @click.command("check", epilog=EPILOG)
@@ -180,43 +190,40 @@ def command(
     )
     width = shutil.get_terminal_size().columns if sys.stdout.isatty() else DEFAULT_WIDTH
     if len(histories) == 1:
-        code, report = _check_and_print(histories[0], options, width, as_json=as_json, is_one_of_several=False)
+        checked = _check_and_print(histories[0], options, width, as_json=as_json, is_one_of_several=False)
         if as_json:
-            print(msgspec.json.encode(report).decode())
-        return code
-    codes: list[int] = []
-    documents: list[dict[str, Any]] = []
+            print(msgspec.json.encode(checked.document).decode())
+        return int(checked.code)
+    results: list[_Checked] = []
     check = partial(_check_one_of_several, options=options, width=width, as_json=as_json)
     # A longer search needs more memory than several workers should take at once, and needs a progress line.
     with check_in_workers(check, histories if steps <= STEPS_MAX else ()) as result_of:
         for history in histories:
-            code, report = result_of(history)
-            if code == USAGE:
-                print_error(report["error"], USAGE)
-            codes.append(code)
-            documents.append({"history": history, **report})
-    worst = next(code for code in _EXIT_CODES_WORST_FIRST if code in codes)
+            checked = result_of(history)
+            if checked.code is ExitCode.USAGE:
+                print_error(checked.error, checked.code)
+            results.append(checked)
+    worst = min(results, key=lambda each: _EXIT_CODES_WORST_FIRST.index(each.code))
     if as_json:
-        print(
-            msgspec.json.encode({"verdict": documents[codes.index(worst)]["verdict"], "histories": documents}).decode()
-        )
-    return worst
+        documents = [{"history": history, **each.document} for history, each in zip(histories, results, strict=True)]
+        print(msgspec.json.encode({"verdict": worst.verdict_word, "histories": documents}).decode())
+    return int(worst.code)
 
 
-def _check_one_of_several(history: str, options: CheckOptions, width: int, as_json: bool) -> tuple[int, dict[str, Any]]:
+def _check_one_of_several(history: str, options: CheckOptions, width: int, as_json: bool) -> _Checked:
     """Like `_check_and_print`, but return the error of a malformed history in the report."""
     try:
         return _check_and_print(history, options, width, as_json=as_json, is_one_of_several=True)
     except UsageError as error:
-        return USAGE, {"verdict": "malformed", "error": str(error)}
+        return _Checked(ExitCode.USAGE, "malformed", {"verdict": "malformed", "error": str(error)}, str(error))
 
 
 def _check_and_print(
     history: str, options: CheckOptions, width: int, *, as_json: bool, is_one_of_several: bool
-) -> tuple[int, dict[str, Any]]:
-    """Check one history and return the exit code and the JSON report. Raise `UsageError` for malformed input.
+) -> _Checked:
+    """Check one history. Raise `UsageError` for malformed input.
 
-    Without `as_json`, print the text report and return an empty dict.
+    Without `as_json`, print the text report and leave the document empty.
     """
     source = source_name(history)
     observer = _CommandLineObserver(source)
@@ -224,12 +231,11 @@ def _check_and_print(
         report = check_file(history, options._replace(names_servers=not as_json), observer)
     finally:
         observer.end()
-    code = int(report.verdict.exit_code)
+    word = report.verdict.history_word if isinstance(report, WorkloadReport) else report.result.verdict
     with translate_errors(source):
-        if as_json:
-            return code, _build_json_report(report)
-        _print_report(source, report, width, is_one_of_several=is_one_of_several)
-    return code, {}
+        if not as_json:
+            _print_report(source, report, width, is_one_of_several=is_one_of_several)
+        return _Checked(report.verdict.exit_code, word, _build_json_report(report) if as_json else {})
 
 
 def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any]:

@@ -18,13 +18,14 @@ from cluster.sim.repro_search import search_for_violation
 from cluster.sim.run import Outcome
 from cluster.sim.setup import display_fault_kind
 from cluster.sim.shrink import shrink
-from cluster.telemetry.base_report import Remarks
+from cluster.telemetry.base_report import Report
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.output_files import write_atomically
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.repro_files import describe_divergence, has_usable_recording, load_repro
-from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.exits import ENVIRONMENT, GOOD, print_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_report import format_rows, script_rows, verdict_row, warning_rows
 
@@ -57,11 +58,46 @@ class _SearchResult(msgspec.Struct, frozen=True):
     repro: str = ""
 
 
+class _ReplayReport(Report, kw_only=True):
+    repro: Repro
+    outcome: Outcome | None
+    search: _SearchResult | None
+
+    def document(self) -> dict[str, object]:
+        return {
+            "seed": self.repro.setup.seed,
+            "mistakes": self.repro.setup.injected_bugs,
+            **msgspec.structs.asdict(_violation_from_outcome(self.outcome)),
+            "same": is_same_run(self.repro, self.outcome),
+            "trace_hash": "" if self.outcome is None else self.outcome.trace_hash,
+            "simulator_revision": SIMULATOR_REVISION,
+            "edited": self.repro.edited,
+            "stored": {
+                **msgspec.structs.asdict(_violation_from_repro(self.repro)),
+                "simulator_revision": self.repro.simulator_revision or None,
+            },
+            "search": msgspec.to_builtins(self.search),
+            "script": [line.document() for line in self.script],
+            "warnings": msgspec.to_builtins(self.warnings),
+        }
+
+
 def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
     """Replay a repro, print the report and return the exit code.
 
     If other seeds must be searched, try those in `seeds`, and save the new repro in the directory `out`.
     """
+    report = _replay(path, seeds, out)
+    if as_json:
+        print(json.dumps(report.document(), ensure_ascii=False))
+    else:
+        verdict = verdict_row(report.verdict.code, report.verdict.reason)
+        rows = format_rows([*script_rows(report.script), *warning_rows(report), verdict])
+        print(with_launcher_name("\n".join([*map(mask_controls, _format_report(report, path)), *rows])))
+    return int(report.verdict.code)
+
+
+def _replay(path: str, seeds: range, out: Path) -> _ReplayReport:
     repro = load_repro(path)
     outcome = try_replay(repro)
     same = is_same_run(repro, outcome)
@@ -77,17 +113,16 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
 
     found = replayed if search is None or search.violation is None else search.violation
     if found.monitor:
-        code, reason = VIOLATION, display_check(found.monitor)
+        verdict = RunVerdict(Verdict.VIOLATION, display_check(found.monitor))
+    elif same:
+        verdict = RunVerdict(Verdict.PASS)
     else:
-        code, reason = (GOOD, "") if same else (UNKNOWN, "the replay differs from the stored run")
-    remarks = Remarks(script=list(outcome.lines), warnings=outcome.skips.list_warnings()) if outcome else Remarks()
-    if as_json:
-        print(json.dumps(_build_json_report(repro, outcome, search, remarks), ensure_ascii=False))
-    else:
-        rows = [*script_rows(remarks.script), *warning_rows(remarks), verdict_row(code, reason)]
-        lines = [*map(mask_controls, _format_report(repro, path, outcome, search)), *format_rows(rows)]
-        print(with_launcher_name("\n".join(lines)))
-    return code
+        verdict = RunVerdict(Verdict.UNKNOWN, "the replay differs from the stored run")
+    report = _ReplayReport(verdict=verdict, unchecked={}, repro=repro, outcome=outcome, search=search)
+    if outcome:
+        report.script = list(outcome.lines)
+        report.warnings = outcome.skips.list_warnings()
+    return report
 
 
 def _violation_from_outcome(outcome: Outcome | None) -> _Violation:
@@ -117,28 +152,8 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
     return _SearchResult(result.run_count, smallest.setup.seed, _violation_from_outcome(smallest), saved)
 
 
-def _build_json_report(
-    repro: Repro, outcome: Outcome | None, search: _SearchResult | None, remarks: Remarks
-) -> dict[str, object]:
-    return {
-        "seed": repro.setup.seed,
-        "mistakes": repro.setup.injected_bugs,
-        **msgspec.structs.asdict(_violation_from_outcome(outcome)),
-        "same": is_same_run(repro, outcome),
-        "trace_hash": "" if outcome is None else outcome.trace_hash,
-        "simulator_revision": SIMULATOR_REVISION,
-        "edited": repro.edited,
-        "stored": {
-            **msgspec.structs.asdict(_violation_from_repro(repro)),
-            "simulator_revision": repro.simulator_revision or None,
-        },
-        "search": msgspec.to_builtins(search),
-        "script": [line.document() for line in remarks.script],
-        "warnings": msgspec.to_builtins(remarks.warnings),
-    }
-
-
-def _format_report(repro: Repro, path: str, outcome: Outcome | None, search: _SearchResult | None) -> Iterator[str]:
+def _format_report(report: _ReplayReport, path: str) -> Iterator[str]:
+    repro, outcome = report.repro, report.outcome
     yield from _format_setup(repro)
     replayed = _violation_from_outcome(outcome)
     if is_same_run(repro, outcome):
@@ -151,8 +166,8 @@ def _format_report(repro: Repro, path: str, outcome: Outcome | None, search: _Se
         yield from _format_violation("this run", replayed)
     else:
         yield "this run: diverged from the stored run and did not reach the violation"
-    if search is not None:
-        yield from _format_search_result(search)
+    if report.search is not None:
+        yield from _format_search_result(report.search)
     if has_usable_recording(repro):
         yield f"stored recording: faultline debug {quote_path(path)}"
 
