@@ -54,7 +54,7 @@ class LabCommander(LabDriver):
     def _is_awaited(self, response: CommandDone) -> bool:
         return response.client_name == self.session.name and response.request in self._responses
 
-    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None) -> None:
+    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None = None) -> None:
         """Wait for `condition`. Raise `stopped_error` if the lab stops first, or `TimeoutError` on timeout."""
         await super().wait_until(lambda: self.has_ended or condition(), timeout_s)
         if self.has_ended and not condition():

@@ -60,7 +60,7 @@ class LabDriver:
     def wake_waiters(self) -> None:
         self._changed.set()
 
-    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None) -> None:
+    async def wait_until(self, condition: Callable[[], object], timeout_s: float | None = None) -> None:
         """Evaluate `condition` after each batch of events until it holds. Raise `TimeoutError` after `timeout_s`."""
         async with asyncio.timeout(timeout_s):
             while not condition():

@@ -54,21 +54,6 @@ TIMEOUT_NOW = "TimeoutNow"
 
 GOSSIP = "Gossip"
 
-MESSAGE_KINDS: Final = (
-    REQUEST_VOTE,
-    VOTE_RESPONSE,
-    PRE_VOTE,
-    PRE_VOTE_RESPONSE,
-    APPEND,
-    APPEND_RESPONSE,
-    HEARTBEAT,
-    HEARTBEAT_RESPONSE,
-    SNAPSHOT,
-    SNAPSHOT_RESPONSE,
-    TIMEOUT_NOW,
-    GOSSIP,
-)
-
 # The input kinds other than messages.
 START = "start"  # the process started
 
@@ -99,6 +84,8 @@ _MESSAGE_KINDS_BY_TYPE: dict[type[msgspec.Struct], tuple[str, str]] = {
     InstallSnapshotResponse: (SNAPSHOT_RESPONSE, SNAPSHOT_RESPONSE),
     TimeoutNow: (TIMEOUT_NOW, TIMEOUT_NOW),
 }
+
+MESSAGE_KINDS: Final = (*dict.fromkeys(kind for pair in _MESSAGE_KINDS_BY_TYPE.values() for kind in pair), GOSSIP)
 
 # The field names of all Raft messages.
 MESSAGE_FIELDS: Final = tuple(sorted({name for kind in _MESSAGE_KINDS_BY_TYPE for name in kind.__struct_fields__}))

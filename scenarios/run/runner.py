@@ -31,7 +31,6 @@ from scenarios.run.plan import RunPlan, plan_run
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from scenarios.watch.request import RunOptions as RunOptions
 
-SEED_MAX = 2**32 - 1
 # The lowest resource limits with which the smallest incident runs. A server that needs more reports that itself.
 _OPEN_FILES_MIN = 64
 _PROCESSES_MIN = 16

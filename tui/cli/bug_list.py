@@ -1,4 +1,4 @@
-"""`--break '?'`: lists the injectable protocol bugs."""
+"""The `--break` option, and its list of the injectable protocol bugs."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import click
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.text.wrapping import wrap_words
+from tui.cli.completers import complete, list_bugs
 from tui.cli.launcher_name import with_launcher_name
 
 LIST_BUGS_VALUE = "?"
@@ -32,3 +33,15 @@ def list_bugs_if_requested(ctx: click.Context, param: click.Parameter, names: It
         print(with_launcher_name(format_bug_list(live=ctx.info_name == "live")))
         ctx.exit(0)
     return names
+
+
+break_option = click.option(
+    "--break",
+    "--bug",
+    "bugs",
+    multiple=True,
+    metavar="BUG",
+    callback=list_bugs_if_requested,
+    shell_complete=complete(list_bugs),
+    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
+)

@@ -13,6 +13,8 @@ from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LeaderCommit, NodeState
 
+_Sample = tuple[int, int, Micros]  # period (an epoch, or a leader's term), commit index, time
+
 
 class MonotonicCommit(Monitor):
     name = "commit never falls"
@@ -20,39 +22,29 @@ class MonotonicCommit(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._last_commit_reported: dict[NodeId, tuple[int, int, Micros]] = {}  # node -> epoch, commit, time
-        self._last_commit_led: dict[NodeId, tuple[int, int, Micros]] = {}  # node -> term, commit, time
+        self._last_commit_reported: dict[NodeId, _Sample] = {}
+        self._last_commit_led: dict[NodeId, _Sample] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
         return {NodeState: self._on_node_state, LeaderCommit: self._on_leader_commit}
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
-        self.checked += 1
-        epoch, commit, at_us = self._last_commit_reported.get(event.node, (event.epoch, 0, event.at_us))
-        if event.epoch < epoch:
-            return None
-        self._last_commit_reported[event.node] = (event.epoch, event.commit, event.at_us)
-        if len(self._last_commit_reported) > NODES_KEPT_MAX:
-            forget_oldest(self._last_commit_reported, NODES_KEPT_MAX)
-        if event.epoch > epoch or event.commit >= commit:
-            return None
-        return self._report_decrease(event.node, commit, at_us, event.commit, event.at_us)
+        return self._check(self._last_commit_reported, event.node, (event.epoch, event.commit, event.at_us))
 
     def _on_leader_commit(self, event: LeaderCommit) -> Violation | None:
-        self.checked += 1
-        term, commit, at_us = self._last_commit_led.get(event.node, (event.term, 0, event.at_us))
-        if event.term < term:
-            return None
-        self._last_commit_led[event.node] = (event.term, event.index, event.at_us)
-        if len(self._last_commit_led) > NODES_KEPT_MAX:
-            forget_oldest(self._last_commit_led, NODES_KEPT_MAX)
-        if event.term > term or event.index >= commit:
-            return None
-        return self._report_decrease(event.node, commit, at_us, event.index, event.at_us)
+        return self._check(self._last_commit_led, event.node, (event.term, event.index, event.at_us))
 
-    def _report_decrease(
-        self, node: NodeId, old_commit: int, old_at_us: Micros, new_commit: int, new_at_us: Micros
-    ) -> Violation:
+    def _check(self, latest: dict[NodeId, _Sample], node: NodeId, sample: _Sample) -> Violation | None:
+        self.checked += 1
+        new_period, new_commit, new_at_us = sample
+        old_period, old_commit, old_at_us = latest.get(node, (new_period, 0, new_at_us))
+        if new_period < old_period:
+            return None
+        latest[node] = sample
+        if len(latest) > NODES_KEPT_MAX:
+            forget_oldest(latest, NODES_KEPT_MAX)
+        if new_period > old_period or new_commit >= old_commit:
+            return None
         evidence = f"the commit index of {node} decreased from {old_commit} to {new_commit}"
         return self._violated(
             new_at_us,

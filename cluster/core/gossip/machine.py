@@ -50,15 +50,6 @@ RUMOUR = "rumour"
 EARLY_PURGE_ROUNDS = 5
 
 
-def expected_rounds(nodes: int, fanout: int) -> float:
-    """Estimate how many rounds an update needs to reach all nodes if each node pushes it to `fanout` random peers.
-
-    Gossip in which nodes also request updates (push-pull) needs fewer rounds.
-    """
-    # log₁₊f N + (1/f)·ln N, for N nodes and fanout f (Pittel 1987).
-    return 0.0 if nodes < 2 else log(nodes, 1 + fanout) + log(nodes) / fanout
-
-
 def minimum_rounds(nodes: int, fanout: int) -> int:
     """Return how many rounds an update needs to reach all nodes in the best case, in which no node gets it twice."""
     return 0 if nodes < 2 else ceil(log(nodes, 1 + fanout) - 1e-9)

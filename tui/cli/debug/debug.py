@@ -27,8 +27,8 @@ from cluster.sim.setup import FAULT_ALIASES, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input, read_script, starts_with
-from tui.cli.bug_list import list_bugs_if_requested
-from tui.cli.completers import complete, list_bugs, list_faults
+from tui.cli.bug_list import break_option
+from tui.cli.completers import complete, list_faults
 from tui.cli.debug.live import run_live_commands
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
 from tui.cli.debug.text import add_drawn_formats, run_and_report
@@ -134,16 +134,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(FAULT_ALIASES)}.  "
     "[default: all; with --calm or --script, none]",
 )
-@click.option(
-    "--break",
-    "--bug",
-    "bugs",
-    multiple=True,
-    metavar="BUG",
-    callback=list_bugs_if_requested,
-    shell_complete=complete(list_bugs),
-    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
-)
+@break_option
 @set_option
 @click.option("--gossip", "gossip_checks", is_flag=True, help="Check the gossip invariants, as `sim --gossip` does.")
 @click.option("--clients", default=0, help="Number of clients.  [default: random, derived from the seed]")

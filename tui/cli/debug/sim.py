@@ -38,8 +38,8 @@ from cluster.sweep.repro_files import write_repros
 from cluster.sweep.seeds import sweep
 from cluster.text.input_files import read_script
 from cluster.text.phrases import join_words
-from tui.cli.bug_list import list_bugs_if_requested
-from tui.cli.completers import complete, list_bugs, list_faults
+from tui.cli.bug_list import break_option
+from tui.cli.completers import complete, list_faults
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.debug.sim_repro import replay_repro
 from tui.cli.debug.sweep_progress import Progress, interrupt_on_termination
@@ -178,16 +178,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     is_flag=True,
     help="Use a fast, low-jitter network and fast disks. By default, each seed has random conditions.",
 )
-@click.option(
-    "--break",
-    "--bug",
-    "bugs",
-    multiple=True,
-    metavar="BUG",
-    callback=list_bugs_if_requested,
-    shell_complete=complete(list_bugs),
-    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
-)
+@break_option
 @click.option(
     "--gossip",
     "gossip_checks",

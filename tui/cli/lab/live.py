@@ -20,8 +20,8 @@ from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
 from cluster.text.wrapping import wrap_words
-from tui.cli.bug_list import list_bugs_if_requested
-from tui.cli.completers import THEME_OPTION, complete, list_bugs
+from tui.cli.bug_list import break_option
+from tui.cli.completers import THEME_OPTION
 from tui.cli.exits import GOOD, print_error
 from tui.cli.lab.damaged_log import describe_log_damage
 from tui.cli.metrics_option import METRICS_OPTION
@@ -126,16 +126,7 @@ Exit codes:
     show_default=True,
     help="Client operations per second.",
 )
-@click.option(
-    "--break",
-    "--bug",
-    "bugs",
-    multiple=True,
-    metavar="BUG",
-    shell_complete=complete(list_bugs),
-    callback=list_bugs_if_requested,
-    help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
-)
+@break_option
 @set_option
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option(

@@ -5,17 +5,15 @@ from __future__ import annotations
 import asyncio
 import json
 import sys
-from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.session.live import LiveSession, LostSupervisor
+from cluster.session.driver import LabDriver
+from cluster.session.live import LiveSession
 from cluster.telemetry.events import Event
-from cluster.telemetry.report import Reporter
-from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.telemetry.traffic import (
     MESSAGE_DELIVERED,
@@ -116,69 +114,54 @@ async def run_once(spec: LabSpec, steps: Steps, duration_us: Micros, output: Out
     return run
 
 
-class OwnRun:
-    """Drives one headless run, and feeds its events to a `Reporter`."""
+class OwnRun(LabDriver):
+    """Drives one headless run, and prints the logs that `output` selects."""
 
     def __init__(self, session: LiveSession, steps: Steps, output: OutputOptions) -> None:
-        self._session = session
+        super().__init__(session, steps)
         self._output = output
-        self._lost = ""
         self._last_printed_id = 0
-        self._batch_received = asyncio.Condition()
-        self.reporter = Reporter(session.initial, ScriptTracker(steps, session.name))
         self.is_interrupted = False
 
     @property
     def phase(self) -> str:
         return self.reporter.view.traffic.phase
 
-    async def receive_events(self) -> None:
-        """Process events until the lab closes or the connection is lost."""
-        try:
-            async for batch in self._session.events():
-                self.reporter.feed(batch)
-                for event in batch:
-                    self._print_logs(event)
-                async with self._batch_received:
-                    self._batch_received.notify_all()
-        except LostSupervisor as error:
-            self._lost = str(error)
-
-    async def _wait_until(self, condition: Callable[[], bool]) -> None:
-        async with self._batch_received:
-            await self._batch_received.wait_for(condition)
+    def handle_batch(self, batch: tuple[Event, ...]) -> None:
+        for event in batch:
+            self._print_logs(event)
 
     async def wait_until_ended(self) -> None:
-        await self._wait_until(lambda: self.phase in (PHASE_FINISHED, PHASE_FAILED))
+        await self.wait_until(lambda: self.phase in (PHASE_FINISHED, PHASE_FAILED))
 
     async def run_scenario(self, duration_us: Micros) -> None:
         """Wait for the nodes, run the script, wait until `duration_us` has passed, and start the final checks."""
-        await self._wait_until(lambda: self.phase != PHASE_STARTING)
+        await self.wait_until(lambda: self.phase != PHASE_STARTING)
         if self.phase == PHASE_RUNNING:
             for line in format_client_addresses(self.reporter.view):
                 print_error(line, GOOD)
             if self.reporter.view.servers:
                 print_error(
-                    f"ready; to inject a fault: faultline attach {self._session.run_dir.name} --do COMMAND", GOOD
+                    f"ready; to inject a fault: faultline attach {self.session.run_dir.name} --do COMMAND", GOOD
                 )
         async with asyncio.TaskGroup() as tasks:
             script = tasks.create_task(self._run_script(duration_us))
-            await self._wait_until(lambda: self.phase != PHASE_RUNNING)  # a nemesis run finishes at its first violation
+            await self.wait_until(lambda: self.phase != PHASE_RUNNING)  # a nemesis run finishes at its first violation
             script.cancel()
 
     async def _run_script(self, duration_us: Micros) -> None:
         loop = asyncio.get_running_loop()
         zero_s = loop.time()
-        await run_script(self._session, self.reporter.script, zero_s)
+        await run_script(self.session, self.reporter.script, zero_s)
         await asyncio.sleep(max(0.0, zero_s + duration_us / SECOND - loop.time()))
         with suppress(TimeoutError):  # the report lists commands without a response
-            await asyncio.wait_for(self._wait_until(lambda: not self.reporter.script.pending), SCRIPT_RESULTS_TIMEOUT_S)
+            await self.wait_until(lambda: not self.reporter.script.pending, SCRIPT_RESULTS_TIMEOUT_S)
         self.reporter.script.results.record_end(duration_us, self.reporter.view.faults)
-        await self._session.submit("finish")
+        await self.session.submit("finish")
 
     def derive_verdict(self) -> RunVerdict:
         view = self.reporter.view
-        environment = self._lost
+        environment = self.connection_error
         if view.closed and not view.clean:
             environment = environment or f"the lab did not shut down cleanly: {view.closed}"
         elif self.phase != PHASE_FINISHED and not self.is_interrupted:

@@ -87,6 +87,3 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
         return self.find_branch(current.parent) or next(
             (branch for branch in reversed(self.branches) if branch is not current), None
         )
-
-
-EMPTY_DEBUG_VIEW = DebugView()

@@ -163,9 +163,6 @@ class IncidentView(ModeView, frozen=True):
         return self.incident, runs, self.differences is None
 
 
-EMPTY_INCIDENT_VIEW = IncidentView()
-
-
 def with_differences(view: IncidentView) -> IncidentView:
     """Return the view with `differences` and `baseline_violations` recomputed from its runs."""
     outcome = view.runs[BROKEN].outcome if BROKEN in view.runs else None

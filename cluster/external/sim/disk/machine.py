@@ -85,11 +85,6 @@ class Machine:
             self.disk = NativeDisk(self._data_dir, is_lenient=True)
             self.disk.pinned_paths = pinned_paths
 
-    def write_back_all(self) -> None:
-        """Make a running server's changes durable, as the kernel does after a while."""
-        if isinstance(self.disk, NativeDisk):
-            self.disk.write_back(sys.maxsize)
-
     def write_back(self) -> None:
         """Make all changes so far durable, as the kernel may at any time."""
         if isinstance(self.disk, NativeDisk):

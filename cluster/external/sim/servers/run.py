@@ -103,7 +103,7 @@ class ServerRun(Run):
         # Test a cluster that has been up for a while. Many servers never sync the files of their first start, such as
         # Consul's node-id, and that one failure would hide all others.
         for machine in self._nodes.machines.values():
-            machine.write_back_all()
+            machine.write_back()
 
     def _await_recovery(self) -> None:
         if any(line.command.verb == "action" for line in self._commands.injected):

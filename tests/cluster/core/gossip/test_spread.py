@@ -2,16 +2,26 @@
 
 from __future__ import annotations
 
+from math import log
 from statistics import median
 
 import pytest
 
-from cluster.core.gossip.machine import expected_rounds, minimum_rounds
+from cluster.core.gossip.machine import minimum_rounds
 from cluster.core.gossip.ready import SetKey
 from cluster.core.policy import GossipPolicy
 from tests.cluster.core.gossip.world import World
 
 POLICY = GossipPolicy()
+
+
+def expected_rounds(nodes: int, fanout: int) -> float:
+    """Estimate how many rounds an update needs to reach all nodes if each node pushes it to `fanout` random peers.
+
+    Gossip in which nodes also request updates (push-pull) needs fewer rounds.
+    """
+    # log₁₊f N + (1/f)·ln N, for N nodes and fanout f (Pittel 1987).
+    return 0.0 if nodes < 2 else log(nodes, 1 + fanout) + log(nodes) / fanout
 
 
 def rounds(count: int, fanout: int, seed: int, loss: float = 0.0) -> float:

@@ -231,18 +231,12 @@ def _describe_fix(
     ]
 
 
-def _render_labelled_text(label: str, text: str, width: int, style: str = "text") -> list[Line]:
+def _render_labelled_text(label: str, text: str, width: int) -> list[Line]:
     """Wrap `text` beside a label. Return no lines if the text is empty."""
-    lines = (
-        [
-            "".join(part for part, _ in row)
-            for row in wrap_to_rows(text, width - _LABEL_WIDTH - 1, style, "", lines_max=8)
-        ]
-        if text
-        else []
-    )
+    wrapped = wrap_to_rows(text, width - _LABEL_WIDTH - 1, "text", "", lines_max=8) if text else []
+    lines = ["".join(part for part, _ in row) for row in wrapped]
     return [
-        [(f"  {'' if number else label:<{_LABEL_WIDTH - 2}}", "heading"), (line, style)]
+        [(f"  {'' if number else label:<{_LABEL_WIDTH - 2}}", "heading"), (line, "text")]
         for number, line in enumerate(lines)
     ]
 

@@ -102,7 +102,7 @@ def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: i
         ]
     hanging_indent = indent if width - indent >= ALIGNED_WIDTH_MIN else NARROW_INDENT
     text = group.text
-    names = list_unnamed_reporters(view, group)
+    names = list_unnamed_reporters(group)
     if indent + len(text) + len(names) + len(group.repeat_suffix) <= width:  # the names never take an extra row
         text += names
     first, *rest = _wrap_text(text, group.repeat_suffix, indent, hanging_indent, width)

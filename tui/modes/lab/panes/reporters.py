@@ -17,7 +17,7 @@ def label_reporters(view: ClusterView, group: LineGroup) -> str:
     return count(len(group.nodes), "server") if view.servers and len(group.nodes) > 1 else group.reporters_label
 
 
-def list_unnamed_reporters(view: ClusterView, group: LineGroup) -> str:
+def list_unnamed_reporters(group: LineGroup) -> str:
     """Return the names that the label omits, as a suffix for the event's text: ` (n3 and n4)`, or ""."""
     return f" ({join_names(group.nodes, _NAMES_MAX)})" if len(group.nodes) > 1 else ""
 

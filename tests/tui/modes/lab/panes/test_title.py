@@ -14,9 +14,9 @@ from tests.tui.builders import MODES, ui_state
 from tests.tui.row_text import lines
 from tui.modes.debugger.panes import title as time_title
 from tui.modes.debugger.state import DebuggerState, RunSource
-from tui.modes.debugger.view import EMPTY_DEBUG_VIEW
+from tui.modes.debugger.view import DebugView
 from tui.modes.incidents.panes import title as incident_title
-from tui.modes.incidents.view import EMPTY_INCIDENT_VIEW
+from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes import title
 
 
@@ -86,12 +86,12 @@ def test_long_form_does_not_displace_other_parts() -> None:
 def test_all_tabs_are_labelled_from_80_columns(screen: str, tab: str, width: int) -> None:
     ui = ui_state(DebuggerState(source=RunSource.LIVE, is_timeline_tab=True), screen=screen)
     if screen == "timeline":
-        rows = time_title.rows(EMPTY_DEBUG_VIEW, ui, width, 1)
+        rows = time_title.rows(DebugView(), ui, width, 1)
     else:
         rows = (
             title.rows(sample.healthy(), ui, width, 1)
             if MODES.current(ui).name == "lab"
-            else incident_title.rows(EMPTY_INCIDENT_VIEW, ui, width, 1)
+            else incident_title.rows(IncidentView(), ui, width, 1)
         )
     (row,) = lines(rows)
     assert f"[{tab}]".replace(" ", "") in row.replace(" ", "")

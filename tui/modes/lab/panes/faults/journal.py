@@ -84,7 +84,7 @@ def _render_entry(view: ClusterView, group: LineGroup, width: int, node_width: i
     available = width - 1 - len(prefix) - len(kind)
     if available < 20:
         return [clip((edge, (prefix, "dim"), (kind, style), (full_text, "")), width)]
-    names = list_unnamed_reporters(view, group)
+    names = list_unnamed_reporters(group)
     if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
         full_text += names
     text = wrap_to_rows(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)

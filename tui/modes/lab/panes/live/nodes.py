@@ -176,7 +176,7 @@ def _render_node_rows(
         node = view.nodes[name]
         if grouped and node.side != side:
             side = node.side
-            body.append(("", _render_side_heading(view, ui, states, side, width)))
+            body.append(("", _render_side_heading(view, ui, side, width)))
         is_selected = name == state.selected_node
         marked = name in state.marked_nodes
         style = (
@@ -200,7 +200,7 @@ def _render_node_rows(
     return body
 
 
-def _render_side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], side: int, width: int) -> Row:
+def _render_side_heading(view: ClusterView, ui: UiState, side: int, width: int) -> Row:
     quorum = quorum_statuses(view)[side]
     line = "─" if not ui.ascii else "-"
     letter = side_letter(side)
