@@ -101,9 +101,9 @@ class ModeScreen(CompleteFrames):
     def _create_bar(self, name: str) -> RowPane:
         return RowPane(name, self._theme_styles)
 
-    def framed(self, name: str, classes: str = "") -> RowPane:
+    def framed(self, name: str, classes: str = "", *, has_border: bool = True) -> RowPane:
         """Create the widget of the pane called `name`, for use in `body`."""
-        return RowPane(name, self._theme_styles, framed=True, classes=classes)
+        return RowPane(name, self._theme_styles, framed=has_border, classes=f"framed {classes}")
 
     def restyle(self, theme_styles: ThemeStyles) -> None:
         self._theme_styles = theme_styles

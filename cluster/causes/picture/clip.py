@@ -18,8 +18,8 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.picture.contents import CLIENT, list_exchanges
-from cluster.causes.picture.focus import REJECTED_VOTE, Focus, Label, Weight, explain_rejection
+from cluster.causes.picture.contents import CLIENT, Exchange, list_exchanges
+from cluster.causes.picture.focus import RAFT, REJECTED_VOTE, RUMOUR, Focus, Label, Weight, explain_rejection
 from cluster.causes.trace import Gap, RunTrace
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.turns import LostMessage, SentMessage, Turn
@@ -31,6 +31,7 @@ _WAITING_S: Final = 5.0  # the screen time of a slow-motion clip, apart from its
 _WAITING_SLOWDOWN_MAX: Final = 50.0
 _STRETCHED_MAX_S: Final = 22.0
 _STRETCHED_WEIGHTS: Final = (Weight.VOTE, Weight.DATA, Weight.HEARTBEAT)
+_REQUESTS_MAX: Final = 3  # a request and its redirections; more are a workload, which would hide the protocol
 _BACKGROUND_NODES_MAX: Final = 9  # with more nodes, background messages are drawn only if they are lost
 
 
@@ -50,8 +51,8 @@ class Footage(NamedTuple):
 class Flight(msgspec.Struct, frozen=True):
     """A message on screen. It moves until `arrived_s`, and then waits until it is received or lost at `ended_s`.
 
-    It covers the part `span` of its journey. If a detailed clip ends while it is in flight, it stops halfway, and the
-    next clip continues from there.
+    It covers the part `span` of its journey. If a slow-motion clip ends while it is in flight, it stops halfway, and
+    the next clip continues from there.
     """
 
     sent: SentMessage
@@ -88,7 +89,7 @@ class Clip:
         self._screen_s = [at_us / SECOND for at_us in self._times_us]
         self.flights: list[Flight] = []
         self.omitted: list[Flight] = []
-        self.exchanges = list_exchanges(footage.trace, footage.last_step) if focus.shows_details else []
+        self.exchanges = self._list_exchanges()
         messages = [*self._list_messages(), *self._list_requests()]
         stretched = self._slow_down(messages) if is_slow_motion else ()
         self._add_flights([*messages, *self._list_replies()], stretched)
@@ -140,6 +141,15 @@ class Clip:
                 if message is not None and trace.message_outcome(message, first_step) is None:
                     yield sent.number
 
+    def _list_exchanges(self) -> list[Exchange]:
+        trace, _, _, first_step, last_step = self.footage
+        if self.focus.shows_details:
+            return list_exchanges(trace, last_step)
+        if self.focus.protocol != RAFT or not self.is_slow_motion:
+            return []
+        exchanges = [each for each in list_exchanges(trace, last_step, first_step) if not each.manages_session]
+        return exchanges if len(exchanges) <= _REQUESTS_MAX else []
+
     def _list_requests(self) -> Iterator[_Message]:
         for exchange in self.exchanges:
             if exchange.received.step > self.footage.first_step:
@@ -176,9 +186,17 @@ class Clip:
                 screen_s = max(screen_s, self.screen_time(message.sent.step) + message.label.weight.value)
             self._screen_s.append(screen_s)
 
+    def _find_span(self, sent: SentMessage, *, is_unfinished: bool) -> tuple[float, float]:
+        trace, _, _, first_step, last_step = self.footage
+        # A message for a paused node does arrive, and waits in its socket.
+        is_under_way = is_unfinished and trace.process_state(sent.receiver, last_step) != "paused"
+        is_continued = sent.step <= first_step and sent.sender != CLIENT
+        return _HALFWAY if is_continued else 0.0, _HALFWAY if is_under_way else 1.0
+
     def _add_flights(self, messages: Sequence[_Message], stretched: Collection[Weight]) -> None:
         taken_slots = set()
         is_crowded = len(self.footage.nodes) > _BACKGROUND_NODES_MAX
+        is_about_rumour = self.focus.protocol == RUMOUR and self.is_slow_motion  # other gossip would hide its path
         for sent, label, outcome in messages:
             flight_s = label.weight.value if self.is_slow_motion else REAL_TIME_FLIGHT_S
             began_s = self.screen_time(sent.step) if self.is_slow_motion else sent.at_us / SECOND
@@ -186,12 +204,11 @@ class Clip:
             lost = outcome if isinstance(outcome, LostMessage) else None
             is_stretched = isinstance(outcome, Turn) and label.weight in stretched and ended_s < inf
             flight = Flight(sent, label, lost, began_s, ended_s if is_stretched else began_s + flight_s, ended_s)
-            if self.focus.is_detailed:
-                is_continued = sent.step <= self.footage.first_step and sent.sender != CLIENT
-                flight = replace(flight, span=(_HALFWAY if is_continued else 0.0, _HALFWAY if ended_s == inf else 1.0))
+            if self.is_slow_motion:
+                flight = replace(flight, span=self._find_span(sent, is_unfinished=ended_s == inf))
             slot = (sent.sender, sent.receiver, label.weight, lost is None, began_s // flight_s)
             if label.weight is Weight.BACKGROUND:
-                is_clutter = is_crowded
+                is_clutter = is_crowded or is_about_rumour
             else:
                 is_clutter = self.is_slow_motion and label.weight not in stretched
             if (is_clutter and lost is None) or (slot in taken_slots and not is_stretched):

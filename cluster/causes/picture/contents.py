@@ -15,7 +15,7 @@ from cluster.causes.raft.summaries import client_requests, unwrap_operation
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.effects import FromClient, FromPeer, SendReply
-from cluster.core.kv.ops import Get, Put
+from cluster.core.kv.ops import CloseSession, Get, KeepSession, OpenSession, Put
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.ready import MembershipChanged
@@ -25,7 +25,7 @@ from cluster.text.plaintext import mask_controls
 
 CLIENT: Final = "client"  # stands for all clients
 JOINT: Final = "joint"
-_WORD_CHARS_MAX: Final = 6
+_WORD_CHARS_MAX: Final = 7
 
 
 class Exchange(NamedTuple):
@@ -35,6 +35,10 @@ class Exchange(NamedTuple):
     received: Turn
     reply: SendReply | None = None
     replied: Turn | None = None
+
+    @property
+    def manages_session(self) -> bool:
+        return isinstance(unwrap_operation(self.request), OpenSession | KeepSession | CloseSession)
 
     def describe_request(self) -> str:
         """Return `put x=1` or `get x`."""
@@ -62,7 +66,9 @@ class Exchange(NamedTuple):
         meanings = {"unknown": "the write may still commit", "failed": self.reply.reply.error}
         if text in meanings:
             return Label(text, meanings[text], Weight.DATA, is_rejection=True)
-        return Label(text, "write acknowledged" if text == "done" else "result of the read", Weight.DATA)
+        return Label(
+            text, "write acknowledged" if text == "done" else "result of the read", Weight.DATA, is_success=True
+        )
 
     def trace_request(self) -> SentMessage:
         """Return the request as a message. The trace lacks its departure, so it leaves just before it arrives."""
@@ -103,10 +109,10 @@ def read_quorum(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> Quorum |
     return Quorum(known.membership, index, trace.int_value(leader, "last_term", step), frozenset(holders), known.index)
 
 
-def list_exchanges(trace: RunTrace, until_step: int) -> list[Exchange]:
+def list_exchanges(trace: RunTrace, until_step: int, after_step: int = 0) -> list[Exchange]:
     """Return the requests that nodes have received up to a step, oldest first, with the replies sent by then."""
     exchanges: dict[int, Exchange] = {}
-    for turn in trace.turns_within(0, until_step):
+    for turn in trace.turns_within(after_step, until_step):
         for request in client_requests(turn):
             exchanges[request.token] = Exchange(request, turn)
         for reply in turn.replies or ():

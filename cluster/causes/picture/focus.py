@@ -34,32 +34,38 @@ class Weight(Enum):
 
 
 class Label(msgspec.Struct, frozen=True):
-    """The word that stands for a message, and its explanation in the legend."""
+    """The word that stands for a message, and its explanation. `long_text` spells out an abbreviation."""
 
     text: str
     meaning: str
     weight: Weight
     is_rejection: bool = False
+    is_success: bool = False
+    long_text: str = ""
 
 
 _RAFT_LABELS: Final = {
-    kinds.PRE_VOTE: Label("pre?", "pre-vote request", Weight.VOTE),
-    kinds.PRE_VOTE_RESPONSE: Label("ok", "pre-vote granted", Weight.VOTE),
+    kinds.PRE_VOTE: Label("pre?", "pre-vote request", Weight.VOTE, long_text="pre-vote?"),
+    kinds.PRE_VOTE_RESPONSE: Label("ok", "pre-vote granted", Weight.VOTE, is_success=True),
     kinds.REQUEST_VOTE: Label("vote?", "vote request", Weight.VOTE),
-    kinds.VOTE_RESPONSE: Label("yes", "vote granted", Weight.VOTE),
+    kinds.VOTE_RESPONSE: Label("yes", "vote granted", Weight.VOTE, is_success=True),
     kinds.TIMEOUT_NOW: Label("lead!", "leadership transfer", Weight.VOTE),
     kinds.APPEND: Label("entry", "new log entries", Weight.DATA),
-    kinds.APPEND_RESPONSE: Label("ack", "stored", Weight.DATA),
-    kinds.SNAPSHOT: Label("snap", "snapshot", Weight.DATA),
-    kinds.SNAPSHOT_RESPONSE: Label("ack", "stored", Weight.DATA),
-    kinds.HEARTBEAT: Label("hb", "heartbeat", Weight.HEARTBEAT),
-    kinds.HEARTBEAT_RESPONSE: Label("re", "heartbeat reply", Weight.HEARTBEAT),
+    kinds.APPEND_RESPONSE: Label("ack", "stored", Weight.DATA, is_success=True),
+    kinds.SNAPSHOT: Label("snap", "snapshot", Weight.DATA, long_text="snapshot"),
+    kinds.SNAPSHOT_RESPONSE: Label("ack", "stored", Weight.DATA, is_success=True),
+    kinds.HEARTBEAT: Label("hb", "heartbeat", Weight.HEARTBEAT, long_text="heartbeat"),
+    kinds.HEARTBEAT_RESPONSE: Label("re", "heartbeat reply", Weight.HEARTBEAT, long_text="reply"),
 }
 REJECTED_VOTE: Final = Label("no", "vote rejected", Weight.VOTE, is_rejection=True)
 _STICKY: Final = Label("no:sticky", "a leader may be alive", Weight.VOTE, is_rejection=True)
 _REJECTIONS: Final = {
-    VoteRule.LOG_BEHIND: Label("no:log", "candidate's log is behind", Weight.VOTE, is_rejection=True),
-    VoteRule.ALREADY_VOTED: Label("no:voted", "already voted", Weight.VOTE, is_rejection=True),
+    VoteRule.LOG_BEHIND: Label(
+        "no:log", "candidate's log is behind", Weight.VOTE, is_rejection=True, long_text="no: your log is behind"
+    ),
+    VoteRule.ALREADY_VOTED: Label(
+        "no:voted", "already voted", Weight.VOTE, is_rejection=True, long_text="no: already voted"
+    ),
     VoteRule.LEADER_KNOWN: Label("no:late", "the term already has a leader", Weight.VOTE, is_rejection=True),
     VoteRule.TERM_STARTED: Label("no:term", "old term", Weight.VOTE, is_rejection=True),
     VoteRule.STALE_TERM: Label("no:term", "old term", Weight.VOTE, is_rejection=True),
@@ -70,8 +76,10 @@ _REJECTIONS: Final = {
 REJECTION_LABELS: Final = tuple(dict.fromkeys(_REJECTIONS.values()))
 _REJECTED_APPEND: Final = Label("nack", "wrong term or log", Weight.DATA, is_rejection=True)
 _RUMOUR: Final = Label("rumor", "gossip that delivers the rumor", Weight.DATA)
-_PEER_HEARTBEAT: Final = Label("hb", "gossip with the peer's new heartbeat", Weight.HEARTBEAT)
-_GOSSIP: Final = Label("g", "other gossip", Weight.BACKGROUND)
+_PEER_HEARTBEAT: Final = Label(
+    "hb", "heartbeat, direct or relayed", Weight.HEARTBEAT, is_success=True, long_text="heartbeat"
+)
+_GOSSIP: Final = Label("g", "other gossip", Weight.BACKGROUND, long_text="gossip")
 LABELS: Final = tuple(
     dict.fromkeys((*_RAFT_LABELS.values(), REJECTED_VOTE, _REJECTED_APPEND, _RUMOUR, _PEER_HEARTBEAT, _GOSSIP))
 )

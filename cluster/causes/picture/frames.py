@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import combinations
 
 import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.participants import is_node
 from cluster.causes.picture.clip import Clip, Flight
-from cluster.causes.picture.contents import Exchange, Quorum, read_quorum, summarize_entries
-from cluster.causes.picture.focus import RAFT, RUMOUR, Focus, Weight
+from cluster.causes.picture.contents import CLIENT, Exchange, Quorum, read_quorum, summarize_entries
+from cluster.causes.picture.focus import RAFT, RUMOUR, Focus, Label, Weight
 from cluster.causes.picture.node_states import (
     PicturedNode,
     read_detector,
@@ -21,7 +22,7 @@ from cluster.causes.picture.node_states import (
     read_raft_state,
     read_rejection,
 )
-from cluster.causes.picture.notes import Note, list_notes
+from cluster.causes.picture.notes import PROCESS_FAULTS, Note, list_notes
 from cluster.causes.picture.observed import MESSAGES
 from cluster.causes.raft.configurations import current_configuration
 from cluster.causes.raft.log_replay import LogReplay
@@ -30,12 +31,15 @@ from cluster.causes.turn_queries import reports_of
 from cluster.commands import Command, model, parse
 from cluster.commands.dialect import LAB, USER_NODE_LAB
 from cluster.commands.roster import Pair, Roster
+from cluster.commands.verbs import display_command
 from cluster.core.errors import UsageError
+from cluster.core.raft.membership import Membership
 from cluster.core.raft.ready import MembershipChanged
 from cluster.core.raft.state import STOPPED_TIMER_US
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.input_kinds import START
+from cluster.telemetry.traffic import ALL_CLIENTS
 from cluster.telemetry.turns import Turn
 
 Sides = tuple[tuple[NodeId, ...], ...]
@@ -51,14 +55,22 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
         groups: How to arrange the nodes. In slow motion, they stay in place when a partition starts or ends.
         sides: The sides of the partition at this moment, or a single side.
         cuts: The blocked links within a side, as (sender, receiver).
-        timer_max_us: The election timeout that fills a timer's bar.
-        omitted_count: The number of messages that are in flight on screen, but not in `flights`.
+        timer_max_us: The election timeout that fills a card's border.
         lost_count: The number of messages in focus that a slow-motion clip has lost so far.
+        faults: The commands of the active faults, except the crashes and pauses that `nodes` show.
+        membership: The latest leader's configuration, if the picture is about Raft and the trace has it.
+
+    Attributes that are the same in a whole clip, so that its layout is too:
+        clip_flights: All flights, of which `flights` are on screen. `labels` has their labels.
+        omits_messages: Whether messages in focus have no flight, apart from background messages.
+        links: The pairs that exchange a message or the rumor, or whose link is cut. In real time, all pairs.
+        client: The name of the clients if they act, or "". They are not among `nodes`.
+        deliveries: The rumor's tree at the end of the clip, as (sender, receiver) in the order of arrival.
+        last_index: The longest log at the start or the end of the clip, if it `has_logs`.
 
     Attributes of a detailed picture:
-        has_client: Whether a client has sent a request by the end of the clip.
-        exchange: The latest request that has arrived, unless its node crashed without a reply. It includes the reply
-            once that has reached the client.
+        exchange: The latest request that has arrived, unless it was answered before the clip, or its node crashed
+            without a reply. It includes the reply once that has reached the client.
         contents: The content of each log entry, by index and term.
         quorum: The latest leader's quorum, unless all nodes have always been voters.
     """
@@ -73,11 +85,19 @@ class Frame(msgspec.Struct, frozen=True, kw_only=True):
     sides: Sides
     timer_max_us: Micros
     flights: tuple[Flight, ...]
-    omitted_count: int
     lost_count: int
     notes: tuple[Note, ...]
     cuts: frozenset[Pair] = frozenset()
-    has_client: bool = False
+    faults: tuple[str, ...] = ()
+    membership: Membership | None = None
+    clip_flights: Sequence[Flight] = ()
+    labels: frozenset[Label] = frozenset()
+    omits_messages: bool = False
+    links: tuple[Pair, ...] = ()
+    client: NodeId = ""
+    deliveries: tuple[Pair, ...] = ()
+    has_logs: bool = False
+    last_index: int = 0
     exchange: Exchange | None = None
     contents: dict[tuple[int, int], str] = {}
     quorum: Quorum | None = None
@@ -99,7 +119,7 @@ class Film:
             self.notes = previous.notes[-_NOTES_KEPT:]
             noted_step = max(first_step, previous.clip.footage.last_step)
         self.notes += list_notes(clip, noted_step)
-        self._nodes = nodes
+        self._nodes = tuple(node for node in nodes if node != ALL_CLIENTS)
         if clip.focus.protocol == RAFT and not (clip.focus.shows_details and len(nodes) <= _OBSERVERS_SHOWN_NODES_MAX):
             active = {node for flight in clip.flights for node in (flight.sent.sender, flight.sent.receiver)}
             self._nodes = tuple(
@@ -113,6 +133,13 @@ class Film:
         self._rumour_states = self._list_rumour_states() if clip.focus.protocol == RUMOUR else {}
         self._contents = summarize_entries(trace) if clip.focus.shows_details else {}
         self._shows_voters = clip.focus.shows_details and _has_non_voters(trace, nodes, last_step)
+        self._deliveries = self._list_deliveries(previous) if clip.focus.rumour and self._rumour_states else {}
+        self._omits_messages = any(flight.label.weight is not Weight.BACKGROUND for flight in clip.omitted)
+        self._faults = {step: _describe_lasting_faults(trace, step) for step in self._sides}
+        self._links = self._list_links()
+        self._labels = frozenset(flight.label for flight in clip.flights)
+        ends = (self._read_node(node, step, 0) for node in self._nodes for step in (first_step, last_step))
+        self._log_lengths = [node.log.last_index for node in ends if node.log]
 
     def frame_at(self, screen_s: float) -> Frame:
         clip = self.clip
@@ -134,10 +161,18 @@ class Film:
             cuts=self._cuts[event_step],
             timer_max_us=self._timer_max_us,
             flights=flights,
-            omitted_count=sum(flight.is_visible(screen_s) for flight in clip.omitted),
             lost_count=bisect_right(self._loss_steps, step) if clip.is_slow_motion else 0,
             notes=tuple(note for note in self.notes if note.step <= step),
-            has_client=bool(clip.exchanges),
+            membership=_find_membership(clip.footage.trace, self._nodes, step) if clip.focus.protocol == RAFT else None,
+            clip_flights=clip.flights,
+            labels=self._labels,
+            omits_messages=self._omits_messages,
+            faults=self._faults[event_step],
+            links=self._links,
+            client=next((end for link in self._links for end in link if end in (CLIENT, ALL_CLIENTS)), ""),
+            deliveries=tuple((sender, node) for node, (_, sender) in self._deliveries.items()),
+            has_logs=clip.focus.protocol == RAFT or bool(self._log_lengths),
+            last_index=max(self._log_lengths, default=0),
             exchange=self._read_exchange(step, flights),
             contents=self._contents,
             quorum=read_quorum(clip.footage.trace, self._nodes, step) if self._shows_voters else None,
@@ -164,7 +199,13 @@ class Film:
         process = read_process(trace, node, step)
         if focus.protocol == RUMOUR:
             has_rumour = next(state for since, state in reversed(self._rumour_states[node]) if since <= step)
-            return PicturedNode(node, process, has_rumour=has_rumour if process in ("up", "paused") else None)
+            since, sender = self._deliveries.get(node, (0, None))
+            return PicturedNode(
+                node,
+                process,
+                has_rumour=has_rumour if process in ("up", "paused") else None,
+                informant=sender if since <= step else None,
+            )
         return PicturedNode(node, process, detector=read_detector(trace, node, focus.peer, step, at_us))
 
     def _read_exchange(self, step: int, flights: tuple[Flight, ...]) -> Exchange | None:
@@ -173,8 +214,38 @@ class Film:
             return None
         if (reply := exchange.trace_reply()) is None:
             return None if _has_crashed_since(self.clip.footage.trace, exchange.received, step) else exchange
+        if reply.step <= self.clip.footage.first_step:
+            return None
         has_arrived = reply.step <= step and not any(flight.sent == reply for flight in flights)
         return exchange if has_arrived else Exchange(exchange.request, exchange.received)
+
+    def _list_links(self) -> tuple[Pair, ...]:
+        clip = self.clip
+        if not clip.is_slow_motion:  # the next film may need other links, which must not move these
+            return tuple(combinations(reversed(clip.footage.nodes), 2))
+        waiting = self._read_exchange(clip.footage.first_step, ())
+        links = [(CLIENT, waiting.received.node)] if waiting else []
+        links += [(flight.sent.sender, flight.sent.receiver) for flight in clip.flights]
+        links += [(sender, node) for node, (_, sender) in self._deliveries.items() if sender]
+        links += [link for cuts in self._cuts.values() for link in sorted(cuts)]
+        return tuple(dict.fromkeys(links))
+
+    def _list_deliveries(self, previous: Film | None) -> dict[NodeId, tuple[int, NodeId]]:
+        """Return the step in which each node first got the rumor, and the sender, which always comes earlier."""
+        trace, _, _, _, last_step = self.clip.footage
+        deliveries = dict(previous._deliveries) if previous else {}
+        turns = []
+        for turn in reversed(trace.turns_within(previous.clip.footage.last_step if previous else 0, last_step)):
+            if turn.node in self._nodes and self.clip.focus.learns_rumour(turn):
+                turns.append(turn)
+                if not turn.sender:
+                    break  # the rumor's origin
+        for turn in reversed(turns):
+            sender = turn.sender if turn.sender in self._nodes else ""
+            if sender:  # it may have got the rumor before the trace began
+                deliveries.setdefault(sender, (turn.step, ""))
+            deliveries.setdefault(turn.node, (turn.step, sender))
+        return deliveries
 
     def _list_rumour_states(self) -> dict[NodeId, list[tuple[int, bool | None]]]:
         """Return, for each node, the steps from which it has or lacks the rumor."""
@@ -213,17 +284,26 @@ def _has_non_voters(trace: RunTrace, nodes: tuple[NodeId, ...], until_step: int)
     return any(len(report.membership.voters) < len(nodes) for report in reports)
 
 
-def _list_active_faults(trace: RunTrace, step: int) -> Iterator[tuple[int, Command]]:
-    """Yield the first step and the command of each fault."""
+def _list_fault_events(trace: RunTrace, step: int) -> Iterable[tuple[int, FaultBegan]]:
+    """Return the first step and the event of each fault that is active at `step`."""
     active = {}
     for record in trace.events:
         if record.step <= step and isinstance(record.event, FaultBegan):
-            active[record.event.id] = record.step, record.event.text
+            active[record.event.id] = record.step, record.event
         elif record.step <= step and isinstance(record.event, FaultEnded):
             active.pop(record.event.id, None)
-    for began_step, text in active.values():
+    return active.values()
+
+
+def _describe_lasting_faults(trace: RunTrace, step: int) -> tuple[str, ...]:
+    faults = (fault for _, fault in _list_fault_events(trace, step) if fault.kind not in PROCESS_FAULTS)
+    return tuple(trace.protocols.name_servers(display_command(fault.text)) for fault in faults)
+
+
+def _list_active_faults(trace: RunTrace, step: int) -> Iterator[tuple[int, Command]]:
+    for began_step, fault in _list_fault_events(trace, step):
         with suppress(UsageError):  # a fault of another release; its losses are still drawn
-            yield began_step, parse(text, USER_NODE_LAB if trace.protocols.has_user_nodes else LAB)
+            yield began_step, parse(fault.text, USER_NODE_LAB if trace.protocols.has_user_nodes else LAB)
 
 
 def find_cuts(trace: RunTrace, nodes: tuple[NodeId, ...], sides: Sides, step: int) -> frozenset[Pair]:
@@ -243,9 +323,15 @@ def _find_voters(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> tuple
         return nodes
     if trace.turns and trace.turns[0].replies is not None:  # only a simulation traces replies
         step = trace.turns[0].step
-    elif known := current_configuration(trace, max(nodes, key=lambda node: trace.int_value(node, "term", step)), step):
-        return known.membership.voters
+    elif membership := _find_membership(trace, nodes, step):
+        return membership.voters
     return tuple(node for node in nodes if trace.value(node, "role", step) not in ("observer", "learner"))
+
+
+def _find_membership(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Membership | None:
+    newest = max(nodes, key=lambda node: trace.int_value(node, "term", step), default="")
+    known = current_configuration(trace, newest, step)
+    return None if known is None else known.membership
 
 
 def find_sides(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> Sides:

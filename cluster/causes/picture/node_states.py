@@ -34,6 +34,7 @@ class PicturedNode(msgspec.Struct, frozen=True):
         first_index: The first entry that no snapshot has replaced.
         rejection: Why the node rejected a vote request, until it grants one or hears from a leader.
         detector: The state of the node's failure detector for the monitored peer.
+        informant: The node that first delivered the rumor: "" at the root of its tree, or None if none has.
     """
 
     node: NodeId
@@ -50,6 +51,7 @@ class PicturedNode(msgspec.Struct, frozen=True):
     suspects: tuple[NodeId, ...] = ()
     first_index: int = 1
     rejection: Label | None = None
+    informant: NodeId | None = None
 
 
 def read_process(trace: RunTrace, node: NodeId, step: int) -> str:

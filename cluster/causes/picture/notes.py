@@ -21,9 +21,10 @@ from cluster.telemetry.input_kinds import GOSSIP, PRE_VOTE, PRE_VOTE_RESPONSE, S
 from cluster.telemetry.supervisor_events import ENDED_WITH_LAB
 from cluster.telemetry.turns import Turn
 
+_RECEIVERS_NAMED_MAX: Final = 2  # a note with more would not fit the summary at 80 columns
 _COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
 # A node can stay down or paused after one of these faults ends, so the note comes from its process's change of state.
-_PROCESS_FAULTS: Final = ("crash", "pause")
+PROCESS_FAULTS: Final = ("crash", "pause")
 _RECOVERIES: Final = {"down": "restarts", "paused": "resumes"}
 _RESPONSE_NAMES: Final = {PRE_VOTE_RESPONSE: "pre-vote reply", VOTE_RESPONSE: "vote reply"}
 
@@ -35,6 +36,7 @@ class Note(NamedTuple):
     at_us: Micros
     text: str
     is_trouble: bool = False
+    is_violation: bool = False
 
 
 def list_notes(clip: Clip, after_step: int) -> list[Note]:
@@ -124,13 +126,14 @@ def _describe_events(trace: RunTrace) -> Iterator[Note]:
         event = record.event
         if isinstance(event, FaultBegan):
             faults[event.id] = event
-            if not (event.changed_us and event.kind in _PROCESS_FAULTS):
+            if not (event.changed_us and event.kind in PROCESS_FAULTS):
                 yield Note(record.step, event.at_us, display_command(event.text), is_trouble=True)
         elif isinstance(event, CheckStatusChanged):
-            yield Note(record.step, event.at_us, f"{display_check(event.check_name)} violated", is_trouble=True)
+            text = f"{display_check(event.check_name)} violated"
+            yield Note(record.step, event.at_us, text, is_trouble=True, is_violation=True)
         elif isinstance(event, FaultEnded) and event.reason != ENDED_WITH_LAB:
             fault = faults.get(event.id)
-            if fault is None or fault.kind not in _PROCESS_FAULTS:
+            if fault is None or fault.kind not in PROCESS_FAULTS:
                 yield Note(record.step, event.at_us, f"end of {display_command(fault.text) if fault else 'a fault'}")
         elif isinstance(event, ProcessChanged) and event.state == "up" and record.previous_state in _RECOVERIES:
             yield Note(record.step, event.at_us, f"{event.node} {_RECOVERIES[record.previous_state]}")
@@ -147,4 +150,7 @@ def _describe_lost_votes(clip: Clip) -> Iterator[Note]:
             last_losses[key] = flight.lost
     for key, lost in last_losses.items():
         _, sender, name = key
-        yield Note(lost.step, lost.at_us, f"{sender}'s {name} to {','.join(receivers[key])} is lost", is_trouble=True)
+        whom = (
+            ",".join(receivers[key]) if len(receivers[key]) <= _RECEIVERS_NAMED_MAX else f"{len(receivers[key])} nodes"
+        )
+        yield Note(lost.step, lost.at_us, f"{sender}'s {name} to {whom} is lost", is_trouble=True)

@@ -44,7 +44,8 @@ class ObservedFocus(Focus, frozen=True):
         else:
             is_routine = isinstance(sent.message, ObservedMessage) and sent.message.is_routine
             weight = Weight.HEARTBEAT if is_routine else Weight.VOTE
-        return Label(_abbreviate(sent.kind, 1 if weight is Weight.BACKGROUND else _LABEL_CHARS_MAX), sent.kind, weight)
+        text = _abbreviate(sent.kind, 1 if weight is Weight.BACKGROUND else _LABEL_CHARS_MAX)
+        return Label(text, sent.kind, weight, long_text=sent.kind)
 
     def learns_rumour(self, turn: Turn) -> bool:
         return turn.trigger in self.message_ids

@@ -79,16 +79,15 @@ _SUMMARY_SYMBOLS = [
 PICTURE_LEGEND: Legend = {
     "Messages": [
         Symbol("rv", "candidate+inverse", "message of a rare type; the bottom row expands the initials"),
-        Symbol("ae", "follower", "message of a frequent type"),
-        Symbol("gossip", "good+inverse", "the selected message, or one that delivers the selected value"),
+        Symbol("ae", "text", "message of a frequent type"),
+        Symbol("gossip", "accent+inverse", "the selected message, or one that delivers the selected value"),
         Symbol("r", "faint", "message from or to a client"),
         *BUILT_IN_PICTURE_LEGEND["Messages"][-2:],
     ],
     "Nodes": [
         *_NODE_SYMBOLS,
-        Symbol("T2", "term.2", "term, if known"),
-        Symbol("!n2", "bad", "a peer that the node suspects"),
-        Symbol("1 2┃2", "term.2", "the terms of the reported log's entries, committed up to the bar"),
+        Symbol("! n2", "bad", "a peer that the node suspects"),
+        Symbol("term 2 ✓", "term.2", "a reported log entry of term 2, which is committed"),
         Symbol("◉ ○", "good", "has received the value, has not been seen to"),
     ],
 }

@@ -22,7 +22,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.output_files import write_new_file
 from tui.browser.slides import FRAMES_PER_S, Picture, Slide, build_page
 from tui.modes.picture.legend import LEGEND
-from tui.modes.picture.panes.picture import render_frame
+from tui.modes.picture.panes.picture import Staging, render_frame
 from tui.shell.theming import load_styles
 from tui.state import UiState
 
@@ -30,12 +30,13 @@ CLIP_MAX_S: Final = 180
 PAGE_LEGEND: Final = {heading: symbols for heading, symbols in LEGEND.items() if heading != "Playback"}
 
 
-def list_pictures(film: Film, ui: UiState) -> list[Picture]:
+def list_pictures(film: Film, ui: UiState, caption: str | None = None) -> list[Picture]:
     """Return the frames of a film. They no longer read its trace, which a running lab changes."""
     start_s = film.clip.screen_time(0)
     end_s = film.clip.end_s
     times_s = [start_s + number / FRAMES_PER_S for number in range(ceil((end_s - start_s) * FRAMES_PER_S))]
-    return [partial(render_frame, film.frame_at(screen_s), ui) for screen_s in (*times_s, end_s)]
+    staging = Staging(caption=caption)
+    return [partial(render_frame, film.frame_at(screen_s), ui, staging=staging) for screen_s in (*times_s, end_s)]
 
 
 async def save_clip(film: Film) -> str:

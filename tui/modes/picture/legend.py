@@ -2,28 +2,32 @@
 
 from __future__ import annotations
 
-from cluster.causes.picture.focus import LABELS, REJECTION_LABELS
-from tui.modes.picture.panes.network import label_style
+from cluster.causes.picture.focus import LABELS, REJECTION_LABELS, Weight
+from tui.modes.picture.panes.traffic import label_style
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
 LEGEND: Legend = {
     "Messages": [
-        *(Symbol(label.text, label_style(label), label.meaning) for label in LABELS),
+        *(
+            Symbol(label.text, label_style(label), label.meaning)
+            for label in LABELS
+            if label.weight is not Weight.BACKGROUND
+        ),
+        Symbol("▶", "faint", "other gossip, or a message without room for its label"),
         Symbol("✗", "bad", "lost message"),
-        Symbol("┃", "cut", "partition"),
+        Symbol("█", "cut", "partition"),
         Symbol("╳ →╳", "bad", "cut link: both ways, one way"),
     ],
     "Nodes": [
         *(node_symbol(state) for state in ("leader", "follower", "candidate", "stale", "paused", "dead", "starting")),
-        Symbol("T2", "term.2", "term"),
-        Symbol("█░", "follower", "time left on the election timer, or the peer's silence"),
-        Symbol("+n2 -n3", "good", "votes received, besides the node's own"),
-        Symbol("1 2┃2", "term.2", "the terms of the log's entries, committed up to the bar"),
+        Symbol("╌╌━┓", "follower", "a card's border is its election timer: the solid part remains"),
+        Symbol("■■□", "title", "the votes that a majority needs, of which two have arrived, including the node's own"),
+        Symbol("term 2 ✓", "term.2", "a log entry of term 2, which the node knows to be committed"),
         Symbol("◉ ○", "good", "has the rumor, does not have it"),
     ],
     "Simulated talks": [
-        Symbol("2:x=1", "term.2", "an entry of term 2 that writes x=1"),
-        Symbol("2:no-op", "term.2", "the empty entry with which the leader of term 2 began"),
+        Symbol("t2 x=1", "term.2", "an entry of term 2 that writes x=1"),
+        Symbol("t2 no-op", "term.2", "the empty entry with which the leader of term 2 began"),
         Symbol("cfg joint", "term.2", "an entry that lists the voters, or the old and the new voters"),
         Symbol("old+new", "accent", "the node is one of the old voters, and of the new ones"),
         *(Symbol(label.text, "bad", f"vote rejected: {label.meaning}") for label in REJECTION_LABELS),

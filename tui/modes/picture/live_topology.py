@@ -15,7 +15,7 @@ from cluster.core.types import SECOND
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.live import topology
 from tui.modes.lab.state import LabState
-from tui.modes.picture.panes.picture import render_frame
+from tui.modes.picture.panes.picture import Staging, render_frame
 from tui.modes.picture.traces import LabTraces, PicturedRun
 from tui.shell.store import Store
 from tui.state import Row, UiState
@@ -46,7 +46,7 @@ class LiveTopology:
         if self._frame is None:
             notice = fit([[(f" {self._problem or 'loading messages …'}", "dim")]], width, 1, ascii=ui.ascii)
             return notice if view.has_user_nodes else [*notice, *topology.rows(view, ui, width, height - 1)]
-        return render_frame(self._frame, ui, width, height, ui.mode_state(LabState).selected_node)
+        return render_frame(self._frame, ui, width, height, Staging(ui.mode_state(LabState).selected_node))
 
     async def advance(self, elapsed_s: float) -> bool:
         """Move on by `elapsed_s`, and return whether the picture has changed."""

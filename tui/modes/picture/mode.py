@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from tui.modes.lab.state import is_topology_maximized
 from tui.modes.picture import keys
+from tui.modes.picture.state import PictureState
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -22,7 +23,6 @@ class PictureMode(Mode["PictureController"]):
     panes = {
         "picture": "tui.modes.picture.panes.picture",
         "picture_narrator": "tui.modes.picture.panes.narrator",
-        "picture_progress": "tui.modes.picture.panes.progress",
         "picture_title": "tui.modes.picture.panes.title",
     }
     actions = keys.ACTIONS
@@ -40,7 +40,7 @@ class PictureMode(Mode["PictureController"]):
         return keys.SCOPES
 
     def footer(self, ui: UiState) -> Footer:
-        return keys.FOOTER
+        return keys.build_footer(ui.mode_state(PictureState).playback)
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.picture.legend import LEGEND

@@ -10,11 +10,11 @@ from tui.shell.screen import ModeScreen
 
 
 class PictureScreen(ModeScreen):
-    PANES = (Pane("picture", "TOPOLOGY"),)
+    PANES = (Pane("picture", ""),)
     VIEW = PictureView
     TITLE_BAR_ID = "picture_title"
-    SUMMARY_BAR_ID = "picture_progress"
     NARRATION_BAR_ID = "picture_narrator"
+    SHADES_NARRATION = True
 
     def body(self) -> ComposeResult:
-        yield self.framed("picture")
+        yield self.framed("picture", has_border=False)

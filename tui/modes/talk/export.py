@@ -39,4 +39,4 @@ def build_talk_page(talk: Talk, scenes: Sequence[Scene], ui: UiState, styles: Th
 def _list_scene_pictures(view: TalkView, scene: Scene, ui: UiState) -> list[Picture]:
     if scene.step.view in stage.LAB_PANES:
         return [lambda width, height: stage.rows(view, ui, max(width, _LAB_PANE_WIDTH_MIN), height)]
-    return list_pictures(Film(Clip(scene.footage, scene.focus)), ui)
+    return list_pictures(Film(Clip(scene.footage, scene.focus)), ui, scene.caption)

@@ -22,7 +22,6 @@ class TalkMode(Mode[TalkController]):
     for_audience = True
     panes = {
         "talk_caption": "tui.modes.talk.panes.caption",
-        "talk_progress": "tui.modes.talk.panes.progress",
         "talk_stage": "tui.modes.talk.panes.stage",
         "talk_title": "tui.modes.talk.panes.title",
     }
@@ -42,7 +41,7 @@ class TalkMode(Mode[TalkController]):
     def footer(self, ui: UiState) -> Footer:
         if self._presentation.talk.simulated:
             return keys.build_simulated_footer(ui.mode_state(TalkState))
-        return keys.FOOTER if ui.has_lab else keys.FOOTER._replace(hidden=("leave-script", "recorded"))
+        return keys.build_live_footer(ui.mode_state(TalkState), has_lab=ui.has_lab)
 
     def shared_footer(self, ui: UiState) -> Footer:
         return Footer(({"talk": 0},))

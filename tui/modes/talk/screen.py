@@ -18,19 +18,15 @@ class TalkScreen(ModeScreen):
     PANES = (Pane("talk_stage", ""),)
     VIEW = TalkView
     TITLE_BAR_ID = "talk_title"
-    SUMMARY_BAR_ID = "talk_progress"
     NARRATION_BAR_ID = "talk_caption"
+    SHADES_NARRATION = True
 
     def body(self) -> ComposeResult:
-        yield self.framed("talk_stage")
+        yield self.framed("talk_stage", has_border=False)
 
     def on_key(self, event: events.Key) -> None:
         """Remove the toasts of earlier keys. Textual then calls the base class's handler too."""
         self.app.clear_notifications()
-
-    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
-        assert isinstance(view, TalkView)
-        return ((view.talk.part_title(view.index), "title"),)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, TalkView)

@@ -1,11 +1,11 @@
-"""Draws a node as a card, or a group of nodes as chips."""
+"""Draws a node as a card or a tile, or a group of nodes as chips."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
 
-from rich.cells import cell_len
+from rich.cells import cell_len, set_cell_size
 
 from cluster.core.types import NodeId
 from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, LARGE_NAME_HEIGHT, Box, chip_width
@@ -19,6 +19,7 @@ _LARGE_FONT = (
     "█▀▄ █ █ ▀█  ▄▄█  ▄█ █▄█ █▄▄ █▄▄   █ █▄█ █▄█",
     "█ █ █▄█ ▄█▄ █▄▄ ▄▄█   █ ▄▄█ █▄█   █ █▄█ ▄▄█",
 )
+_HEAVY = str.maketrans("╭╮╯╰─│", "┏┓┛┗━┃")
 _QUIET_STATES = ("follower", "learner", "observer")
 
 
@@ -47,6 +48,18 @@ def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: 
     if node.is_marked:
         for x in (box.columns[0], box.columns[-1]):
             canvas.put(x, text_rows.start + 1, "•", "badge")
+
+
+def draw_tile(canvas: Canvas, node: Node, box: Box, *, is_quiet: bool = False) -> None:
+    """Draw the glyph of the node's role and its name. A box of several rows has a border."""
+    columns = box.columns
+    if len(box.rows) > 1:
+        _draw_border(canvas, node, box)
+        columns = columns[1:-1]
+    is_solid = not is_quiet and (node.claims_to_lead or node.state in ("good", "bad"))
+    fill = "+inverse" if is_solid else ""
+    text = set_cell_size(node.role.wordings[0][0] + node.name, len(columns))
+    canvas.put(columns.start, box.rows[len(box.rows) // 2], text, "badge" if node.is_selected else node.state + fill)
 
 
 def find_text_rows(card_rows: range) -> range:
@@ -87,6 +100,8 @@ def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
         whole, dashed = forms[0], forms[1]
         if index < drained:
             canvas.put(x, y, dashed, "line")
+        elif node.timer is not None and node.has_heavy_timer:
+            canvas.put(x, y, whole.translate(_HEAVY), node.state)
         else:
             canvas.put(x, y, dashed if node.state == "dead" else whole, node.state)
 

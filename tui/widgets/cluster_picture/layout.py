@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from math import ceil
 from typing import NamedTuple
 
@@ -16,6 +16,7 @@ CARD_WIDTH_FULL = 14  # fits "n1  term 12" and "▲ candidate"
 CARD_HEIGHT_MIN = 5  # the borders, the name, the role and one note
 LARGE_NAME_HEIGHT = 3
 _CARD_WIDTH_MAX = 22  # no note is longer
+_STAGED_CARD_WIDTH_MAX = 36  # fills 200 columns with five nodes
 _GAP_MAX = 6  # cards that are further apart no longer look like a group
 _SIDE_MARGINS = 2  # a column on each end of a side, for the cross of a link that meets a wall
 _SIDE_WIDTH_MIN = CARD_WIDTH_MIN + _SIDE_MARGINS
@@ -47,7 +48,7 @@ class Layout(NamedTuple):
 def lay_out(scene: Scene, width: int, height: int) -> Layout:
     sides = _merge_excess_sides(scene.sides, width)
     has_cards = not scene.is_grid and height > CARD_HEIGHT_MIN
-    placed = _place_sides(sides, _choose_cards(sides, width) if has_cards else set(), width)
+    placed = _place_sides(sides, _choose_cards(sides, width) if has_cards else set(), range(width), _CARD_WIDTH_MAX)
     heights = _divide_rows(scene, placed, height - 1)
     parts = {}
     top = 1 + (height - 1 - sum(heights.values())) // 2
@@ -55,6 +56,22 @@ def lay_out(scene: Scene, width: int, height: int) -> Layout:
         parts[part] = range(top, top + rows)
         top += rows
     return Layout(placed, **parts)
+
+
+def place_all_cards(groups: Sequence[Sequence[NodeId]], columns: range) -> tuple[PlacedSide, ...] | None:
+    """Give every node a card, as wide as `columns` allow. Return None if they do not fit."""
+    sides = [Side(Label(), tuple(Node(node, node, "", Label()) for node in group)) for group in groups]
+    carded = {node for group in groups for node in group}
+    if len(carded) > CARDS_MAX or _spare_width(sides, carded, CARD_WIDTH_MIN, len(columns)) < 0:
+        return None
+    return _place_sides(sides, carded, columns, _STAGED_CARD_WIDTH_MAX) if sides else ()
+
+
+def grow_parts(heights: dict[str, int], steps: Iterable[tuple[str, int]], height: int) -> None:
+    """Grow the parts step by step, in order of importance. Skip each step that does not fit."""
+    for part, rows in steps:
+        if 0 < rows - heights[part] <= height - sum(heights.values()):
+            heights[part] = rows
 
 
 def chip_width(chips: Sequence[Node]) -> int:
@@ -98,10 +115,11 @@ def _choose_cards(sides: Sequence[Side], width: int) -> set[NodeId]:
     return set()
 
 
-def _place_sides(sides: Sequence[Side], carded: set[NodeId], width: int) -> tuple[PlacedSide, ...]:
+def _place_sides(sides: Sequence[Side], carded: set[NodeId], room: range, widest: int) -> tuple[PlacedSide, ...]:
+    width = len(room)
     chips = [tuple(node for node in side.nodes if node.id not in carded) for side in sides]
     # Chips make better use of spare columns than cards do.
-    candidates = range(CARD_WIDTH_FULL if any(chips) else _CARD_WIDTH_MAX, CARD_WIDTH_MIN, -1)
+    candidates = range(CARD_WIDTH_FULL if any(chips) else widest, CARD_WIDTH_MIN, -1)
     card_width = next((each for each in candidates if _spare_width(sides, carded, each, width) >= 0), CARD_WIDTH_MIN)
     spare = _spare_width(sides, carded, card_width, width)
     wall_width = 3 if spare >= 2 * (len(sides) - 1) else 1
@@ -111,7 +129,7 @@ def _place_sides(sides: Sequence[Side], carded: set[NodeId], width: int) -> tupl
         most_crowded = max(range(len(sides)), key=lambda index: loads[index] / widths[index])
         widths[most_crowded] += 1
     placed = []
-    left = 0
+    left = room.start
     for side, side_chips, side_width in zip(sides, chips, widths, strict=True):
         columns = range(left, left + side_width)
         cards = _centre_cards([node.id for node in side.nodes if node.id in carded], card_width, columns)
@@ -129,7 +147,6 @@ def _centre_cards(nodes: Sequence[NodeId], card_width: int, columns: range) -> d
 
 
 def _divide_rows(scene: Scene, sides: Sequence[PlacedSide], height: int) -> dict[str, int]:
-    """Grow the parts step by step, in order of importance. Skip each step that does not fit."""
     heights = dict.fromkeys(("upper", "cards", "lower", "opinions", "chips"), 0)
     card_count = sum(len(side.cards) for side in sides)
     if not card_count:
@@ -161,7 +178,5 @@ def _divide_rows(scene: Scene, sides: Sequence[PlacedSide], height: int) -> dict
         *((band, lanes) for lanes in range(3, card_count + 1) for band in ("upper", "lower")),
         ("cards", CARD_HEIGHT_MIN + 2 + LARGE_NAME_HEIGHT),
     ]
-    for part, rows in steps:
-        if not unused.get(part) and 0 < rows - heights[part] <= height - sum(heights.values()):
-            heights[part] = rows
+    grow_parts(heights, (step for step in steps if not unused.get(step[0])), height)
     return heights

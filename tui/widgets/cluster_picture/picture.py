@@ -133,5 +133,10 @@ def _draw_rule(canvas: Canvas, layout: Layout, y: int, title: Label, caption: La
 
 def _draw_walls(canvas: Canvas, layout: Layout) -> None:
     for left, right in pairwise(layout.sides):
-        for y, letter in enumerate(_WALL_TEXT.center(canvas.height)):
-            canvas.put(left.columns.stop, y, letter.center(right.columns.start - left.columns.stop), "cut+inverse")
+        draw_wall(canvas, Box(range(left.columns.stop, right.columns.start), range(canvas.height)))
+
+
+def draw_wall(canvas: Canvas, box: Box) -> None:
+    text = _WALL_TEXT if len(box.rows) >= len(_WALL_TEXT) else "✗"
+    for y, letter in zip(box.rows, text.center(len(box.rows)), strict=False):
+        canvas.put(box.columns.start, y, letter.center(len(box.columns)), "cut+inverse")

@@ -11,6 +11,17 @@ from cluster.core.types import NodeId
 from tui.widgets.drawing.spans import ELLIPSIS, first_cells
 
 CARDS_MAX = 16  # the links of more cards could not be told apart
+ROLE_WORDS = {
+    "leader": ("LEADER",),
+    "stale": ("STALE LEADER", "OLD LEADER", "STALE"),
+    "follower": ("follower", "follow"),
+    "candidate": ("candidate", "cand."),
+    "paused": ("PAUSED",),
+    "dead": ("DOWN",),
+    "learner": ("learner", "learn"),
+    "observer": ("non-voter", "gossip"),
+    "starting": ("starting", "start"),
+}
 
 
 class Label(NamedTuple):
@@ -31,6 +42,10 @@ class Label(NamedTuple):
         return first_cells(self.wordings[-1], width - 1) + ELLIPSIS if width > 0 else ""
 
 
+def label_role(glyph: str, words: tuple[str, ...], style: str) -> Label:
+    return Label(tuple(text for word in words for text in (f"{glyph} {word}", word)), style)
+
+
 class Receipt(NamedTuple):
     """The arrival of the rumor at a node. `sender` is "" at its origin."""
 
@@ -42,7 +57,7 @@ class Node(NamedTuple):
     """The content of a card or a chip.
 
     Attributes:
-        state: A key of `NODE_GLYPHS`, which is also the node's style.
+        state: The node's style. For a chip, it must be a key of `NODE_GLYPHS`.
         notes: The card's further lines, most important first.
         timer: The share of an election timeout or a pause that remains. The border drains with it.
         is_minor: Whether the node is among the first to lose its card, as a non-voter is.
@@ -61,6 +76,7 @@ class Node(NamedTuple):
     is_minor: bool = False
     is_selected: bool = False
     is_marked: bool = False
+    has_heavy_timer: bool = False
 
     @property
     def claims_to_lead(self) -> bool:
@@ -84,6 +100,23 @@ class Link(NamedTuple):
     stroke: Stroke = Stroke.LIGHT
     is_blocked: bool = False
     label: Label | None = None
+
+
+class Message(NamedTuple):
+    """A message that has come the share `progress` of its way.
+
+    Attributes:
+        is_dropped: Whether its way ends before the target, because the network drops it.
+        is_lost: Whether its loss has happened by now.
+    """
+
+    source: NodeId
+    target: NodeId
+    label: Label
+    progress: float
+    is_quiet: bool = False
+    is_dropped: bool = False
+    is_lost: bool = False
 
 
 class Side(NamedTuple):

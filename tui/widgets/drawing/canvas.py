@@ -43,6 +43,9 @@ class Canvas:
         """Return the style of a cell, or None if nothing has been drawn in it."""
         return self._cells[y][x][1] if x in self._cells[y] else None
 
+    def character_at(self, x: int, y: int) -> str:
+        return self._cells[y].get(x, (" ", ""))[0]
+
     def overlay_style(self, x: int, y: int, length: int, style: str) -> None:
         """Layer `style` over `length` cells from (x, y), including empty ones."""
         cells = self._cells[y]

@@ -23,7 +23,7 @@ _SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines 
 ASCII_TRANSLATION = str.maketrans(
     "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”’×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",
     '-||.:--=->X/:%%########>*..--<>^v^""\'x~>upy*o^!=x.?@+>::%vcd:<:X+',
-) | str.maketrans("╭╮╰╯┌┐└┘┬┴├┤┏┓┗┛┳┻╌▼■↔", "++++++++++++++++++.v#-")
+) | str.maketrans("╭╮╰╯┌┐└┘┬┴├┤┏┓┗┛┳┻┣┫╋┷╌▼■□↔", "++++++++++++++++++++++.v#_-")
 
 
 def width_of(row: Iterable[Span]) -> int:

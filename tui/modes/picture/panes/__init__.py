@@ -1,1 +1,1 @@
-"""Draws a frame: the nodes and messages, and beside them the logs and notes."""
+"""Draws a frame: the nodes and messages, the logs or the failure detectors, and the notes."""

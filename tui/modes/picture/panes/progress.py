@@ -1,18 +1,20 @@
-"""The row above a slow-motion picture: whether it is playing, and how much of it has been shown."""
+"""The part of a title row that shows whether a film is playing, and how much of it has been shown."""
 
 from __future__ import annotations
 
 from tui.modes.picture.view import PictureView
-from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit
+from tui.state import Line
+
+_WORDS_WIDTH_MIN = 30  # a shorter row needs its cells for the bar
 
 
-def rows(view: PictureView, ui: UiState, width: int, height: int) -> list[Row]:
+def render_progress(view: PictureView, width: int) -> Line:
     if view.frame is None:
-        return []
+        return [(" " * width, "")]
     state = "‖ paused" if view.is_paused else "▶ real time" if view.frame.began_us is None else "▶ slow motion"
-    label = f" {'‖ end' if view.progress >= 1 else state}{'' if view.speed == 1 else f' {view.speed:g}×'} ".ljust(21)
-    length = width - len(label) - 1
+    state = "‖ end" if view.progress >= 1 else state
+    speed = "" if view.speed == 1 else f" {view.speed:g}×"
+    label = f" {state}{speed} ".ljust(15 + len(speed)) if width >= _WORDS_WIDTH_MIN else f" {state[0]}{speed} "
+    length = max(0, width - len(label) - 1)
     done = round(view.progress * length)
-    bar = [(label, "dim"), ("━" * done, "accent"), ("─" * (length - done), "line")]
-    return fit([bar], width, height, ascii=ui.ascii)
+    return [(label, "dim"), ("━" * done, "accent"), ("─" * (length - done), "line"), (" ", "")]

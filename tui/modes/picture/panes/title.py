@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from tui.modes.picture.panes.progress import render_progress
 from tui.modes.picture.view import PictureView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit
+from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: PictureView, ui: UiState, width: int, height: int) -> list[Row]:
     title = [(" ╱╱ ", "accent"), ("faultline", "title"), (" │ ", "line"), ("INSTANT REPLAY", "badge")]
     if ui.has_lab and ui.mode == "LIVE":
-        title.append((" the lab is not affected", "dim"))
+        title.append((" the lab runs on", "dim"))
+    title += render_progress(view, width - width_of(title))
     return fit([title], width, height, ascii=ui.ascii)

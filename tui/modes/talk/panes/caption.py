@@ -15,10 +15,9 @@ _IMPROVISED_SHOWN = 6
 
 def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.failure == STOPPED:
-        text, style = "You stopped this step. Press n to try again, or N to skip the part.", "warn"
+        text, style = "You stopped this step.", "warn"
     elif view.failure:
-        retry = "" if view.talk.simulated else "n to try again, or "
-        text, style = f"This step did not go as scripted: {view.failure}. Press {retry}N to skip the part.", "bad"
+        text, style = f"This step did not go as scripted: {view.failure}.", "bad"
     elif view.selected_message is not None:
         text, style = _describe_message(view.selected_message), "text"
     elif view.improvised:
@@ -52,9 +51,12 @@ def render_status(view: TalkView) -> Row:
     if view.improvised:
         lead_on = "f to run on" if view.picture.progress >= 1 else "space to play or pause"
         return ((f" Press {lead_on}, : for a command, or 0 to return to the script.", "dim"),)
-    if view.question and not view.failure:
+    if view.failure:
+        retry = "" if view.talk.simulated and view.failure != STOPPED else "n to try again, or "
+        return ((f" Press {retry}N to skip the part.", "warn"),)
+    if view.question:
         return ((" Press n to find out.", "dim"),)
-    if view.scene is None or view.failure:
+    if view.scene is None:
         return ()
     if view.scene.rejection and (view.picture.frame is None or view.picture.progress >= 1):
         return ((f" {view.scene.rejection}", "warn"),)

@@ -41,7 +41,10 @@ def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
         LabState, selected_node=peer, observer_node=observer, chart_span_index=_SHORTEST_SPAN
     )
     cluster = replace(redact_view(scene.cluster), rumours=scene.cluster.rumours[-1:])
-    return LAB_PANES[scene.step.view](cluster, lab_ui, width, height)
+    lines = LAB_PANES[scene.step.view](cluster, lab_ui, width, height)
+    gap = min(1, (height - len(lines)) // max(1, len(lines) - 1))  # a short table is double-spaced
+    spaced = [row for line in lines for row in (*[()] * gap, line)][gap:]
+    return [*[()] * ((height - len(spaced)) // 2), *spaced]
 
 
 def _render_picture(view: TalkView, scene: Scene, ui: UiState, width: int, height: int) -> list[Row]:
@@ -49,22 +52,16 @@ def _render_picture(view: TalkView, scene: Scene, ui: UiState, width: int, heigh
     if frame is None:
         return []
     dropped = scene.list_dropped(frame.step)
-    others = [
+    flights = tuple(
         _mark_dropped(flight) if flight.sent.number in dropped and frame.screen_s < flight.ended_s else flight
         for flight in frame.flights
-        if flight.sent != view.selected_message
-    ]
-    marked = [
-        replace(flight, label=replace(flight.label, text=f"[{flight.label.text}]", meaning="selected"))
-        for flight in frame.flights
-        if flight.sent == view.selected_message
-    ]
-    # The selection comes first, so that it is drawn even in a crowded picture.
-    return picture.render_frame(replace(frame, flights=(*marked, *others)), ui, width, height, view.selected_node)
+    )
+    staging = picture.Staging(view.selected_node, view.selected_message, "" if view.improvised else scene.caption)
+    return picture.render_frame(replace(frame, flights=flights), ui, width, height, staging)
 
 
 def _mark_dropped(flight: Flight) -> Flight:
-    label = replace(flight.label, text=f"✗{flight.label.text}", meaning="dropped", is_rejection=True)
+    label = replace(flight.label, text=f"✗{flight.label.text}", long_text="", is_rejection=True)
     return replace(flight, label=label)
 
 

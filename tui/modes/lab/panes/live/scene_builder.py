@@ -13,21 +13,21 @@ from tui.modes.lab.panes.live.fault_labels import CUT, label_faults
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.cluster_picture.picture import Picture, draw_picture
-from tui.widgets.cluster_picture.scene import CARDS_MAX, Label, Link, Node, Opinion, Receipt, Scene, Side, Stroke
+from tui.widgets.cluster_picture.scene import (
+    CARDS_MAX,
+    ROLE_WORDS,
+    Label,
+    Link,
+    Node,
+    Opinion,
+    Receipt,
+    Scene,
+    Side,
+    Stroke,
+    label_role,
+)
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit
-
-_ROLE_WORDS = {
-    "leader": ("LEADER",),
-    "stale": ("STALE LEADER", "OLD LEADER", "STALE"),
-    "follower": ("follower", "follow"),
-    "candidate": ("candidate", "cand."),
-    "paused": ("PAUSED",),
-    "dead": ("DOWN",),
-    "learner": ("learner", "learn"),
-    "observer": ("non-voter", "gossip"),
-    "starting": ("starting", "start"),
-}
 
 
 def group_by_side(view: ClusterView) -> dict[int, list[NodeId]]:
@@ -64,7 +64,7 @@ class SceneBuilder(ABC):
         """Yield the notes of a running node that follow its faults and suspicions."""
 
     def name_role(self, node: NodeId) -> tuple[str, ...]:
-        return _ROLE_WORDS[self.overview.states[node]]
+        return ROLE_WORDS[self.overview.states[node]]
 
     def find_election_timer(self, node: NodeId) -> float | None:
         return None
@@ -126,11 +126,8 @@ class SceneBuilder(ABC):
         elif node.state not in ("paused", "dead"):
             timer = self.find_election_timer(node.id)
             notes += self.list_notes(node.id)
-        glyph = node_glyph(node.state, self._ui.ascii)
-        wordings = tuple(text for word in self.name_role(node.id) for text in (f"{glyph} {word}", word))
-        return node._replace(
-            role=Label(wordings, node.state), term=self.overview.terms.get(node.id), notes=tuple(notes), timer=timer
-        )
+        role = label_role(node_glyph(node.state, self._ui.ascii), self.name_role(node.id), node.state)
+        return node._replace(role=role, term=self.overview.terms.get(node.id), notes=tuple(notes), timer=timer)
 
     def _pause_remaining_us(self, node: NodeId) -> int:
         faults = (active.fault for active in self.view.faults.values())

@@ -1,0 +1,99 @@
+"""Arranges a rumor's tree, for a cluster that is too large for cards. Each hop has a column.
+
+origin     hop 1      hop 2
+n1 ────┬─▶ n4 ────┬─▶ n9
+       └─▶ n7     └─▶ n2 n5     if the rows run out, nodes that pass nothing on share their sender's arrow
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from functools import lru_cache
+from itertools import product
+from random import Random
+
+from cluster.commands.roster import Pair
+from cluster.core.types import NodeId
+from tui.widgets.cluster_picture.layout import Box
+from tui.widgets.cluster_picture.stage import Stage, trace_path
+
+_ARROW_WIDTH = 3  # a piece of line, the fork and the arrowhead
+_BORDERED_HEIGHT = 3
+_SHUFFLES = 100  # a few milliseconds, in which almost every tree of 30 nodes is fitted into 12 rows
+
+
+@lru_cache(maxsize=8)
+def arrange_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tuple[Stage, range]:
+    """Return the stage, and the first column of each hop. If the tree is too large, omit the latest deliveries.
+
+    `deliveries` has (sender, receiver) in the order of arrival. The sender of a root is "".
+    """
+    for kept in range(len(deliveries), 0, -1):
+        hops = {"": -1}
+        for sender, node in deliveries[:kept]:
+            hops[node] = hops[sender] + 1
+        pitch = (len(area.columns) + _ARROW_WIDTH) // (max(hops.values()) + 1)
+        row_lengths = range(1, (pitch - _ARROW_WIDTH + 1) // (tile_width + 1) + 1)
+        orders = _list_orders(deliveries[:kept], _SHUFFLES if kept == len(deliveries) else 0)
+        for row_length, order in product(row_lengths, orders):
+            rows = _assign_rows(order, row_length)
+            if max(rows.values()) < len(area.rows):
+                lefts = area.columns[::pitch][: max(hops.values()) + 1]
+                places = {node: (lefts[hops[node]], row) for node, row in rows.items()}
+                return _build_stage(deliveries[:kept], places, tile_width, pitch, area.rows), lefts
+    return Stage({}, (), lambda a, b: ()), range(0)
+
+
+def _list_orders(deliveries: Sequence[Pair], shuffles: int) -> list[Sequence[Pair]]:
+    """Return the order of arrival, and others in which the branches may interlock better."""
+    rng = Random(0)
+    return [deliveries, *(rng.sample(deliveries, len(deliveries)) for _ in range(shuffles))]
+
+
+def _assign_rows(deliveries: Sequence[Pair], row_length: int) -> dict[NodeId, int]:
+    """Put each node as high as possible, but not above its first receiver. No two forks overlap."""
+    receivers: dict[NodeId, list[NodeId]] = defaultdict(list)
+    for sender, node in deliveries:
+        receivers[sender].append(node)
+    rows: dict[NodeId, int] = {}
+    first_free: Counter[int] = Counter()  # by hop
+
+    def place_receivers(sender: NodeId, hop: int, top: int) -> int:
+        leaves: list[NodeId] = []
+        for node in receivers[sender]:
+            if not receivers[node] and len(leaves) % row_length:
+                rows[node] = rows[leaves[-1]]
+            else:
+                highest = max(top, first_free[hop])
+                rows[node] = max(highest, place_receivers(node, hop + 1, highest - len(receivers[node]) + 1))
+                if receivers[node]:
+                    first_free[hop + 1] = max(first_free[hop + 1], rows[node] + 1)
+                first_free[hop] = rows[node] + 1
+            if not receivers[node]:
+                leaves.append(node)
+        return rows[receivers[sender][0]] if receivers[sender] else 0
+
+    place_receivers("", 0, 0)
+    return rows
+
+
+def _build_stage(
+    deliveries: Sequence[Pair], places: dict[NodeId, tuple[int, int]], width: int, pitch: int, rows: range
+) -> Stage:
+    row_count = 1 + max(row for _, row in places.values())
+    has_room = len(rows) >= _BORDERED_HEIGHT * row_count and pitch >= width + 2 + _ARROW_WIDTH
+    border = int(has_room and len(set(places.values())) == len(places))
+    boxes: dict[NodeId, Box] = {}
+    paths = {}
+    occupants: Counter[tuple[int, int]] = Counter()
+    for sender, node in deliveries:
+        left, row = places[node]
+        x = left + occupants[left, row] * (width + 1)
+        y = rows[int((row + 0.5) * len(rows) / row_count)]
+        occupants[left, row] += 1
+        boxes[node] = Box(range(x, x + width + 2 * border), range(y - border, y + 1 + border))
+        if sender:
+            from_x, from_y = boxes[sender].columns.stop, boxes[sender].rows[border]
+            paths[sender, node] = trace_path((from_x, from_y), (left - 2, from_y), (left - 2, y), (left - 1, y))
+    return Stage(boxes, (), lambda a, b: paths.get((a, b), ()))
