@@ -46,9 +46,9 @@ class Label(msgspec.Struct, frozen=True):
 
 _RAFT_LABELS: Final = {
     kinds.PRE_VOTE: Label("pre?", "pre-vote request", Weight.VOTE, long_text="pre-vote?"),
-    kinds.PRE_VOTE_RESPONSE: Label("ok", "pre-vote granted", Weight.VOTE, is_success=True),
+    kinds.PRE_VOTE_RESPONSE: Label("ok", "pre-vote granted", Weight.VOTE, is_success=True, long_text="pre-vote: ok"),
     kinds.REQUEST_VOTE: Label("vote?", "vote request", Weight.VOTE),
-    kinds.VOTE_RESPONSE: Label("yes", "vote granted", Weight.VOTE, is_success=True),
+    kinds.VOTE_RESPONSE: Label("yes", "vote granted", Weight.VOTE, is_success=True, long_text="vote: yes"),
     kinds.TIMEOUT_NOW: Label("lead!", "leadership transfer", Weight.VOTE),
     kinds.APPEND: Label("entry", "new log entries", Weight.DATA),
     kinds.APPEND_RESPONSE: Label("ack", "stored", Weight.DATA, is_success=True),

@@ -58,10 +58,7 @@ def arrange_cards(groups: Groups, links: tuple[Pair, ...], client: NodeId, area:
     card_rows = area.rows[-card_height:]
     band = area.rows[1:-card_height]
     cards = {node: columns for side in sides for node, columns in side.cards.items()}
-    pairs = list(combinations(cards, 2))
-    # If every possible link can have a lane, it has the same one in all steps of a talk.
-    if count_lanes(len(cards)) > len(band):
-        pairs = [(a, b) for a, b in pairs if (a, b) in links or (b, a) in links]
+    pairs = [(a, b) for a, b in combinations(cards, 2) if (a, b) in links or (b, a) in links]
     ports = _assign_ports(cards, pairs, client)
     paths: dict[Pair, Path] = {}
     for (a, b), y in _assign_rows(list(cards), pairs, band).items():
@@ -69,13 +66,16 @@ def arrange_cards(groups: Groups, links: tuple[Pair, ...], client: NodeId, area:
         paths[a, b] = trace_path((left, card_rows.start), (left, y), (right, y), (right, card_rows.start))
     boxes = {node: Box(columns, card_rows) for node, columns in cards.items()}
     if served := [node for link in links if client in link for node in link if node in cards]:
-        # The client is at the far end, so that its request has a way to go.
-        is_left = cards[served[0]].start > area.columns.start + len(area.columns) // 2
-        tag = area.columns[: len(client) + 2] if is_left else area.columns[-len(client) - 2 :]
+        # The client is far from the nodes that it uses, so that its requests have a way to go.
+        lefts = area.columns[: -len(client) - 1]
+        left = max(
+            reversed(lefts), key=lambda x: min(abs(x + len(client) // 2 - ports[node, client]) for node in served)
+        )
+        tag = range(left, left + len(client) + 2)
         boxes[client] = Box(tag, area.rows[:1])
         for node in served:
             x, y = ports[node, client], area.rows.start
-            start = x if x in tag else tag.stop if is_left else tag.start - 1
+            start = x if x in tag else tag.stop if x > left else tag.start - 1
             paths[client, node] = trace_path((start, y), (x, y), (x, card_rows.start))
     paths |= {(b, a): path[::-1] for (a, b), path in paths.items()}
     return Stage(boxes, _place_walls(sides, area.rows[1:]), lambda a, b: paths.get((a, b), ()))

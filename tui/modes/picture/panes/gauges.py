@@ -25,12 +25,14 @@ def draw_gauges(canvas: Canvas, frame: Frame, rows: range, width: int, *, ascii:
     phi = range(phi_left + _PHI_WIDTH, width - _THRESHOLD_WIDTH)
     peer = frame.focus.peer
     title = Label((f" SINCE {peer}'s LAST HEARTBEAT ", f" SILENCE OF {peer} ", " SILENCE "))
+    phi_title = Label((" PHI ",) if ascii else (" SUSPICION (φ) ", " φ "))
     canvas.put(0, rows.start, "─" * width, "frame")
-    canvas.put(1, rows.start, title.fitted(silence.stop - 2), "heading")
-    canvas.put(silence.stop - 1, rows.start, " limit " if has_phi else " timeout ", "dim")
+    canvas.put(1, rows.start, title.fitted(silence.stop - 7), "heading")
+    ending = " threshold " if has_phi else " fixed timeout "
+    canvas.put(width - len(ending), rows.start, ending, "dim")
     if has_phi:
-        canvas.put(phi_left - 1, rows.start, " PHI " if ascii else " SUSPICION ", "heading")
-        canvas.put(width - len(" threshold "), rows.start, " threshold ", "dim")
+        canvas.put(silence.stop - 1, rows.start, " limit ", "dim")
+        canvas.put(phi_left - 1, rows.start, phi_title.fitted(phi.stop - phi_left - 5), "heading")
     rows = rows[1:]
     if len(observers) > len(rows) > 0:
         rows = rows[:-1]

@@ -22,14 +22,16 @@ def measure_indexes(frame: Frame) -> int:
     return len(f"#{max(99, frame.last_index)}")
 
 
+def names_entries(frame: Frame, emphasis: Emphasis) -> bool:
+    return bool(emphasis.indexes) or any(emphasis.names_entry(0, content) for content in frame.contents.values())
+
+
 def draw_logs(canvas: Canvas, frame: Frame, columns: Mapping[NodeId, range], rows: range, emphasis: Emphasis) -> None:
     nodes = [node for node in frame.nodes if node.node in columns]
     height = 3 if len(rows) >= _TALL_ROWS_MIN else 1
     indexes = _choose_indexes(nodes, len(rows) // height, [i for i in emphasis.indexes if i <= frame.last_index])
-    has_named = bool(emphasis.indexes) or any(emphasis.names_entry(0, content) for content in frame.contents.values())
-    disputed = (
-        _find_disputed(nodes, indexes) if frame.began_us is not None else indexes
-    )  # it would flicker in real time
+    has_named = names_entries(frame, emphasis)
+    disputed = _find_disputed(nodes, indexes) if frame.began_us is not None else []  # it would flicker in real time
     for index, top in zip(indexes, rows[::height], strict=False):
         canvas.put(0, top + height // 2, f"#{index}", "title" if index in emphasis.indexes else "axis")
     for node in nodes:
@@ -77,7 +79,7 @@ def _describe_absence(node: PicturedNode) -> Label:
 
 def _describe_entry(frame: Frame, node: PicturedNode, index: int, term: int, content: str) -> Label:
     if frame.focus.shows_details and index < node.first_index:
-        return Label(("in snapshot", "snapshot", "snap"), "dim")
+        return Label(("snapshot", "snap"), "dim")
     name = str(term or "?")
     # The padding gives entries of different lengths the same wording.
     wordings = (f"term {name}  {content:<6}", f"t{name} {content}", f"{name}:{content}")

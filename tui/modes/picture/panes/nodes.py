@@ -15,7 +15,7 @@ from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.text.plaintext import mask_controls
 from tui.widgets.cluster_picture.scene import ROLE_WORDS, Label, Node, label_role
 from tui.widgets.drawing.node_glyphs import node_glyph
-from tui.widgets.drawing.spans import count, duration
+from tui.widgets.drawing.spans import count
 
 _STATE_BY_PROCESS = {"down": "dead", "paused": "paused", "starting": "starting", "unknown": "starting"}
 
@@ -40,11 +40,10 @@ def describe_node(frame: Frame, node: PicturedNode) -> Node:
         if node.has_rumour and node.informant:
             sender = frame.name_of(node.informant)
             notes = [Label((f"from {sender}", f"←{sender}"), "text")]
+        elif node.has_rumour and frame.focus.rumour and frame.focus.rumour.origin == node.node:
+            notes = [Label(("started it", "origin"), "text")]
     elif frame.focus.protocol == SUSPICION:
         state, glyph, words = _describe_opinion(node, peer)
-        if node.detector is not None:
-            waited = duration(node.detector.silence_us)
-            notes = [Label((f"waiting {waited:>6}", f"wait {waited:>6}", waited), "dim")]
     else:
         if node.role == "precandidate":
             words = ("pre-candidate", "pre-vote", "pre")
@@ -98,7 +97,8 @@ def _describe_votes(frame: Frame, node: PicturedNode) -> Iterator[Label]:
     is_candidate = node.role.endswith("candidate")
     if not is_candidate:
         if node.rejection is not None and not node.vote:  # otherwise its own vote shows the reason
-            yield Label((f"said {node.rejection.text}", node.rejection.text), "bad")
+            reason = node.rejection.text.removeprefix("no:")
+            yield Label((f"rejected: {reason}", f"rejects: {reason}", f"no:{reason}"), "bad")
         yield from _describe_joint_role(frame, node)
     if frame.focus.protocol == RAFT and (is_candidate or node.responses):
         voters = sorted_by_number({node.node, *(voter for voter, granted in node.responses if granted)})
@@ -107,6 +107,8 @@ def _describe_votes(frame: Frame, node: PicturedNode) -> Iterator[Label]:
     elif node.vote not in ("", node.node) and node.role not in ("learner", "observer"):  # it would suggest a voter
         name = frame.name_of(node.vote)
         yield Label((f"voted for {name}", f"voted {name}", f"for {name}"), "text")
+    elif node.vote and node.role == "follower":
+        yield Label(("voted for itself", "voted self", "self"), "text")
 
 
 def _count_votes(frame: Frame, votes: int) -> Label:

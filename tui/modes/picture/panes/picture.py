@@ -7,25 +7,25 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import combinations
 from typing import NamedTuple
 
 from rich.cells import cell_len
 
 from cluster.causes.participants import is_node
 from cluster.causes.picture.emphasis import read_emphasis
-from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
+from cluster.causes.picture.focus import RUMOUR, SUSPICION
 from cluster.causes.picture.frames import Frame
-from cluster.causes.picture.observed import MESSAGES
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import SentMessage
-from cluster.text.plaintext import mask_controls
 from tui.modes.picture.panes import summary
 from tui.modes.picture.panes.gauges import draw_gauges
+from tui.modes.picture.panes.legend_row import render_legend
 from tui.modes.picture.panes.logs import draw_logs, measure_indexes
 from tui.modes.picture.panes.nodes import describe_node
-from tui.modes.picture.panes.traffic import label_style, list_links, list_messages
+from tui.modes.picture.panes.traffic import list_links, list_messages
 from tui.modes.picture.view import PictureView
-from tui.state import Line, Row, UiState
+from tui.state import Row, UiState
 from tui.widgets.cluster_picture.cards import draw_card, draw_tile, find_text_rows
 from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, CARD_WIDTH_FULL, LARGE_NAME_HEIGHT, Box, grow_parts
 from tui.widgets.cluster_picture.messages import DrawnMessage, Traffic
@@ -33,7 +33,7 @@ from tui.widgets.cluster_picture.picture import draw_wall
 from tui.widgets.cluster_picture.stage import Stage, arrange_cards, arrange_tiles, count_lanes, count_tile_rows
 from tui.widgets.cluster_picture.tree import arrange_tree
 from tui.widgets.drawing.canvas import Canvas
-from tui.widgets.drawing.spans import ASCII_TRANSLATION, count, fit, width_of
+from tui.widgets.drawing.spans import ASCII_TRANSLATION, count, fit
 
 _SIZE_MIN = (40, 9)  # the summary, the client, a lane, the cards and the legend
 _EVENTS_WIDTH = 30
@@ -93,7 +93,7 @@ class Drawing:
         summary.draw_summary(self.canvas, frame)
         self._draw_cluster(parts)
         if is_beside:
-            self._draw_rule(range(self._width + 1, width), 1, "EVENTS")
+            self._draw_rule(range(self._width + 1, width), 1, f"EVENTS ({'s' if frame.began_us is None else 'ms'})")
             events = summary.render_event_column(frame, _EVENTS_WIDTH - 1, height - 2)
             self._put_rows(self._width + 1, 2, events)
         else:
@@ -137,7 +137,11 @@ class Drawing:
         frame = self._frame
         table = parts["table"]
         area = Box(range(measure_indexes(frame) if frame.has_logs else 0, self._width), range(1, table.start))
-        stage = arrange_cards(frame.groups, frame.links, frame.client, area, len(parts["cards"]))
+        links = frame.links
+        # If every possible link can have a lane, it keeps that lane in all steps of a talk.
+        if self._staging.caption is not None and count_lanes(len(self._nodes)) < len(parts["links"]):
+            links += tuple(combinations(self._nodes, 2))
+        stage = arrange_cards(frame.groups, links, frame.client, area, len(parts["cards"]))
         if stage is not None:
             for node in self._nodes.values():
                 draw_card(self.canvas, node, stage.boxes[node.id], find_text_rows(parts["cards"]), ascii=self._ascii)
@@ -226,38 +230,7 @@ class Drawing:
         return "some messages hidden" if frame.omits_messages else ""
 
     def _draw_legend(self, y: int, notice: str) -> None:
-        """Explain what the clip shows, as far as there is room. Labels are listed even while not in flight."""
-        frame = self._frame
-        title = "LOG" if frame.has_logs else ""
-        entries = [("✓", "text+inverse", "committed")] if frame.has_logs else []
-        if frame.contents:
-            entries.insert(0, ("t2", "text", "term 2"))
-        if frame.focus.protocol == RUMOUR and frame.focus.rumour is not None:
-            title = frame.focus.rumour_noun.upper()
-            entries.append((mask_controls(frame.focus.rumour.text)[: self._width // 3], "text", ""))
-        if not frame.has_logs:
-            entries += [(fault, "bad", "") for fault in frame.faults]
-        labels = sorted(frame.labels, key=lambda label: (not label.is_rejection, -label.weight.value, label.text))
-        # A user's message type has several labels if its weight varies, and needs none unless it is abbreviated.
-        by_text = {
-            label.text: label for label in labels if label.is_rejection or label.long_text not in ("", label.text)
-        }
-        for text, label in by_text.items():
-            if label.weight is not Weight.BACKGROUND or frame.focus.protocol == MESSAGES:  # or it has no label
-                entries.append((text, label_style(label), mask_controls(label.meaning)))
-        if frame.focus.protocol == RAFT and frame.timer_max_us > 1:
-            entries.append(("╌╌━┓", "follower", "election timer"))
-        ending = f" {notice} " if notice else ""
-        losses = f" ✗ {frame.lost_count} lost " if frame.lost_count else ""
-        room = self._width - len(title) - 4 - len(ending) - len(" ✗ 100 lost ")
-        line: Line = []
-        for symbol, style, meaning in entries:
-            entry = [(" ", ""), (symbol, style), (f" {meaning} ", "dim")]
-            if width_of([*line, *entry]) <= room:
-                line += entry
-        self._draw_rule(range(self._width), y, title)
-        self._put_rows(len(title) + 3 if title else 1, y, [tuple(line)])
-        self._put_rows(self._width - len(ending) - len(losses), y, [((losses, "bad"), (ending, "dim"))])
+        self._put_rows(0, y, [render_legend(self._frame, self._emphasis, notice, self._width)])
 
     def _draw_rule(self, columns: range, y: int, title: str) -> None:
         self.canvas.put(columns.start, y, "─" * len(columns), "frame")

@@ -6,6 +6,7 @@ from rich.cells import cell_len
 
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.detector.state import is_suspected
+from cluster.causes.participants import is_node
 from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
 from cluster.causes.picture.frames import Frame
 from cluster.core.types import MS, SECOND, Micros
@@ -72,10 +73,10 @@ def _describe_news(frame: Frame) -> Label:
     if frame.faults and not frame.notes:
         return Label(("; ".join(frame.faults), "; ".join(fault.split()[0] for fault in frame.faults)), "bad")
     if not frame.notes:
-        has_timers = frame.focus.protocol == RAFT and frame.timer_max_us > 1
-        return Label(
-            ("a card's border is its election timer", "border: election timer") if has_timers else ("",), "dim"
-        )
+        if frame.focus.protocol == RAFT and frame.timer_max_us > 1:
+            return Label(("a card's border is its election timer", "border: election timer"), "dim")
+        running = [node.process == "up" for node in frame.nodes if is_node(node.node)]
+        return Label((f"{sum(running)} of {len(running)} nodes running",), "dim")
     return Label((frame.notes[-1].text,), "bad" if frame.notes[-1].is_trouble else "text")
 
 

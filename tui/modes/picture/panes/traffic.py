@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from cluster.causes.picture import focus
 from cluster.causes.picture.clip import Flight
@@ -31,11 +31,11 @@ def label_style(label: focus.Label) -> str:
 
 def list_links(frame: Frame, *, is_crowded: bool) -> Iterator[Link]:
     """Yield the links that are drawn even while no message uses them, the most important last."""
+    if not is_crowded:
+        yield from _list_idle_links(frame)
     if frame.focus.protocol == RUMOUR:
         informed = (node for node in frame.nodes if node.informant)
         yield from (Link(node.informant or "", node.node, "good", Stroke.HEAVY) for node in informed)
-    elif not is_crowded:
-        yield from _list_idle_links(frame)
     for a, b in sorted(frame.cuts):
         is_mutual = (b, a) in frame.cuts
         if a < b or not is_mutual:
@@ -67,7 +67,9 @@ def _list_idle_links(frame: Frame) -> Iterator[Link]:
     elif frame.focus.protocol == SUSPICION:
         pairs = tuple((frame.focus.peer, node.node) for node in frame.nodes)
     else:
-        pairs = tuple(dict.fromkeys((flight.sent.sender, flight.sent.receiver) for flight in frame.clip_flights))
+        pairs = tuple(
+            dict.fromkeys((flight.sent.sender, flight.sent.receiver) for flight in _select(frame, frame.clip_flights))
+        )
     stopped = {node.node for node in frame.nodes if node.process != "up"}
     for a, b in pairs:
         is_usable = stopped.isdisjoint((a, b)) and any(a in side and b in side for side in frame.sides)
@@ -85,7 +87,7 @@ def list_messages(frame: Frame, emphasis: Emphasis, selected: SentMessage | None
     arrived = [flight for flight in latest.values() if not flight.is_visible(frame.screen_s)]
     messages = []
     for flight in (
-        *sorted(frame.flights, key=lambda each: (each.sent != selected, -each.label.weight.value)),
+        *sorted(_select(frame, frame.flights), key=lambda each: (each.sent != selected, -each.label.weight.value)),
         *arrived,
     ):
         is_prominent = emphasis.names_message(flight) if named else _is_prominent(flight.label)
@@ -94,6 +96,19 @@ def list_messages(frame: Frame, emphasis: Emphasis, selected: SentMessage | None
             message = message._replace(label=Label((f"[{flight.label.text}]",), "title"), is_quiet=False)
         messages.append(message)
     return sorted(messages, key=lambda message: message.is_quiet)
+
+
+def _select(frame: Frame, flights: Sequence[Flight]) -> Sequence[Flight]:
+    """In the replay of a rumor, keep only the messages that deliver it, and lost ones that could have."""
+    if frame.focus.protocol != RUMOUR or frame.began_us is None:
+        return flights
+    informed = {node.node for node in frame.nodes if node.has_rumour}
+    return [
+        flight
+        for flight in flights
+        if (flight.sent.sender in informed and flight.sent.receiver not in informed)
+        or (flight.lost is None and flight.is_visible(frame.screen_s))
+    ]
 
 
 def _is_prominent(label: focus.Label) -> bool:
@@ -106,8 +121,12 @@ def _describe_flight(frame: Frame, flight: Flight, *, is_quiet: bool) -> Message
     if isinstance(append := flight.sent.message, AppendEntries) and append.entries:
         first, last = append.prev_index + 1, append.prev_index + len(append.entries)
         wordings = (f"{label.text} #{first}" if first == last else f"{label.text} #{first}-{last}", label.text)
+        if first == last and (content := frame.contents.get((first, append.entries[0].term))):
+            wordings = (f"{label.text} {content}", *wordings)
     if label.weight is Weight.BACKGROUND and frame.focus.protocol != MESSAGES:
         wordings, is_quiet = ("",), True
+    elif is_quiet and frame.began_us is None and any(map(_is_prominent, frame.labels)):
+        wordings = ("",)  # in real time, a link has no room for the labels of routine messages too
     is_lost = flight.lost is not None and frame.screen_s >= flight.ended_s
     if is_lost and wordings[0]:
         wordings = (*(f"{each} lost" for each in wordings), label.text)

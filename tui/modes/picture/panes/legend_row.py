@@ -1,0 +1,58 @@
+"""The rule of the moving picture that explains its symbols, counts lost messages, and says what is not drawn."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.causes.picture.emphasis import Emphasis
+from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
+from cluster.causes.picture.frames import Frame
+from cluster.causes.picture.observed import MESSAGES
+from cluster.text.plaintext import mask_controls
+from tui.modes.picture.panes.logs import names_entries
+from tui.modes.picture.panes.traffic import label_style
+from tui.state import Line, Row
+from tui.widgets.cluster_picture.scene import Label
+from tui.widgets.drawing.spans import width_of
+from tui.widgets.legend import Symbol
+
+_LOSSES_WIDTH = len(" ✗ 100 lost ")  # always reserved, so that the first loss pushes out no symbol
+
+
+def render_legend(frame: Frame, emphasis: Emphasis, notice: str, width: int) -> Row:
+    line: Line = [("─", "frame")]
+    if frame.has_logs:
+        line.append((" LOG ", "heading"))
+    elif frame.focus.protocol == RUMOUR and frame.focus.rumour is not None:
+        text = Label((mask_controls(frame.focus.rumour.text),)).fitted(width // 3)
+        line += [(f" {frame.focus.rumour_noun.upper()} ", "heading"), (f" {text} ", "text")]
+    ending = (f" {notice} " if notice else "", "dim")
+    for symbol in _list_symbols(frame, emphasis):
+        entry = [(" ", ""), (symbol.glyph, symbol.style), (f" {symbol.meaning} ", "dim")]
+        if width_of([*line, *entry, ending]) + _LOSSES_WIDTH <= width:
+            line += entry
+    losses = (f" ✗ {frame.lost_count} lost " if frame.lost_count else "", "bad")
+    return *line, ("─" * (width - width_of([*line, losses, ending])), "frame"), losses, ending
+
+
+def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:
+    """Yield the most needed first. The clip's labels are listed even while not in flight, or the row would flicker."""
+    protocol = frame.focus.protocol
+    if frame.contents:
+        yield Symbol("t", "text", "= term")
+    if frame.has_logs:
+        yield Symbol("✓", "text+inverse", "known as committed")
+        if frame.began_us is not None:
+            yield Symbol("bright", "text", "= in caption" if names_entries(frame, emphasis) else "= logs differ")
+    else:
+        yield from (Symbol(f"fault: {fault}", "bad", "") for fault in frame.faults)
+    labels = sorted(frame.labels, key=lambda each: (not each.is_rejection, -each.weight.value, each.text, each.meaning))
+    # A user's message type has several labels if its weight varies.
+    for label in {(label.text, label.meaning): label for label in labels}.values():
+        if label.weight is Weight.BACKGROUND and protocol != MESSAGES:
+            if protocol == SUSPICION or frame.began_us is None:
+                yield Symbol("▶", label_style(label), label.meaning)
+        elif label.is_rejection or label.long_text not in ("", label.text):
+            yield Symbol(label.text, label_style(label), mask_controls(label.meaning))
+    if protocol == RAFT and frame.timer_max_us > 1:
+        yield Symbol("╌╌━┓", "follower", "election timer")
