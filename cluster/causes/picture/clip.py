@@ -26,6 +26,7 @@ from cluster.telemetry.turns import LostMessage, SentMessage, Turn
 
 LOSS_SHOWN_S: Final = 0.6
 REAL_TIME_FLIGHT_S: Final = 0.5
+_EVENT_SHOWN_S: Final = 0.6  # long enough to read its note
 _HALFWAY: Final = 0.5
 _WAITING_S: Final = 5.0  # the screen time of a slow-motion clip, apart from its stretched flights
 _WAITING_SLOWDOWN_MAX: Final = 50.0
@@ -179,9 +180,14 @@ class Clip:
         times_us = self._times_us
         slowdown = _WAITING_S * SECOND / max(1, times_us[-1] - times_us[0])
         seconds_per_us = min(max(1.0, slowdown), _WAITING_SLOWDOWN_MAX) / SECOND
+        # A script can crash and restart a node in no time, which nobody would see.
+        events = self.footage.trace.events if self.focus.is_detailed else ()
+        held_steps = {event.step for event in events if event.step > self.footage.first_step}
         self._screen_s = [0.0]
         for index in range(1, len(times_us)):
             screen_s = self._screen_s[-1] + (times_us[index] - times_us[index - 1]) * seconds_per_us
+            if self.footage.first_step + index - 1 in held_steps:
+                screen_s += _EVENT_SHOWN_S
             for message in arrivals.get(self.footage.first_step + index, ()):
                 screen_s = max(screen_s, self.screen_time(message.sent.step) + message.label.weight.value)
             self._screen_s.append(screen_s)

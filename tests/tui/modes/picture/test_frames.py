@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 from functools import cache
+from itertools import pairwise, permutations, product
+from math import dist
 
 import pytest
 from hypothesis import given, settings
@@ -12,7 +14,7 @@ from msgspec.structs import replace
 
 from cluster.causes.picture import node_states
 from cluster.causes.picture.clip import Clip, Footage
-from cluster.causes.picture.episodes import clip_episode, find_newest_rumour
+from cluster.causes.picture.episodes import clip_episode, clip_rumour, find_newest_rumour
 from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Focus, Weight
 from cluster.causes.picture.frames import Film
 from cluster.causes.trace import RunTrace
@@ -22,8 +24,8 @@ from cluster.core.types import MS
 from cluster.sim.setup import Setup
 from tests.cluster.causes.ground_truth import GroundTruth
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
-from tui.modes.picture.panes.network import NetworkDrawing
-from tui.modes.picture.panes.picture import render_frame
+from tui.modes.picture.panes.nodes import describe_node
+from tui.modes.picture.panes.picture import Drawing, Staging, render_frame
 from tui.state import UiState
 from tui.widgets.drawing.spans import width_of
 
@@ -40,7 +42,7 @@ LARGE = replace(STORMY, nodes=9, clients=0, schedule=("at 0.4 rumor x", "at 0.41
 NO_PRE_VOTE = replace(
     PARTITIONED, schedule=("at 0.5 set pre_vote off", "at 0.6 crash n5 for 100ms", "at 0.6 isolate n5")
 )
-SIZES = st.sampled_from([(58, 9), (78, 14), (118, 28), (198, 42)])
+SIZES = st.sampled_from([(58, 9), (80, 17), (118, 28), (198, 42)])
 
 
 @cache
@@ -66,6 +68,24 @@ def lines_of(rows):
     return ["".join(text for text, _ in row) for row in rows]
 
 
+def draw(frame, size, **staging):
+    drawing = Drawing(frame, *size, Staging(**staging), ascii=False)
+    return drawing, [line.ljust(size[0]) for line in lines_of(drawing.canvas.to_rows())]
+
+
+def read_box(lines, box):
+    return "\n".join(lines[y][box.columns.start : box.columns.stop] for y in box.rows)
+
+
+def read_log(drawing, lines, node):
+    """Return the text of each entry below a node's card, by the index at the start of its row."""
+    columns = drawing.stage.boxes[node].columns
+    cells = {
+        int(row[1]): row[0][columns.start : columns.stop] for row in re.finditer(r"(?m)^#(\d+).*", "\n".join(lines))
+    }
+    return {index: " ".join(cell.split()) for index, cell in cells.items()}
+
+
 def expected_labels(payload):
     match payload:
         case raft.RequestVote():
@@ -78,31 +98,59 @@ def expected_labels(payload):
             return {"ack", "re"} if payload.accepted else {"nack"}
         case raft.InstallSnapshot() | raft.InstallSnapshotResponse():
             return {"snap", "ack"}
-    return {"g", "hb", "rumor"}
+    return {"", "hb", "rumor"}
 
 
 @settings(max_examples=300, deadline=None)
 @given(frames(), SIZES)
 def test_every_drawn_message_and_loss_really_happened(sample, size):
     clip, frame, truth = sample
-    drawing = NetworkDrawing(frame, size[0] - 30, size[1] - 1, ascii=False)
-    lines = lines_of(drawing.to_rows())
-    assert len(re.findall("[←→↑↓✗]", "".join(lines))) == len(drawing.drawn)
-    for flight, (x, y), text in drawing.drawn:
-        real = truth.messages[flight.sent.number]
-        assert lines[y][x : x + len(text)] == text
-        assert text.strip("←→↑↓✗") in expected_labels(real.payload)
-        assert real.turn.step <= frame.step
-        (from_x, from_y), (to_x, to_y) = drawing.positions[real.sender], drawing.positions[real.receiver]
-        assert min(from_x, to_x) - 4 <= x + len(text) // 2 <= max(from_x, to_x) + 4
-        assert min(from_y, to_y) - 2 <= y <= max(from_y, to_y) + 2
-        directions = {"→": to_x > from_x, "←": to_x <= from_x, "↓": to_y > from_y, "↑": to_y < from_y}
-        assert all(is_true for arrow, is_true in directions.items() if arrow in text)
-        if "✗" in text:
-            assert real.received is None
-            assert real.lost_step <= frame.step
-        elif clip.is_slow_motion and real.received is not None and flight.label.weight is not Weight.BACKGROUND:
-            assert real.is_pending_after(frame.step)
+    drawing, lines = draw(frame, size)
+    for message, (x, y), text in drawing.drawn:
+        if "client" in message[:2]:
+            continue
+        assert any(is_message(message, flight, clip, frame, truth) for flight in frame.flights)
+        cells = {(x + offset, y) for offset in range(len(text))}
+        path = drawing.stage.find_path(message.source, message.target)
+        assert cells & set(path)
+        assert ("✗" in text) == message.is_lost
+        if len(text) > 1:
+            assert lines[y][x : x + len(text)] == text
+            assert text.strip("◀▶✗ ") in message.label.wordings
+            assert not any(a in box.columns and b in box.rows for box in drawing.stage.boxes.values() for a, b in cells)
+            lane = [a for a, b in path if b == y]
+            assert ("◀" if lane[0] < lane[-1] else "▶") not in text
+
+
+def is_message(message, flight, clip, frame, truth):
+    real = truth.messages.get(flight.sent.number)
+    if real is None or (real.sender, real.receiver) != message[:2] or real.turn.step > frame.step:
+        return False
+    label = message.label.wordings[-1]
+    if label not in expected_labels(real.payload) and (label or clip.is_slow_motion):
+        return False
+    if message.is_lost:
+        return real.received is None and real.lost_step <= frame.step
+    is_stretched = clip.is_slow_motion and real.received is not None and flight.label.weight is not Weight.BACKGROUND
+    return not is_stretched or real.is_pending_after(frame.step)
+
+
+@settings(max_examples=100, deadline=None)
+@given(frames(), SIZES)
+def test_paths_are_unbroken_join_their_nodes_and_never_move(sample, size):
+    clip, frame, _ = sample
+    stage = draw(frame, size)[0].stage
+    last_frame = Film(clip).frame_at(clip.end_s)
+    last_stage = draw(last_frame, size)[0].stage
+    for a, b in permutations(stage.boxes, 2):
+        path = stage.find_path(a, b)
+        if frame.groups == last_frame.groups:
+            assert (stage.boxes[a], path) == (last_stage.boxes[a], last_stage.find_path(a, b))
+        assert all(dist(*step) == 1 for step in pairwise(path))
+        assert not any(x in box.columns and y in box.rows for box in stage.boxes.values() for x, y in path[1:-1])
+        if path and frame.focus.protocol != RUMOUR:  # the leaves of a tree may share an arrow
+            for node, end in ((a, path[0]), (b, path[-1])):
+                assert min(dist(end, cell) for cell in product(*stage.boxes[node])) <= 1
 
 
 @settings(max_examples=200, deadline=None)
@@ -118,7 +166,8 @@ def test_every_message_in_flight_is_drawn_or_counted(sample, size):
     }
     on_screen = {flight.sent.number for flight in (*clip.flights, *clip.omitted) if flight.is_visible(frame.screen_s)}
     assert pending <= on_screen
-    *picture, legend = lines_of(render_frame(frame, UiState(), *size))
+    drawing, lines = draw(frame, size)
+    text = "\n".join(lines)
     lost = [
         real
         for real in truth.messages.values()
@@ -126,8 +175,9 @@ def test_every_message_in_flight_is_drawn_or_counted(sample, size):
     ]
     if clip.is_slow_motion:
         assert frame.lost_count == sum(not isinstance(real.payload, GossipMessage) for real in lost)
-    left_out = re.search(r"(\d+) messages?(, .*)? not drawn", legend)
-    assert len(re.findall("[←→↑↓✗]", "".join(picture))) + (int(left_out[1]) if left_out else 0) == len(on_screen)
+    left_out = re.search(r"(\d+) messages? not drawn", text)
+    assert len(drawing.drawn) + (int(left_out[1]) if left_out else 0) == len(frame.flights)
+    assert left_out or ("some messages hidden" in text) == bool(clip.omitted)
 
 
 @settings(max_examples=300, deadline=None)
@@ -135,37 +185,48 @@ def test_every_message_in_flight_is_drawn_or_counted(sample, size):
 def test_timers_terms_votes_and_logs_are_those_of_the_nodes(sample):
     _, frame, truth = sample
     assert truth.times[frame.step] <= frame.at_us <= truth.times[min(frame.step + 1, truth.steps)]
-    text = "\n".join(lines_of(render_frame(frame, UiState(), 198, 42)))
+    drawing, lines = draw(frame, (198, 42))
     for node in frame.nodes:
         turns = truth.turns_until(node.node, frame.step)
         if not turns or node.process != "up":
             assert node.timer_us is None
             continue
         real = turns[-1].after
-        assert f"{node.node} T{real.term}" in text
+        card = read_box(lines, drawing.stage.boxes[node.node])
+        assert f"{node.node} term {real.term} " in card
+        for index, entry in read_log(drawing, lines, node.node).items():
+            if index <= len(real.terms):
+                assert entry == f"term {real.terms[index - 1]}" + " ✓" * (index <= real.commit)
+            else:
+                assert entry in ("", "empty", f"ends at #{len(real.terms)}")
         assert (node.role, node.vote, node.commit) == (real.role, real.vote or "", real.commit)
         assert tuple(map(node.log.term_at, range(1, node.log.last_index + 1))) == real.terms
         if real.role in ("precandidate", "candidate"):
             assert dict(node.responses) == {voter: vote for voter, vote in real.votes.items() if voter != node.node}
-        timer = re.search(rf"│ {node.node} +(\d+) ms", text)
+            votes = 1 + sum(vote for voter, vote in real.votes.items() if voter != node.node)
+            assert card.count("■") == votes or f"{votes} vote" in card
+        timer = describe_node(frame, node).timer
         if real.role == "leader":
             assert timer is None
         elif truth.turns[node.node][-1].step > frame.step:
             now_us = turns[-1].local_us + frame.at_us - turns[-1].at_us
-            assert int(timer[1]) == max(0, real.election_due_us - now_us) // MS
+            left_us = max(0, real.election_due_us - now_us)
+            assert timer == min(1, left_us / frame.timer_max_us)
+            assert real.role != "follower" or f" {left_us // MS} ms" in card
 
 
 @settings(max_examples=150, deadline=None)
 @given(frames((RUMOUR, SUSPICION)))
 def test_rumors_and_suspicions_are_those_of_the_nodes(sample):
     _, frame, truth = sample
-    text = "\n".join(lines_of(render_frame(frame, UiState(), 198, 42)))
+    drawing, lines = draw(frame, (198, 42))
     for node in (node.node for node in frame.nodes if node.process == "up"):
         real = truth.turns_until(node, frame.step)[-1].gossip
+        card = read_box(lines, drawing.stage.boxes[node])
         if frame.focus.protocol == RUMOUR:
-            assert (f"◉{node}" in text) == real.has_rumour("x")
+            assert ("◉ has rumor" in card) == real.has_rumour("x")
         elif frame.focus.peer in real.monitors:
-            assert (f"!{node}" in text) == real.suspects(frame.focus.peer)
+            assert ("SUSPECTS" in card) == real.suspects(frame.focus.peer)
 
 
 @settings(max_examples=100, deadline=None)
@@ -190,10 +251,28 @@ def test_election_replay_runs_from_the_partition_to_the_first_commit():
     assert len(votes) >= 12
     assert min(flight.arrived_s - flight.began_s for flight in votes) == pytest.approx(1.2)
     lost = next(flight for flight in votes if flight.lost)
-    drawing = NetworkDrawing(film.frame_at(lost.ended_s), 80, 27, ascii=False)
-    x, text = next((x, text) for flight, (x, _), text in drawing.drawn if flight is lost)
-    assert text == "✗pre?"
-    assert x <= lines_of(drawing.to_rows())[0].index("┃") < x + len(text)
+    drawing, lines = draw(film.frame_at(lost.ended_s), (120, 25))
+    ends = (lost.sent.sender, lost.sent.receiver)
+    (x, _), text = next((at, text) for message, at, text in drawing.drawn if message[:2] == ends)
+    assert "✗" in text
+    assert "pre" in text
+    (wall,) = drawing.stage.walls
+    assert "".join(read_box(lines, wall).split()) == "PARTITION"
+    assert min(abs(x + text.index("✗") - column) for column in wall.columns) <= 2
+
+
+@pytest.mark.parametrize("size", [(60, 17), (198, 42)], ids=["tree", "cards"])
+def test_rumor_arrows_are_the_deliveries_so_far(size):
+    run, truth = observe(LARGE)
+    film = Film(clip_rumour(run, find_newest_rumour(run.trace, run.last_step)))
+    learned = [next((turn for turn in turns if turn.gossip.has_rumour("x")), None) for turns in truth.turns.values()]
+    deliveries = [real for real in truth.messages.values() if any(turn and real.received is turn for turn in learned)]
+    assert len(deliveries) >= 3
+    for real in deliveries:
+        for screen_s, has_arrived in ((0, False), (film.clip.end_s, True)):
+            drawing, lines = draw(film.frame_at(screen_s), size)
+            x, y = drawing.stage.find_path(real.sender, real.receiver)[-1]
+            assert (lines[y][x] in "▶▼") == has_arrived
 
 
 @pytest.mark.parametrize("setup", [STORMY, NO_PRE_VOTE])

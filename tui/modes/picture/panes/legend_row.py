@@ -38,8 +38,6 @@ def render_legend(frame: Frame, emphasis: Emphasis, notice: str, width: int) -> 
 def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:
     """Yield the most needed first. The clip's labels are listed even while not in flight, or the row would flicker."""
     protocol = frame.focus.protocol
-    if frame.contents:
-        yield Symbol("t", "text", "= term")
     if frame.has_logs:
         yield Symbol("✓", "text+inverse", "known as committed")
         if frame.began_us is not None:

@@ -28,16 +28,15 @@ def names_entries(frame: Frame, emphasis: Emphasis) -> bool:
 
 def draw_logs(canvas: Canvas, frame: Frame, columns: Mapping[NodeId, range], rows: range, emphasis: Emphasis) -> None:
     nodes = [node for node in frame.nodes if node.node in columns]
-    height = 3 if len(rows) >= _TALL_ROWS_MIN else 1
+    height = 3 if frame.focus.shows_details and len(rows) >= _TALL_ROWS_MIN else 1  # a lesson has few entries
     indexes = _choose_indexes(nodes, len(rows) // height, [i for i in emphasis.indexes if i <= frame.last_index])
     has_named = names_entries(frame, emphasis)
     disputed = _find_disputed(nodes, indexes) if frame.began_us is not None else []  # it would flicker in real time
     for index, top in zip(indexes, rows[::height], strict=False):
         canvas.put(0, top + height // 2, f"#{index}", "title" if index in emphasis.indexes else "axis")
+    gap = int(any(a.stop == b.start for a in columns.values() for b in columns.values()))  # narrow cards touch
     for node in nodes:
-        left, width = columns[node.node].start, len(columns[node.node])
-        if any(other.start == left + width for other in columns.values()):
-            width -= 1  # narrow cards touch each other
+        left, width = columns[node.node].start, len(columns[node.node]) - gap
         mark = " ✓ " if width >= _WIDE_MARK_WIDTH_MIN else "✓"
         if node.log is None or node.log.last_index < min(indexes, default=1):
             canvas.put(left, rows.start, _describe_absence(node).fitted(width).center(width), "dim")
