@@ -23,6 +23,7 @@ from tui.modes.lab.questions import Question, list_notable_questions
 from tui.modes.lab.state import LabState, is_topology_maximized
 from tui.modes.picture.live_topology import LiveTopology
 from tui.modes.picture.player import Player
+from tui.modes.picture.state import PictureState
 from tui.modes.picture.traces import LabTraces
 from tui.modes.picture.view import PictureView
 from tui.shell.action import Action
@@ -144,7 +145,7 @@ class PictureController(Controller):
 
     def _start_loading(self) -> None:
         self.players.pop("picture", None)
-        self._store.set_mode_view(PictureView(caption="Loading messages …"))
+        self._show_view(PictureView(caption="Loading messages …"))
         self._store.return_to(UiState(screen="picture"))
         self._dashboard.run_in_background(self._load(self._questions), "instant replay")
 
@@ -201,7 +202,10 @@ class PictureController(Controller):
         self._show_clip(clip, caption.format(step=step), explain)
 
     def _show_clip(self, clip: Clip, caption: str, explain: Callable[[], None]) -> None:
-        self.play(Player(Film(clip), caption, "picture", self._store.set_mode_view, explain))
+        self.play(Player(Film(clip), caption, "picture", self._show_view, explain))
+
+    def _show_view(self, view: PictureView) -> None:
+        self._store.set_mode_view(view, self._store.ui.with_mode_state(PictureState(view.playback)))
 
     async def _save_clip(self) -> None:
         from tui.modes.picture.export import save_clip

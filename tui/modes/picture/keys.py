@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
+from tui.modes.picture.state import Playback
 from tui.shell.action import Action
 from tui.shell.mode import Footer
 
 HELP_HEADING_BY_GROUP = {"picture": "Instant replay"}
 SCOPES = frozenset({"global", "tools", "present", "clip", "picture"})
-FOOTER = Footer(
-    (
-        {"play-clip": 0, "clip-back": 1, "clip-slower": 3, "clip-start": 4},
-        {"why-clip": 1, "next-clip": 2, "save-clip": 3, "close-clip": 0},
-        {"help": 0, "quit": 2},
+# The labels have the same width, so that the other keys stay in place.
+_PLAY_LABELS = {"playing": "Pause ", "paused": "Play  ", "ended": "Replay"}
+
+
+def label_play_key(playback: Playback) -> dict[str, tuple[str, ...]]:
+    """Return the entry of `Footer.labels` that says what the space key would do."""
+    return {"play-clip": (_PLAY_LABELS[playback],)} if playback else {}
+
+
+def build_footer(playback: Playback) -> Footer:
+    playing = {"play-clip": 0, "clip-back": 1, "clip-slower": 3, "clip-start": 4}
+    return Footer(
+        (playing, {"why-clip": 1, "next-clip": 2, "save-clip": 3, "close-clip": 0}, {"help": 0, "quit": 2}),
+        hidden=() if playback else (*playing, "why-clip", "save-clip"),
+        labels=label_play_key(playback),
     )
-)
+
 
 ACTIONS: tuple[Action, ...] = (
     Action(

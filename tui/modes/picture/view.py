@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.causes.picture.frames import Frame
+from tui.modes.picture.state import Playback
 from tui.state import ModeView
 
 
@@ -14,6 +15,14 @@ class PictureView(ModeView, frozen=True, eq=False, kw_only=True):
     progress: float = 0.0
     speed: float = 1.0
     is_paused: bool = False
+
+    @property
+    def playback(self) -> Playback:
+        if self.frame is None:
+            return None
+        if self.progress >= 1:
+            return "ended"
+        return "paused" if self.is_paused else "playing"
 
     def urgent_parts(self) -> tuple[object, ...]:
         return self.caption, self.is_paused

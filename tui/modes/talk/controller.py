@@ -28,7 +28,6 @@ from tui.modes.picture.view import PictureView
 from tui.modes.talk import keys
 from tui.modes.talk.direct_control import build_action, complete_command, preview_command, select_message, select_node
 from tui.modes.talk.panes.stage import LAB_PANES
-from tui.modes.talk.state import TalkState
 from tui.modes.talk.view import STOPPED, TalkView
 from tui.shell.action import Action
 from tui.shell.controller import Context, Controller, QuitNotice
@@ -139,7 +138,7 @@ class TalkController(Controller):
         elif self._talk.simulated and action.name in keys.CONTROL_ACTIONS:
             self._control_picture(action.name)
         else:
-            was_off_script = self._view.to_state() != TalkState()
+            was_off_script = self._view.to_state().can_return_to_script
             self._stop_improvising()
             if not (was_off_script and action.name == "agenda"):
                 self._handlers[action.name]()

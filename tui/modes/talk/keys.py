@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from cluster.text.durations import format_duration
 from tui.modes.demo import keys as demo_keys
+from tui.modes.picture.keys import label_play_key
 from tui.modes.talk.state import DELAY_US, TalkState
 from tui.shell.action import TAB_GROUP, Action
 from tui.shell.mode import Footer
@@ -13,19 +14,22 @@ from tui.shell.mode import Footer
 HELP_HEADING_BY_GROUP = {"stage": "Talk", "control": "Simulated picture"}
 SCOPES = demo_keys.SCOPES | {"clip", "talk-cluster"}
 SIMULATED_SCOPES = demo_keys.SCOPES | {"clip", "talk-simulator"}
-FOOTER = Footer(
-    (
+
+
+def build_live_footer(state: TalkState, *, has_lab: bool) -> Footer:
+    groups = (
         {"next-step": 0, "previous-step": 2, "agenda": 4, "restart-incident": 5, "recorded": 6},
         {"play-clip": 1, "clip-back": 3, "why-clip": 2, "leave-script": 2},
         {"help": 0, "quit-demo": 1},
     )
-)
+    hidden = _list_unusable_actions(state) + ([] if has_lab else ["leave-script", "recorded"])
+    return Footer(groups, hidden, label_play_key(state.playback))
 
 
 def build_simulated_footer(state: TalkState) -> Footer:
     """Offer the keys that act on the selection, and the way back to the script."""
     script = {"next-step": 0, "previous-step": 2, "agenda": 6}
-    if state != TalkState():
+    if state.can_return_to_script:
         script = {"return-to-script": 0}
     control = {"next-flight": 1, "agenda-down": 1, "talk-command": 1, "run-on": 3}
     if state.has_selected_message:
@@ -33,7 +37,13 @@ def build_simulated_footer(state: TalkState) -> Footer:
     elif state.has_selected_node:
         control = {"crash-node": 0, "restart-node": 0, "time-out-node": 0, **control}
     playback = {"play-clip": 2, "clip-back": 4, "why-clip": 5}
-    return Footer((script, control, playback, {"help": 0, "quit-demo": 5}), labels={"agenda-down": ("Node",)})
+    labels = {"agenda-down": ("Node",), **label_play_key(state.playback)}
+    return Footer((script, control, playback, {"help": 0, "quit-demo": 5}), _list_unusable_actions(state), labels)
+
+
+def _list_unusable_actions(state: TalkState) -> list[str]:
+    names = [] if state.playback else ["play-clip", "clip-back", *CONTROL_ACTIONS]
+    return names if state.shows_scene else [*names, "why-clip"]
 
 
 # The label and the description of each demo action that a talk has.

@@ -52,4 +52,11 @@ class TalkView(ModeView, frozen=True, eq=False, kw_only=True):
         return self.index, self.is_running, self.agenda_cursor, *text
 
     def to_state(self) -> TalkState:
-        return TalkState(self.selected_message is not None, bool(self.selected_node), bool(self.improvised))
+        shows_scene = self.scene is not None and self.agenda_cursor < 0
+        return TalkState(
+            has_selected_message=self.selected_message is not None,
+            has_selected_node=bool(self.selected_node),
+            is_off_script=bool(self.improvised),
+            shows_scene=shows_scene,
+            playback=self.picture.playback if shows_scene else None,
+        )

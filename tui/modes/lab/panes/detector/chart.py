@@ -269,7 +269,10 @@ def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: Peer
         (pair.peer, "title"),
         (" ↑ ↓", "key"),
     ]
-    left += [("   a", "key"), (" auto", "dim")] if ui.mode_state(LabState).observer_node else [("   (auto)", "dim")]
+    if ui.presenting:  # as in a talk, where these keys do nothing
+        left = [(text, style) for text, style in left if style != "key"]
+    else:
+        left += [("   a", "key"), (" auto", "dim")] if ui.mode_state(LabState).observer_node else [("   (auto)", "dim")]
     verdict, details = _verdict_spans(view, ui, pair, sample)
     while details and width_of([*left, *details, verdict]) + 3 > width:
         details.pop()
@@ -310,7 +313,7 @@ def _render_legend(ui: UiState, pair: NodePair, width: int) -> Row:
 def _render_settings(ui: UiState, tuning: Tuning, width: int) -> Row:
     """Return the observer's detector settings. If there is room, start with the key that changes them."""
     fields = ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")
-    key: list[Span] = [] if ui.observer else [(" s", "key"), (" tune: ", "dim")]
+    key: list[Span] = [] if ui.observer or ui.presenting else [(" s", "key"), (" tune: ", "dim")]
     spans: list[Span] = []
     # A narrow row omits the detector, which the lanes already mark, then the key, and then the last settings.
     for prefix, names in ((key, fields), (key, fields[1:]), ([], fields[1:]), ([], fields[1:-1]), ([], fields[1:-2])):

@@ -91,7 +91,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_no_rumour_hint(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    hint: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
+    hint: list[Span] = [] if ui.observer or ui.presenting else [(": press ", ""), ("n", "key"), (" to start one", "")]
     lines: list[Row] = [(("No rumor yet", ""), *hint, (".", ""))]
     if view.lab is not None and len(view.nodes) > 1:
         nodes = len(view.nodes)

@@ -90,7 +90,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if len(shown) < len(lines) and legend:
         hidden = sum(isinstance(line, str) for line in lines) - sum(isinstance(lines[p], str) for p in shown)
         short = _render_legend(view, 0, ascii=ui.ascii)
-        legend[0] = [(f"{count(hidden, 'voter')} not shown (↑ ↓ to scroll) · ", "warn"), *short[0]]
+        hint = "" if ui.presenting else " (↑ ↓ to scroll)"
+        legend[0] = [(f"{count(hidden, 'voter')} not shown{hint} · ", "warn"), *short[0]]
     return fit([*axis, *lane_rows, *legend], width, height, ascii=ui.ascii)
 
 
