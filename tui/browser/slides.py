@@ -30,7 +30,8 @@ from tui.widgets.legend import Legend
 from tui.widgets.themes import ThemeStyles
 
 FRAMES_PER_S: Final = 20
-_SIZES: Final = {"wide": (100, 24), "upright": (46, 26)}
+# A cell is a whole number of device pixels. These sizes fill windows of 1280x720 and 390x664.
+_SIZES: Final = {"wide": (104, 23), "upright": (60, 26)}
 # Each module follows those that it imports. They share one scope in the page, so their top-level names must differ.
 _SCRIPTS: Final = ("static/glyphs.js", "static/selection.js", "static/screen.js", "player/player.js")
 _STYLESHEETS: Final = ("static/screen.css", "player/player.css")

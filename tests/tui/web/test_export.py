@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import html
+import io
 from pathlib import Path
 
 import pytest
+from PIL import Image, ImageDraw
 from playwright.async_api import expect
 
 from tests.released.samples import FIFTH, unpacked
 from tests.tui.web.browser import TIMEOUT_MS, wait_for_text
+from tui.browser.slides import Slide, build_page
 from tui.cli import run
+from tui.shell.theming import load_styles
 
 # As TOML, and as the reader must see it.
 MARKUP = r"</script><!-- <img src=x> $title &amp; \u001b[31m \u202eZ"
@@ -63,7 +67,7 @@ async def test_talk_plays_to_its_end_on_a_phone(url, browser):
     await wait_for_text(page, "suspects n3")
     assert page.url == f"{url}#step-3"
     await expect(page.locator("#next")).to_be_disabled()
-    assert 11 < await page.evaluate("parseFloat(document.getElementById('screen').style.fontSize)") < 14
+    assert 9.5 < await page.evaluate("parseFloat(document.getElementById('screen').style.fontSize)") < 14
     assert await page.evaluate("document.documentElement.scrollWidth") == 375
 
 
@@ -78,7 +82,7 @@ async def test_link_and_keys_work_in_a_frame_with_reduced_motion(url, browser):
     await page.keyboard.press("ArrowRight")
     assert await frame.text_content("#caption") == ANSWER
     await wait_for_text(frame, "★n1")
-    await frame.fill("#seek", "1")
+    await frame.fill("#seek", "20")
     await wait_for_text(frame, "★n3")
     assert await frame.text_content("#caption") == ""
     await page.keyboard.press("p")
@@ -100,23 +104,63 @@ MEASURE_STEPS = """() => [...steps.options].map((option) => {
     option.selected = true;
     steps.dispatchEvent(new Event("change"));
     const opened = measure("#viewport");
-    seek.value = seek.max;
-    seek.dispatchEvent(new Event("input"));
+    document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "End", bubbles: true }));
     return { opened, picture: measure("#viewport"), caption: measure("#caption"), controls: measure("nav") };
 })"""
 
 
 @pytest.mark.exhaustive
-async def test_picture_caption_and_controls_fit_a_phone_in_every_step(safety_url, browser):
-    page = await browser.open(safety_url, width=390, height=664, pixel_ratio=3, is_mobile=True, offline=True)
+@pytest.mark.parametrize(("width", "height", "ratio"), [(390, 664, 3), (1280, 720, 1)])
+async def test_picture_caption_and_controls_fill_the_window_in_every_step(safety_url, browser, width, height, ratio):
+    page = await browser.open(safety_url, width=width, height=height, pixel_ratio=ratio, is_mobile=ratio > 1)
+    await wait_for_text(page, "n1")
+    assert (await page.locator("#graphics").bounding_box())["width"] > 0.95 * width
     steps = await page.evaluate(MEASURE_STEPS)
     assert len(steps) == 34
     assert [n for n, step in enumerate(steps, 1) if step["caption"]["bottom"] > step["controls"]["top"]] == []
     for step in steps:
         assert step["picture"]["bottom"] <= step["caption"]["top"] < step["caption"]["bottom"]
-        assert step["controls"]["bottom"] <= 664
+        assert step["controls"]["bottom"] <= height
         assert step["picture"]["height"] >= 26 * 12  # its rows stay legible
-        assert step["picture"] == step["opened"]  # the answer does not move it
+        assert step["picture"] == step["opened"] == steps[0]["picture"]  # no text moves it
+
+
+@pytest.mark.exhaustive
+async def test_slider_shows_and_seeks_the_position_in_the_talk(safety_url, browser):
+    page = await browser.open(safety_url, offline=True)
+    assert await page.evaluate("(seek.valueAsNumber + 1) / (Number(seek.max) + 1)") == 1 / 34
+    await page.press("#seek", "ArrowRight")
+    await wait_for(page, "#link", "Step 2 of 34")
+    await page.press("#seek", "End")
+    await wait_for(page, "#link", "Step 34 of 34")
+    await page.click("#back")
+    assert await page.evaluate("(seek.valueAsNumber + 1) / (Number(seek.max) + 1)") == 33 / 34
+
+
+# One connected figure. A gap would split it, or join two of the areas that it encloses.
+LINES = ("┌─┬─┐┏━┳━┓╭─╮", "│ │ │┃ ┃ ┃│ │", "├─┼─┤┣━╋━┫│ │", "└─┴┬┘┗┳┻━┛╰┬╯", "   ╰──┸────┴█▀█▄█▁█▔█▏")
+
+
+@pytest.mark.exhaustive
+async def test_lines_are_unbroken_at_any_scale(browser, tmp_path):
+    slide = Slide([lambda width, height: [(), *(((f" {line}", "title"),) for line in LINES)]], "")
+    (tmp_path / "lines.html").write_text(build_page("", "", [slide], {}, load_styles("")))
+    for width, height, ratio in ((1280, 720, 1), (1111, 701, 1.25), (390, 664, 3), (412, 700, 2.625), (320, 568, 2)):
+        page = await browser.open((tmp_path / "lines.html").as_uri(), width=width, height=height, pixel_ratio=ratio)
+        await wait_for_text(page, "┸")
+        assert await page.locator("#rows .glyph").count() == 0  # none is left to a font
+        with Image.open(io.BytesIO(await page.locator("#graphics").screenshot())) as image:
+            figure = image.convert("L").crop((0, 0, image.width // 2, image.height // 3))
+        ink = figure.point(lambda brightness: 255 if brightness > 90 else 0)
+        assert (count_regions(ink, 255), count_regions(ink, 0)) == (1, 10), width  # nine areas and the outside
+
+
+def count_regions(image, colour):
+    count = 0
+    while (index := image.tobytes().find(colour)) >= 0:
+        ImageDraw.floodfill(image, (index % image.width, index // image.width), 128)
+        count += 1
+    return count
 
 
 @pytest.mark.exhaustive
@@ -155,7 +199,7 @@ def clip_url(tmp_path, capsys):
 async def test_debugger_exports_the_election_around_its_step(clip_url, browser):
     page = await browser.open(clip_url, offline=True)
     await wait_for_text(page, "★n2 T1")
-    await page.keyboard.press("End")
+    await page.press("#seek", "End")
     await wait_for_text(page, "★n3 T2")
     await expect(page.locator("#transcript").get_by_text("1.1652 s: n3 leads term 2")).to_be_visible()
 

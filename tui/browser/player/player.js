@@ -7,12 +7,14 @@
 import { Screen } from "../static/screen.js";
 
 const FRAMES_PER_SEEK = 4;
+const STOPS_PER_STEP = 20; // of the slider. Steps have equal shares, so that a still picture can be reached too.
 const MENU_WORDS_MAX = 10; // enough to tell steps apart, in two lines of a phone's menu
 const FRAME_GAP_MAX_MS = 250; // after a stall or in a hidden tab, a slide continues where it was
 
 const element = (id) => document.getElementById(id);
 const slides = [...document.querySelectorAll("article")];
 const framesPerS = Number(slides[0].dataset.rate);
+const stopsPerSlide = slides.length > 1 ? STOPS_PER_STEP : Math.max(2, Number(slides[0].dataset.last) + 1);
 const upright = matchMedia("(max-width: 700px), (max-height: 500px)");
 const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 const hasAddress = location.protocol !== "about:"; // the `srcdoc` of an iframe has none
@@ -65,12 +67,27 @@ function show() {
   setText("footnote", isAtEnd() ? textOf(slides[index], "footnote") : "");
   setText("play", animation !== null ? "Pause" : isAtEnd() ? "Replay" : "Play");
   setText("next", !isAsking() ? "Next" : animation === null ? "Find out" : "Answer");
-  element("seek").max = lastFrame();
-  element("seek").value = Math.floor(position);
-  element("seek").setAttribute("aria-valuetext", `${(position / framesPerS).toFixed(1)} seconds`);
+  moveSlider();
   element("play").setAttribute("aria-disabled", lastFrame() === 0);
   element("back").setAttribute("aria-disabled", index === 0 && position === openingFrame());
   element("next").setAttribute("aria-disabled", index === slides.length - 1 && isAtEnd());
+}
+
+function moveSlider() {
+  const slider = element("seek");
+  const seconds = `${(position / framesPerS).toFixed(1)} seconds`;
+  slider.setAttribute("aria-valuetext", slides.length > 1 ? `Step ${index + 1}, ${seconds}` : seconds);
+  // Any of its stops stands for a still picture. Snapping to one of them would trap the arrow keys.
+  if (lastFrame() === 0 && Math.floor(slider.value / stopsPerSlide) === index) return;
+  slider.value = index * stopsPerSlide + (isAtEnd() ? 1 : position / lastFrame()) * (stopsPerSlide - 1);
+}
+
+function followSlider() {
+  const stop = Number(element("seek").value);
+  const number = Math.floor(stop / stopsPerSlide);
+  const frame = ((stop % stopsPerSlide) * Number(slides[number].dataset.last)) / (stopsPerSlide - 1);
+  if (number === index) seek(frame);
+  else openSlide(number, frame);
 }
 
 /** Pause at a frame. */
@@ -105,15 +122,14 @@ function openSlide(number, frame) {
   index = number;
   element("steps").selectedIndex = index;
   setText("part", element("steps").options[index].parentElement.label ?? "");
-  for (const paragraph of element("text").children) paragraph.dataset.text = textOf(slides[index], paragraph.id);
   element("link").textContent = `Step ${index + 1} of ${slides.length}`;
+  loadFrames();
+  seek(frame ?? openingFrame());
   if (hasAddress) {
     element("link").href = `#step-${index + 1}`;
     // Replacing the entry leaves the browser's Back button to the page that embeds this one.
     if (index > 0 || location.hash) history.replaceState(null, "", element("link").href);
   }
-  loadFrames();
-  seek(frame ?? openingFrame());
 }
 
 function openLinkedSlide() {
@@ -175,7 +191,18 @@ function listSlides() {
   });
 }
 
+/** Stack an invisible copy of each slide's text behind the current one, so that the picture never changes its size. */
+function reserveTextSpace() {
+  for (const slide of slides) {
+    const copy = element("text").appendChild(document.createElement("div"));
+    copy.className = "reserved";
+    copy.append(...slide.cloneNode(true).querySelectorAll("p:not(.details)"));
+  }
+}
+
 listSlides();
+reserveTextSpace();
+element("seek").max = slides.length * stopsPerSlide - 1;
 document.querySelector("main").classList.add("scripted");
 for (const id of ["player", "help"]) element(id).hidden = false;
 for (const id of ["steps", "link", "back", "next"]) element(id).hidden = slides.length === 1;
@@ -183,7 +210,7 @@ element("transcript").open = slides.length === 1; // it gives away the answers
 element("back").addEventListener("click", back);
 element("play").addEventListener("click", togglePlay);
 element("next").addEventListener("click", next);
-element("seek").addEventListener("input", (event) => seek(Number(event.target.value)));
+element("seek").addEventListener("input", followSlider);
 element("steps").addEventListener("change", (event) => openSlide(event.target.selectedIndex));
 document.addEventListener("keydown", onKeyDown);
 upright.addEventListener("change", loadFrames);

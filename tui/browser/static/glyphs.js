@@ -7,6 +7,7 @@ const ARMS = {
   "┬": "1101", "┳": "2202", "┴": "1110", "┻": "2220", "┼": "1111", "╋": "2222", "┿": "2211", "╂": "1122",
   "┝": "0211", "┥": "2011", "┠": "0122", "┨": "1022", "┯": "2201", "┷": "2210", "╴": "1000", "╶": "0100",
   "╵": "0010", "╷": "0001", "╸": "2000", "╺": "0200", "╹": "0020", "╻": "0002", "╼": "1200", "╾": "2100",
+  "┸": "1120", "┰": "1102", "╽": "0012", "╿": "0021",
 };
 // The horizontal and vertical direction of a rounded corner's arms.
 const CORNERS = { "╭": [1, 1], "╮": [-1, 1], "╰": [1, -1], "╯": [-1, -1] };
@@ -39,7 +40,8 @@ export function drawGlyph(context, character, cell) {
   else drawArms(context, [...ARMS[character]].map(Number), cell);
 }
 
-const thickness = (cell, weight) => weight * Math.max(1, Math.round(cell.width / 9));
+// A light line has two pixels in the 12-pixel cell of an exported page. With one, it fades in curves and when scaled.
+const thickness = (cell, weight) => weight * Math.max(1, Math.round(cell.width / 8));
 const centred = (length, size) => Math.floor((length - size) / 2);
 
 function drawArms(context, weights, cell) {
