@@ -13,13 +13,15 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.session.recording import Recording
 from cluster.talks.loading import SHIPPED_TALKS, load_talk, shipped_talk_path
 from cluster.talks.scenes import END_MARKER, START_MARKER, Scene, Take, read_rejection
-from cluster.talks.talk import Talk
+from cluster.talks.talk import Step, Talk
+from cluster.talks.values import PLACEHOLDER
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY
@@ -55,10 +57,26 @@ def find_rehearsed_talk(talk: Talk, runs_dir: Path) -> Talk | None:
         released = sorted(Path(__file__).with_name("released").glob(f"{name}-[0-9]*.toml"))
         for file in (runs_dir / "talks" / f"{name}.rehearsed", *released):
             with suppress(UsageError):  # a copy that is missing or damaged must not stop a live talk
-                earlier.append(load_talk(str(file)))
+                earlier.append(_update_texts(load_talk(str(file)), talk))
     rehearsed = (version for version in (*earlier, talk) if recording_path(version, runs_dir).exists())
     # Versions with the same commands share a recording, and then the first one wins.
     return max(rehearsed, key=lambda version: recording_path(version, runs_dir).stat().st_mtime, default=None)
+
+
+def _update_texts(rehearsed: Talk, current: Talk) -> Talk:
+    """Give each unchanged step its current caption and question, because the picture is drawn by the current code."""
+    steps = list(rehearsed.steps)
+    for index, (old, new) in enumerate(zip(rehearsed.steps, current.steps, strict=False)):
+        is_unchanged = replace(old, caption=new.caption, question=new.question) == new
+        # The recording may have no value for a new placeholder, and would then not open.
+        if is_unchanged and _list_required_values(new) <= _list_required_values(old):
+            steps[index] = new
+    return replace(rehearsed, steps=tuple(steps))
+
+
+def _list_required_values(step: Step) -> set[str]:
+    names = PLACEHOLDER.findall(f"{step.question} {step.caption}")
+    return {name.replace("leader_term", "leader") for name in names if name}  # every leader has a term
 
 
 def _find_shipped_name(talk: Talk) -> str | None:

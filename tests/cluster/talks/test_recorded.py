@@ -67,10 +67,20 @@ async def test_rehearsal_of_a_shipped_talk_survives_an_upgrade(
     shipped.write_text(text := (FIFTH / "talk.toml").read_text())
     save_rehearsal(talk, path.rename(tmp_path / "attempt.flt"), runs)
     shipped.write_text(f"retries = false\n{text.replace('leads', 'rules')}\n{addition}")
-    assert find_rehearsed_talk(load_talk("raft"), runs) == talk
+    assert recording_path(find_rehearsed_talk(load_talk("raft"), runs), runs) == path
     fallback = find_fallback(load_talk("raft"), runs)
     captions = [scene.caption for scene in await fallback.perform(0)] if fallback else []
-    assert captions == (["n3 leads term 1."] if can_replace_steps else [])
+    assert captions == (["n3 rules term 1."] if can_replace_steps else [])
+
+
+@pytest.mark.parametrize("edit", [("elect", "elect {check}"), ("{votes} >= 2", "{votes} >= 3")])
+async def test_changed_step_keeps_its_rehearsed_caption(talk, path, tmp_path, monkeypatch, edit):
+    shipped = tmp_path / "raft.toml"
+    monkeypatch.setattr(loading, "shipped_talk_path", lambda name: shipped)
+    path.with_name("raft.rehearsed").write_text(text := (FIFTH / "talk.toml").read_text())
+    shipped.write_text(text.replace('caption = "', 'caption = "New: ').replace(*edit))
+    scenes = await find_fallback(load_talk("raft"), path.parents[1]).perform(1)
+    assert [scene.caption for scene in scenes] == ["New: n3 leads term 1.", "After 1.4 s, n1 and n2 elect n1."]
 
 
 def test_own_talk_with_new_commands_has_no_rehearsal(talk, path):
