@@ -19,6 +19,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.talks.values import PLACEHOLDER, VALUES, Duration, Lookup, Observation, Value, fill, look_up
 from cluster.telemetry.check_names import DISPLAY_NAMES, display_check
+from cluster.telemetry.input_kinds import SNAPSHOT, SNAPSHOT_RESPONSE
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 _COMPARISON: Final = re.compile(r"(\{[^{}]*\})\s*([!<>=]=|[=<>])\s*(.+)", re.DOTALL)
@@ -50,6 +51,11 @@ class Condition:
                 (self.pattern,) = parse_breakpoints((pattern,))
             except UsageError as error:
                 raise UsageError(f"{error}; conditions look like 'role leader', '2s' or '{{term}} > 1'") from None
+
+    @property
+    def needs_snapshot(self) -> bool:
+        kinds = () if self.pattern is None else self.pattern.kinds
+        return SNAPSHOT in kinds or SNAPSHOT_RESPONSE in kinds or "snapshot" in self._names
 
     def compare(self, values: Lookup) -> bool:
         """Evaluate a comparison. If the run lacks one of its values, only `= none` holds."""

@@ -168,7 +168,7 @@ class LivePerformance(LabCommander):
             # On a busy machine, leave most of the time for reading the trace, which would otherwise fall behind.
             rest_us = min(_POLL_TIME_DIVISOR * (now_us() - began_us), _TESTED_AT_ONCE_US)
             await asyncio.sleep(rest_us / SECOND if tested_us == self._merged_us else 0)
-        raise UsageError(f"{take.describe_miss(tested_us)} after {STEP_TIMEOUT_S} s")
+        raise UsageError(take.describe_miss(tested_us, f"after {STEP_TIMEOUT_S} s"))
 
     async def _wait_for_trace(self, at_us: Micros) -> None:
         await self.wait_until(lambda: self._merged_us >= at_us, APPLY_TIMEOUT_S)

@@ -28,6 +28,8 @@ from cluster.telemetry.view import ClusterView
 START_MARKER = "messages on"
 END_MARKER = "freeze"
 STEP_TIMEOUT_S: Final = 30
+_PROTOCOL_BY_VIEW: Final = {"rumor": RUMOUR, "spread": RUMOUR, "suspicion": SUSPICION, "phi": SUSPICION}
+_EVENTS_IN_ERROR_MAX: Final = 3  # an error must fit in the place of a caption
 # The events that `W` explains if a step names none, most notable first.
 _NOTABLE_EVENTS: Final = (
     "role leader",
@@ -101,15 +103,30 @@ def compose_scene(
     question = fill(" ".join(step.question.split()), values)
     # `to {copies} = 2` is about the step's own values, so it stays as it is written.
     commands = tuple(line if line.lower().split()[0] == "to" else fill(line, values) for line in step.do)
-    protocol = {"rumor": RUMOUR, "spread": RUMOUR, "suspicion": SUSPICION, "phi": SUSPICION}.get(step.view, RAFT)
     focus = Focus(
-        protocol,
+        _PROTOCOL_BY_VIEW.get(step.view, RAFT),
         peer,
         find_newest_rumour(footage.trace, footage.last_step),
         is_detailed=not isinstance(run, RecordedRun),
     )
     topic = choose_why_topic(footage, focus, [Condition(text, values) for text in (*step.expect, step.until) if text])
     return Scene(step, caption, commands, run, footage, focus, cluster, topic, question)
+
+
+def describe_instead(awaited: Condition, footage: Footage, peer: NodeId, view: str) -> str:
+    """Say what happened while a step waited in vain: the last events of its view, and the state that they led to."""
+    focus = Focus(_PROTOCOL_BY_VIEW.get(view, RAFT), peer, find_newest_rumour(footage.trace, footage.last_step))
+    notes = list_notes(Clip(footage, focus, is_slow_motion=False), footage.first_step)
+    newest_first = list(dict.fromkeys(note.text for note in reversed(notes)))
+    events = newest_first[:_EVENTS_IN_ERROR_MAX][::-1]
+    heading = "Last events" if len(events) < len(newest_first) else "Events"
+    text = f"{heading}: {'; '.join(events)}" if events else "No notable events"
+    end = Observation(footage, peer)
+    if focus.protocol == RAFT:
+        text += f". Leader: {end('leader') or 'none'}, commit index: {end('commit') or 0}"
+    if awaited.needs_snapshot and end("snapshot") == 0:
+        text += ". The log is not compacted: lower snapshot_every and snapshot_trailing"
+    return text
 
 
 def check_rejection(step: Step, values: Mapping[str, Lookup], reason: str) -> str:
@@ -164,9 +181,11 @@ class Take:
         since_step, self._tested_step = self._tested_step, footage.last_step
         return self._until is None or self._until.find_stop(footage, self._peer, since_step) is not None
 
-    def describe_miss(self, at_us: Micros) -> str:
+    def describe_miss(self, at_us: Micros, when: str) -> str:
         assert self._until is not None, "the step has not stopped"
-        return f"until: {self._until.describe_miss(self._cut(at_us), self._peer)}"
+        footage = self._cut(at_us)
+        instead = describe_instead(self._until, footage, self._peer, self._step.view)
+        return f"until: {self._until.describe_miss(footage, self._peer)} {when}. {instead}"
 
     def build_scene(self, ended_us: Micros, cluster: ClusterView, reason: str = "") -> Scene:
         """Return the scene, or raise `UsageError` if the step went wrong. `reason` is that of `check_rejection`."""
@@ -176,7 +195,7 @@ class Take:
         if self._until is not None:
             stop = self._until.find_stop(footage, self._peer)
             if stop is None:
-                raise UsageError(self.describe_miss(ended_us))
+                raise UsageError(self.describe_miss(ended_us, "before the freeze"))
             footage = footage._replace(last_step=stop)
         scene = compose_scene(self._step, self._values, self._run, footage, cluster)
         overrun = footage._replace(first_step=footage.last_step, last_step=frozen_step)

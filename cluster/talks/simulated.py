@@ -22,7 +22,7 @@ from cluster.sim.staged_run import StagedRun, StepListener, start_staged_run
 from cluster.supervisor.profiles import voters_of
 from cluster.talks.conditions import Condition
 from cluster.talks.directions import MessageRule, parse_direction
-from cluster.talks.scenes import STEP_TIMEOUT_S, Scene, check_rejection, collect_values, compose_scene
+from cluster.talks.scenes import STEP_TIMEOUT_S, Scene, check_rejection, collect_values, compose_scene, describe_instead
 from cluster.talks.talk import Step, Talk
 from cluster.talks.values import Lookup, fill
 from cluster.telemetry.roster import build_roster
@@ -37,6 +37,7 @@ class SimulatedPerformance:
     def __init__(self, talk: Talk) -> None:
         self.progress = ""
         self._talk = talk
+        self._sequence: CommandSequence | None = None  # of the running step
         self._scenes_by_part: dict[int, list[Scene]] = {}
 
     async def perform(self, index: int) -> Sequence[Scene]:
@@ -53,9 +54,11 @@ class SimulatedPerformance:
         def on_step(run: StagedRun) -> None:
             if not is_awaited:
                 raise asyncio.CancelledError
-            self.progress = (
-                f"at {run.now_us / SECOND:.1f} s, event {run.steps_available:,} of at most {RECORDED_STEPS_MAX:,}"
-            )
+            if (sequence := self._sequence) is not None and sequence.awaited:
+                activity = f"waiting up to {STEP_TIMEOUT_S} s for {sequence.awaited}"
+            else:
+                activity = f"event {run.steps_available:,} of at most {RECORDED_STEPS_MAX:,}"
+            self.progress = f"at {run.now_us / SECOND:.1f} s, {activity}"
 
         is_awaited = True
         try:
@@ -71,9 +74,10 @@ class SimulatedPerformance:
             run = self._start_cluster(part_start, on_step)
         values = collect_values(earlier)
         peer = fill(step.peer, values).lower()
-        CommandSequence(run, values, peer).play(step.prepare)
+        self._sequence = sequence = CommandSequence(run, values, peer, step.view)
+        sequence.play(step.prepare)
         first_step = run.steps_available
-        sequence = CommandSequence(run, values, peer)
+        self._sequence = sequence = CommandSequence(run, values, peer, step.view)
         sequence.follow(step.accepted_commands)
         rejection = check_rejection(step, values, sequence.try_command(step.do[-1], on_step) if step.rejection else "")
         sequence.play((), step.until)
@@ -103,10 +107,13 @@ def cut_footage(run: StagedRun, first_step: int) -> Footage:
 class CommandSequence:
     """Plays one list of commands. Its `drop` and `delay` rules last until its end."""
 
-    def __init__(self, run: StagedRun, values: Mapping[str, Lookup], peer: str) -> None:
+    def __init__(self, run: StagedRun, values: Mapping[str, Lookup], peer: str, view: str = "raft") -> None:
+        self.awaited = ""  # the condition that the run is waiting for
         self._run = run
         self._values = values
         self._peer = peer
+        self._view = view
+        self._first_step = run.steps_available
         self._resumed_step = run.steps_available  # where the last `to` stopped
         self._matched: dict[MessageRule, set[int]] = {}  # the ids of the messages that each rule has affected
 
@@ -158,10 +165,24 @@ class CommandSequence:
             for _ in self._run_for(condition.duration_us):
                 pass
         elif not condition.holds(cut_footage(run, self._resumed_step), self._peer):
-            steps = self._run_for(STEP_TIMEOUT_S * SECOND)
-            if not any(condition.is_reached(cut_footage(run, self._resumed_step), self._peer) for _ in steps):
-                raise UsageError(condition.describe_miss(cut_footage(run, self._resumed_step), self._peer))
+            self._await_condition(condition)
         self._resumed_step = run.steps_available
+
+    def _await_condition(self, condition: Condition) -> None:
+        run = self._run
+        self.awaited = condition.text
+        try:
+            for _ in self._run_for(STEP_TIMEOUT_S * SECOND):
+                if condition.is_reached(cut_footage(run, self._resumed_step), self._peer):
+                    return
+            when = "before a node failed" if run.has_failed else f"after {STEP_TIMEOUT_S} s"
+        except UsageError as error:  # a large cluster reaches the limit of events first
+            when = f"yet, and {error}"
+        finally:
+            self.awaited = ""
+        miss = condition.describe_miss(cut_footage(run, self._resumed_step), self._peer)
+        instead = describe_instead(condition, cut_footage(run, self._first_step), self._peer, self._view)
+        raise UsageError(f"{miss} {when}. {instead}")
 
     def _await_expectation(self, expect: model.Expect) -> None:
         run = self._run

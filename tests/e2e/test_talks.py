@@ -90,7 +90,7 @@ def test_election_is_shown_live_in_an_instant_replay_and_from_the_recording(term
     terminal.press("m")
     winner = re.search(r"why (n\d) became", terminal.until(r"Replaying why n\d became leader"))[1]
     terminal.press("Space", "End")
-    terminal.until("‖ end", f"votes for {winner}", f"{winner} leads term")
+    terminal.until("‖ end", "space Replay", f"votes for {winner}", f"{winner} leads term")
     terminal.press("W")
     terminal.until("WHY", "Press esc to go back")
     terminal.press("Escape")
@@ -99,7 +99,7 @@ def test_election_is_shown_live_in_an_instant_replay_and_from_the_recording(term
     saved = re.search(r"clip-\S+html", terminal.until(r"saved clip-\S+html", within_s=60))[0]
     assert f"{winner} leads term" in (runtime / saved).read_text()
     terminal.press("Home", ".")
-    terminal.until("‖ paused", gone=f"{winner} leads term")
+    terminal.until("‖ paused", "space Play", gone=f"{winner} leads term")
     terminal.press("Escape")
     terminal.until("LIVE", "election timer")
     terminal.press("M", "M")
@@ -165,7 +165,7 @@ def test_live_talk_chooses_its_leader_and_goes_back_into_the_previous_part(termi
 def test_speaker_changes_a_simulated_election_and_returns_to_the_script(terminal, runtime):
     (runtime / "talk.toml").write_text(SIMULATED_TALK)
     terminal.start("demo", "--talk", str(runtime / "talk.toml"), "--runs", str(runtime / "runs"))
-    terminal.until("SIMULATED step 1", "n2 asks.", "‖ end")
+    terminal.until("SIMULATED step 1", "n2 asks.", "‖ end", "space Replay")
     terminal.press("Tab", "Tab")
     terminal.until("RequestVote from n2 to n3", "d Drop")
     terminal.press("d")
@@ -232,7 +232,7 @@ def test_live_step_gives_up_unless_it_asks_for_a_longer_wait(monkeypatch, runtim
             await performance.perform(0)
             monkeypatch.setattr(live, "STEP_TIMEOUT_S", 2)
             await performance.perform(1)
-            with pytest.raises(UsageError, match=r"= 99' does not hold \(term: \d\) after 2 s"):
+            with pytest.raises(UsageError, match=r"= 99' does not hold \(term: \d\) after 2 s\. .*Leader: n\d"):
                 await performance.perform(2)
             await performance.wait_until(lambda: performance.view.frozen, 30)
 

@@ -16,6 +16,7 @@ from cluster.talks.conditions import Condition
 from cluster.talks.improvisation import improvise
 from cluster.talks.loading import load_talk
 from cluster.talks.simulated import SimulatedPerformance
+from cluster.talks.talk import Step, Talk
 from cluster.talks.values import Observation, fill
 
 HEAD = """title = "T"
@@ -220,3 +221,24 @@ def test_cancelled_step_ends_its_thread(perform):
 
     assert asyncio.run(cancel()) == f"at 1.0 s, event {steps[0]:,} of at most 200,000"
     assert len(steps) == 1
+
+
+def test_wait_in_vain_names_its_condition_and_what_happened_instead(monkeypatch):
+    step = Step(caption="", do=("crash n5", "put x 1", "to 5ms", "restart n5"), until="InstallSnapshot")
+    progress = []
+    monkeypatch.setattr("cluster.talks.simulated.STEP_TIMEOUT_S", 1)
+    spy = property(fset=lambda _, text: progress.append(text))
+    monkeypatch.setattr(SimulatedPerformance, "progress", spy, raising=False)
+    with pytest.raises(UsageError) as raised:
+        asyncio.run(SimulatedPerformance(Talk(title="", simulated=True, steps=(step,))).perform(0))
+    assert "at 1.5 s, waiting up to 1 s for InstallSnapshot" in progress
+    assert str(raised.value) == (
+        "until: 'InstallSnapshot' did not occur after 1 s. Events: crash n5; n5 restarts. Leader: n1, commit index: 2. "
+        "The log is not compacted: lower snapshot_every and snapshot_trailing"
+    )
+
+
+def test_wait_that_reaches_the_event_limit_names_its_condition(perform, monkeypatch):
+    monkeypatch.setattr("cluster.sim.staged_run.RECORDED_STEPS_MAX", 2_000)
+    with pytest.raises(UsageError, match=r"'role leader' did not occur yet.*2,000 events.*crash n1\. Leader: none"):
+        perform('do = ["crash n1"]\nuntil = "role leader"')
