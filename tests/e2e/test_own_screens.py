@@ -39,7 +39,7 @@ async def check_screens(playback):
         for state in view.traffic.states.values():
             assert f"{state.value('term')} {state.value('commit')} {state.log.last_index}" in user.text("raft_logs")
         await user.press("M")
-        await user.until(lambda: "log from" in user.text("topology"))
+        await user.until(lambda: "known as committed" in user.text("topology"))
         await user.press("m")
         await user.until(lambda: "became leader" in user.text("narrator"))
         await user.press("end")

@@ -82,11 +82,11 @@ def test_election_is_shown_live_in_an_instant_replay_and_from_the_recording(term
     terminal.start("live", "--profile", "lan", "--messages", "--record", recording)
     terminal.until("★", "METRICS")
     terminal.press("M")
-    terminal.until("hb[→↓↑]|←hb", r"n\d +\d+ ms")
+    terminal.until("entry.*▶|◀ ?entry", r"\d+ ms left")
     terminal.type_line(":isolate leader")
     elected = r"Leader (n\d) \(term (\d+)\) reaches 4 voters"  # unlike the sidebar's notes, this does not scroll away
     leader, term = re.search(elected, terminal.until(elected)).groups()
-    terminal.until(f"★{leader} T{term}")
+    terminal.until(f"│ +★ {leader} leads term {term}")
     terminal.press("m")
     winner = re.search(r"why (n\d) became", terminal.until(r"Replaying why n\d became leader"))[1]
     terminal.press("Space", "End")
@@ -101,16 +101,16 @@ def test_election_is_shown_live_in_an_instant_replay_and_from_the_recording(term
     terminal.press("Home", ".")
     terminal.until("‖ paused", "space Play", gone=f"{winner} leads term")
     terminal.press("Escape")
-    terminal.until("LIVE", "election timer")
+    terminal.until("LIVE", "known as committed")
     terminal.press("M", "M")
-    terminal.until("n1 is silent for")
+    terminal.until("n1's LAST HEARTBEAT")
     terminal.press("q", "q")
     assert "over 0" in terminal.wait_for_exit()
 
     terminal.start("replay", recording)
     terminal.until("REPLAY")
     terminal.press("M", "S-Right")
-    terminal.until(r"time 1\.0000 s")
+    terminal.until(r" 1\.0000 s")
     terminal.press("End", "m")
     terminal.until(r"Replaying why n\d became leader", "slow motion")
 
@@ -193,8 +193,8 @@ def test_speaker_changes_a_simulated_election_and_returns_to_the_script(terminal
 def test_speaker_crashes_the_leader_writes_cuts_a_link_and_returns_to_the_script(runtime):
     with closing(Terminal(runtime, 80, 24)) as terminal:
         terminal.start("demo", "--talk", "raft-safety", "--at", "2", "--runs", str(runtime / "runs"))
-        terminal.until("SIMULATED step 4", "★n1 T1", ": Cmd")
-        for command, result in (("crash leader", "★n[23] T2"), ("put y 7", "2:y=7┃"), ("cut n3 | n5", "n3 ╳ n5")):
+        terminal.until("SIMULATED step 4", "★ n1 leads term 1", ": Cmd")
+        for command, result in (("crash leader", "★ n[23] leads term 2"), ("put y 7", "t2 y=7 +✓"), ("cut n3 | n5", "n3 ╳ n5")):
             terminal.press("End")
             terminal.type_line(f":{command}")
             terminal.until(f"Off script: .*{re.escape(command)}", "0 to return")
@@ -204,7 +204,7 @@ def test_speaker_crashes_the_leader_writes_cuts_a_link_and_returns_to_the_script
         terminal.type_line(":via n9 put y 8")
         terminal.until(r"\(paused:", "‖ paused")
         terminal.press("0")
-        terminal.until("SIMULATED step 4", "★n1 T1", gone="y=7|╳")
+        terminal.until("SIMULATED step 4", "★ n1 leads term 1", gone="y=7|╳")
         terminal.press("n")
         terminal.until("SIMULATED step 5", "Press n to find out")
 

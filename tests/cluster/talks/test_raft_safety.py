@@ -23,6 +23,8 @@ from cluster.causes.violations import list_violations
 from cluster.talks.loading import load_talk
 from cluster.talks.simulated import SimulatedPerformance
 from cluster.telemetry.check_names import display_check
+from tests.tui.modes.picture.test_frames import draw as draw_frame
+from tests.tui.modes.picture.test_frames import read_log
 from tui.modes.picture.panes.picture import render_frame
 from tui.state import UiState
 
@@ -55,9 +57,14 @@ def parts():
     return rehearse(TALK)
 
 
-def draw(film, screen_s, size=(78, 14), **ui):
+def draw(film, screen_s, size=(80, 17), **ui):
     rows = render_frame(film.frame_at(screen_s), UiState(**ui), *size)
     return "\n".join("".join(text for text, _ in row) for row in rows)
+
+
+def draw_end(scene):
+    film = Film(Clip(scene.footage, scene.focus))
+    return draw_frame(film.frame_at(film.clip.end_s), (80, 17), caption=scene.caption)
 
 
 def draw_all(scene, **options):
@@ -107,8 +114,9 @@ def test_panel_of_figure_8_has_the_papers_logs(part, panel, leader, commit, no_o
     assert read_logs_from_disk(scene) == expected
     replica = copy_hosts(scene)[leader].replica
     assert (replica.role, replica.raft.commit) == ("leader", commit)
-    drawn = re.findall(r"│ n\d (\d:.*)", draw_all(scene)[-1])
-    assert [[int(term) for term in re.findall(r"(\d):", row)] for row in drawn] == expected
+    drawing, lines = draw_end(scene)
+    drawn = [" ".join(read_log(drawing, lines, node).values()) for node in scene.footage.nodes]
+    assert [[int(term) for term in re.findall(r"t(\d)", log)] for log in drawn] == expected
 
 
 def test_only_the_parts_with_a_bug_fail_a_check():
@@ -129,22 +137,16 @@ def test_every_process_draws_the_same_frames():
 @pytest.mark.parametrize(
     ("part", "number", "during", "at_end"),
     [
-        ("A split vote", 1, ["no:voted", "n3 rejects n4 (voted)"], ["n5 rejects n2 (voted)"]),
-        ("The election restriction", 0, ["put x=1", "done"], ["n1 1:no-op 1:x=1┃", "client put x=1 to n1: done"]),
-        ("The election restriction", 1, ["no:log candidate's log is behind"], ["no:log", "n2 rejects n5 (log)"]),
-        ("A stale read", 1, ["get x to n1: no reply", "x=1 result of the read"], ["client get x to n1: x=1"]),
-        ("ReadIndex", 1, ["✗hb"], ["client get x to n1: no reply"]),
-        ("A membership change", 3, ["✗ack"], ["old n1 n2 n3       #5 2/3 acks", "new n1 n2 n3 n4 n5 #5 2/5 acks"]),
-        ("A membership change", 4, ["yes"], ["old n1 n2 n3       n3 1/3 votes", "new n1 n2 n3 n4 n5 n3 3/5 votes"]),
-        (CORRECT, 0, ["n1 restarts", "n5's vote request to n1 is"], ["no:log candidate's log is behind"]),
-        (BROKEN, 3, ["put x=4"], ["client put x=4 to n1: no reply"]),
-        (BROKEN, 5, ["no:voted"], ["client    "]),  # n1 has crashed, and will never reply
-        (
-            "Catching up from a snapshot",
-            1,
-            ["n5 restarts", "n5 ends at #1", "snap snapshot"],
-            ["n5 [    snapshot   ] 1:y=1┃"],
-        ),
+        ("A split vote", 1, ["crash n1", "no:voted"], ["n5 rejects n2 (voted)"]),
+        ("The election restriction", 0, ["put x=1", "done"], ["t1 x=1     ✓", "put x=1 → done"]),
+        ("The election restriction", 1, ["no: your log is behind"], ["rejects: log"]),
+        ("A stale read", 1, ["◀ get x", "x=1 ▶"], ["get x → x=1", "linearizability violated"]),
+        ("ReadIndex", 1, ["hb ✗"], ["get x → no reply yet"]),
+        ("A membership change", 3, ["✗ ack lost"], ["acks of #5: 2 of 3 old, 2 of 5 new"]),
+        ("A membership change", 4, ["yes"], ["votes for n3: 1 of 3 old, 3 of 5 new"]),
+        (CORRECT, 0, ["n1 restarts", "✗ vote? lost"], ["rejects: log"]),
+        (BROKEN, 3, ["put x=4"], ["put x=4 → no reply yet"]),
+        ("Catching up from a snapshot", 1, ["n5 restarts", "snapshot ▶"], ["n5 installs the snapshot"]),
     ],
 )
 def test_smallest_picture_shows_what_the_step_is_about(part, number, during, at_end):
@@ -153,13 +155,16 @@ def test_smallest_picture_shows_what_the_step_is_about(part, number, during, at_
     assert [text for text in at_end if text not in last] == []
 
 
+def test_client_leaves_when_its_node_crashes():
+    assert "client" in draw_all(parts()[BROKEN][4])[-1]
+    assert "client" not in draw_all(parts()[BROKEN][5])[-1]
+
+
 def test_node_is_labeled_by_the_configuration_in_its_own_log():
     removed, sent, stored = (draw_all(scene)[-1] for scene in parts()["A membership change"][:3])
-    assert removed.count("voted n1") == 2  # not the observers
+    assert removed.count("voted for n1") == 2  # not the observers
     for picture, expected in ((sent, (1, 0)), (stored, (3, 2))):
-        cards, _, legend = picture.rpartition("\n")
-        assert (cards.count("old+new"), cards.count("new voter")) == expected
-        assert "old+new in both sets" in legend
+        assert (picture.count("old+new"), picture.count("new voter")) == expected
 
 
 @pytest.mark.parametrize(
@@ -197,11 +202,11 @@ def test_keys_and_values_are_shortened_and_keep_the_columns_aligned():
     (scenes,) = rehearse(replace(TALK, steps=(step,))).values()
     frames = draw_all(scenes[0], ascii=True)
     assert all(frame.isascii() for frame in frames)
-    assert "client put ????=????[b]~ to n1: done" in frames[-1]
-    last = draw_all(scenes[0])[-1]
-    assert "client put ключ=漢字[b]~ to n1: done" in last
-    assert "1:ключ=漢字[b]~┃" in last
-    assert len({cell_len(line.partition("│")[0]) for line in last.splitlines()[:-1]}) == 1
+    assert "put ????=????[b]l~ > done" in frames[-1]
+    last = draw_all(scenes[0], size=(160, 17))[-1]
+    assert "put ключ=漢字[b]l~ → done" in last
+    assert last.count("ключ=漢字[b]l~") == 6
+    assert len({cell_len(line.partition("✓")[0]) for line in last.splitlines() if line.startswith("#")}) == 1
 
 
 if __name__ == "__main__":

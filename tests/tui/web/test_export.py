@@ -56,12 +56,12 @@ async def test_talk_plays_to_its_end_on_a_phone(url, browser):
     await wait_for(page, "#play", "Replay")
     await page.tap("#next")
     await wait_for(page, "#question", QUESTION)
-    await wait_for_text(page, "★n3")
+    await wait_for_text(page, "★ n3")
     # The click and the reading happen in one task, so the animation cannot end in between.
     started = "() => { next.click(); return [play.textContent, caption.textContent]; }"
     assert await page.evaluate(started) == ["Pause", ""]
     await wait_for(page, "#caption", ANSWER)
-    await wait_for_text(page, "★n1")
+    await wait_for_text(page, "★ n1")
     await page.tap("#next")
     await wait_for(page, "#play", "Replay")
     await wait_for_text(page, "suspects n3")
@@ -81,9 +81,9 @@ async def test_link_and_keys_work_in_a_frame_with_reduced_motion(url, browser):
     await frame.click("#viewport")
     await page.keyboard.press("ArrowRight")
     assert await frame.text_content("#caption") == ANSWER
-    await wait_for_text(frame, "★n1")
+    await wait_for_text(frame, "★ n1")
     await frame.fill("#seek", "20")
-    await wait_for_text(frame, "★n3")
+    await wait_for_text(frame, "★ n3")
     assert await frame.text_content("#caption") == ""
     await page.keyboard.press("p")
     await wait_for(frame, "#link", "Step 1 of 3")
@@ -166,8 +166,8 @@ def count_regions(image, colour):
 @pytest.mark.exhaustive
 async def test_link_shows_the_picture_that_its_caption_describes(safety_url, browser):
     page = await browser.open(f"{safety_url}#step-14", width=390, height=664, offline=True)
-    await wait_for_text(page, "★n5")
-    assert "x=2 was committed and applied, and now it is on no disk" in await page.text_content("#caption")
+    await wait_for_text(page, "★ n5")
+    assert "x=2 was committed and applied, and now x=3 has replaced it" in await page.text_content("#caption")
     picture = await page.text_content("#rows")
     assert (picture.count("2:x=2"), picture.count("3:x=3")) == (0, 5)
 
@@ -198,9 +198,9 @@ def clip_url(tmp_path, capsys):
 @pytest.mark.exhaustive
 async def test_debugger_exports_the_election_around_its_step(clip_url, browser):
     page = await browser.open(clip_url, offline=True)
-    await wait_for_text(page, "★n2 T1")
+    await wait_for_text(page, "★ n2 leads term 1")
     await page.press("#seek", "End")
-    await wait_for_text(page, "★n3 T2")
+    await wait_for_text(page, "★ n3 leads term 2")
     await expect(page.locator("#transcript").get_by_text("1.1652 s: n3 leads term 2")).to_be_visible()
 
 

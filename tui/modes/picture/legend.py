@@ -23,6 +23,7 @@ LEGEND: Legend = {
         Symbol("╌╌━┓", "follower", "a card's border is its election timer: the solid part remains"),
         Symbol("■■□", "title", "the votes that a majority needs, of which two have arrived, including the node's own"),
         Symbol("term 2 ✓", "term.2", "a log entry of term 2, which the node knows to be committed"),
+        Symbol("⋮", "warn+inverse", "log entries are left out below this row"),
         Symbol("◉ ○", "good", "has the rumor, does not have it"),
     ],
     "Simulated talks": [

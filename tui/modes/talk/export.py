@@ -16,8 +16,6 @@ from tui.modes.talk.view import TalkView
 from tui.state import UiState
 from tui.widgets.themes import ThemeStyles
 
-_LAB_PANE_WIDTH_MIN = 60  # at a phone's width, these panes would omit columns that a caption may refer to
-
 
 def build_talk_page(talk: Talk, scenes: Sequence[Scene], ui: UiState, styles: ThemeStyles) -> str:
     """Return the page of a talk. `scenes` has the scene of every step."""
@@ -38,5 +36,5 @@ def build_talk_page(talk: Talk, scenes: Sequence[Scene], ui: UiState, styles: Th
 
 def _list_scene_pictures(view: TalkView, scene: Scene, ui: UiState) -> list[Picture]:
     if scene.step.view in stage.LAB_PANES:
-        return [lambda width, height: stage.rows(view, ui, max(width, _LAB_PANE_WIDTH_MIN), height)]
+        return [partial(stage.rows, view, ui)]
     return list_pictures(Film(Clip(scene.footage, scene.focus)), ui, scene.caption)

@@ -133,7 +133,7 @@ INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 
 _HAS_LEADER = r"(?s)★ LEADER.*q Quit"
 # The texts at which the speaker presses `n`, up to the step in which n5 is rejected.
-_FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "n3 1:x=1┃2:x=2", "find out", r"\(c\) ")
+_FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "#2(.*x=2){3}", "find out", r"\(c\) ")
 
 TERMINAL_SHOTS = (
     TerminalShot("menu", "menu", (Cue(r"1 of \d+", 3),)),

@@ -61,9 +61,7 @@ class Traffic:
                     self._put_mark(path[-1], tip, message.label.style)
         for link, path in wires:
             if link.label:
-                text = f" {link.label.fitted(len(path))} "
-                if at := self._find_room(_find_lane(path), cell_len(text), 0.5):
-                    self._canvas.put(*at, text, link.label.style)
+                self._label_link(link.label, path, is_blocked=link.is_blocked)
         # Labels come last, so that no arrowhead replaces a letter.
         for drawn, _ in sorted(placed, key=lambda each: len(each[0].text)):
             style = drawn.message.label.style
@@ -72,6 +70,13 @@ class Traffic:
             else:
                 self._canvas.put(*drawn.at, drawn.text, f"{style}+{'tinted' if drawn.message.is_quiet else 'inverse'}")
         return [drawn for drawn, _ in placed]
+
+    def _label_link(self, label: Label, path: Path, *, is_blocked: bool) -> None:
+        text = f" {label.fitted(len(path))} "
+        if at := self._find_room(_find_lane(path), cell_len(text), 0.5):
+            self._canvas.put(*at, text, label.style)
+        if is_blocked:  # visible even while a message takes the label's place
+            self._put_mark(path[-1], "╳", label.style)
 
     def _find_journey(self, message: Message) -> Path:
         """Return the path up to the receiver, or to where the network drops the message: at a wall, or on the way."""

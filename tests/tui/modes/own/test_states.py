@@ -96,11 +96,11 @@ async def test_running_lab_is_animated_and_its_election_is_replayed_and_explaine
     async with dashboard(SampleLab().view) as user:
         user.session.emit(*lab.events[len(SampleLab().events) :], traffic.TrafficCounted(lab.tick()))
         await user.press("M")
-        await user.until(lambda: "★n1 T2" in user.text("topology"))
+        await user.until(lambda: "★ n1 leads term 2" in user.text("topology"))
         await user.press("escape", "m", "m")
         await user.until(lambda: "became leader" in user.app.store.mode_view(PictureView).caption)
         await user.press("end")
-        notes = ("n2 votes for n1", "n1 leads term 2", "n1's request_vote to n0 is")
+        notes = ("n2 votes for n1", "n1 leads term 2", "n1's request_vote to n0", "is lost")
         assert all(note in user.text("picture") for note in notes)
         await user.press("W")
         await user.until(lambda: user.app.store.ui.screen == "timeline" and "n1" in user.text("debugger_why"))
@@ -115,7 +115,7 @@ async def test_selected_value_is_replayed():
         await user.press("left_square_bracket", "m")
         await user.until(lambda: user.app.store.mode_view(PictureView).frame)
         await user.press("end")
-        assert all(text in user.text("picture") for text in ("n1 gets it from n0", "2 of 3 nodes"))
+        assert all(text in user.text("picture") for text in ("n1 gets it from n0", "2 of 3 have the value"))
 
 
 async def test_screen_can_change_again_while_a_switch_is_in_progress():

@@ -41,7 +41,7 @@ def test_cuts_are_named_with_their_direction(size):
     _, frame = stage("partition n1 | n3; partition n4 > n2")
     text = "".join(text for row in render_frame(frame, UiState(), *size) for text, _ in row)
     assert "n1 ╳ n3" in text
-    assert "n4 →╳ n2" in text
+    assert "n2 ╳← n4" in text
 
 
 def test_links_across_a_complete_partition_are_left_to_its_wall():

@@ -2,18 +2,11 @@
 
 import pytest
 
-from cluster.causes.picture.clip import Clip
 from cluster.causes.picture.emphasis import read_emphasis
-from cluster.causes.picture.frames import Film
-from tests.cluster.talks.test_raft_safety import BROKEN, parts
-from tests.tui.modes.picture.test_frames import draw, read_box, read_log
+from tests.cluster.talks.test_raft_safety import BROKEN, draw_end, parts
+from tests.tui.modes.picture.test_frames import read_box, read_log
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
-
-
-def draw_end(scene):
-    film = Film(Clip(scene.footage, scene.focus))
-    return draw(film.frame_at(film.clip.end_s), (80, 17), caption=scene.caption)
 
 
 def test_split_vote_ends_with_both_tallies_and_every_answer():

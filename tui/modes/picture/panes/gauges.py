@@ -19,7 +19,7 @@ _THRESHOLD_WIDTH = len("┃12.5")
 def draw_gauges(canvas: Canvas, frame: Frame, rows: range, width: int, *, ascii: bool) -> None:
     """Draw a heading in the first row, and the observers that fit below it."""
     observers = [node for node in frame.nodes if node.node != frame.focus.peer]
-    has_phi = any(node.detector and node.detector.decider != "timeout" for node in observers)
+    has_phi = {node.detector.decider for node in observers if node.detector} != {"timeout"}
     phi_left = width * 3 // 5 if has_phi else width
     silence = range(_NAME_WIDTH + _SILENCE_WIDTH, phi_left - _LIMIT_WIDTH)
     phi = range(phi_left + _PHI_WIDTH, width - _THRESHOLD_WIDTH)

@@ -51,6 +51,6 @@ def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:
             if protocol == SUSPICION or frame.began_us is None:
                 yield Symbol("▶", label_style(label), label.meaning)
         elif label.is_rejection or label.long_text not in ("", label.text):
-            yield Symbol(label.text, label_style(label), mask_controls(label.meaning))
+            yield Symbol(label.text, label_style(label), f"= {mask_controls(label.meaning)}")
     if protocol == RAFT and frame.timer_max_us > 1:
         yield Symbol("╌╌━┓", "follower", "election timer")

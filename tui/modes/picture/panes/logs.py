@@ -14,6 +14,7 @@ from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.canvas import Canvas
 
 _WIDE_MARK_WIDTH_MIN = 13  # narrower entries need the cells for "t2 no-op"
+_CONTENT_WIDTH_MIN = len("2:x=1✓")
 _TALL_ROWS_MIN = 12  # room for four entries of three rows
 
 
@@ -34,6 +35,8 @@ def draw_logs(canvas: Canvas, frame: Frame, columns: Mapping[NodeId, range], row
     disputed = _find_disputed(nodes, indexes) if frame.began_us is not None else []  # it would flicker in real time
     for index, top in zip(indexes, rows[::height], strict=False):
         canvas.put(0, top + height // 2, f"#{index}", "title" if index in emphasis.indexes else "axis")
+        if index != indexes[-1] and index + 1 not in indexes:
+            canvas.put(measure_indexes(frame), top + height - 1, "⋮", "warn+inverse")
     gap = int(any(a.stop == b.start for a in columns.values() for b in columns.values()))  # narrow cards touch
     for node in nodes:
         left, width = columns[node.node].start, len(columns[node.node]) - gap
@@ -45,7 +48,7 @@ def draw_logs(canvas: Canvas, frame: Frame, columns: Mapping[NodeId, range], row
             if (term := node.log.term_at(index)) is None:
                 break
             content = frame.contents.get((index, term), "")
-            label = _describe_entry(frame, node, index, term, content)
+            label = _describe_entry(frame, node, index, term, content if width >= _CONTENT_WIDTH_MIN else "")
             is_prominent = emphasis.names_entry(index, content) if has_named else index in disputed
             fill = "inverse" if is_prominent else "tinted"
             text = label.fitted(width - len(mark))

@@ -104,6 +104,9 @@ def _describe_votes(frame: Frame, node: PicturedNode) -> Iterator[Label]:
         voters = sorted_by_number({node.node, *(voter for voter, granted in node.responses if granted)})
         yield _count_votes(frame, len(voters))
         yield Label((f"from {' '.join(voters)}", " ".join(voters), ""), "text")
+    elif is_candidate and node.vote == node.node:  # a user's node does not report which votes have arrived
+        votes = sum((other.vote, other.term) == (node.node, node.term) for other in frame.nodes)
+        yield Label((f"{count(votes, 'vote')} cast", "■" * votes), "title")
     elif node.vote not in ("", node.node) and node.role not in ("learner", "observer"):  # it would suggest a voter
         name = frame.name_of(node.vote)
         yield Label((f"voted for {name}", f"voted {name}", f"for {name}"), "text")

@@ -38,6 +38,7 @@ from tui.widgets.drawing.spans import ASCII_TRANSLATION, count, fit
 _SIZE_MIN = (40, 9)  # the summary, the client, a lane, the cards and the legend
 _EVENTS_WIDTH = 30
 _EVENTS_BESIDE_WIDTH_MIN = 80 + _EVENTS_WIDTH
+_EVENT_ROWS = 2  # what an instant replay has to spare at 80x24
 _LOG_ROWS_MIN = 3  # as in Figure 8 of the Raft paper
 _LOG_WIDTH_MIN = 4  # a term, the commit mark and a gap
 
@@ -89,7 +90,9 @@ class Drawing:
         is_beside = staging.caption is None and width >= max(_EVENTS_BESIDE_WIDTH_MIN, needed)
         self._width = width - _EVENTS_WIDTH if is_beside else width
         # A rumor's tree already says who told whom.
-        parts = self._divide_rows(height, events_height=0 if is_beside or frame.focus.protocol == RUMOUR else 2)
+        parts = self._divide_rows(
+            height, events_height=0 if is_beside or frame.focus.protocol == RUMOUR else _EVENT_ROWS
+        )
         summary.draw_summary(self.canvas, frame)
         self._draw_cluster(parts)
         if is_beside:
@@ -114,7 +117,7 @@ class Drawing:
             ("links", 1 + min(lanes, 2)),
             *(("table", 1 + rows) for rows in range(table[0] + 1)),
             *(("links", 1 + rows) for rows in range(min(lanes, 8) + 1)),
-            ("events", min(1, events_height)),
+            ("events", events_height if self._staging.caption is None else min(1, events_height)),
             ("cards", CARD_HEIGHT_MIN + 1),
             ("cards", CARD_HEIGHT_MIN + 1 + LARGE_NAME_HEIGHT * (not self._ascii)),
             ("table", 1 + table[1]),
@@ -199,7 +202,7 @@ class Drawing:
         for node in tree.boxes.keys() & reached:
             draw_tile(self.canvas, self._nodes[node], tree.boxes[node])
         self._draw_traffic(tree, is_crowded=True)
-        if hidden := len(self._nodes.keys() - tiles.boxes.keys()):
+        if hidden := len(self._nodes.keys() - tiles.boxes.keys() - (tree.boxes.keys() & reached)):
             return f"{count(hidden, 'node')} not drawn"
         omitted = len(reached - tree.boxes.keys())
         return f"no room for {omitted} in the tree" if omitted else ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.modes.picture.view import PictureView
 from tui.state import Line
 
-_WORDS_WIDTH_MIN = 30  # a shorter row needs its cells for the bar
+_WORDS_WIDTH_MIN = 22  # a shorter row needs its cells for the bar
 
 
 def render_progress(view: PictureView, width: int) -> Line:

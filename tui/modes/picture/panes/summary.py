@@ -6,7 +6,6 @@ from rich.cells import cell_len
 
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.detector.state import is_suspected
-from cluster.causes.participants import is_node
 from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
 from cluster.causes.picture.frames import Frame
 from cluster.core.types import MS, SECOND, Micros
@@ -15,7 +14,7 @@ from tui.state import Line, Row
 from tui.widgets.cluster_picture.cards import put_centred
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.canvas import Canvas
-from tui.widgets.drawing.spans import width_of, wrap_to_rows
+from tui.widgets.drawing.spans import count, width_of, wrap_to_rows
 
 _CLOCK_WIDTH = len(" +1000.0 ms ")
 _NOTE_LINES_MAX = 2
@@ -41,11 +40,15 @@ def _describe_state(frame: Frame) -> Label:
         if frame.focus.rumour is None:
             return Label(("○ no rumor yet",), "dim")
         reached = f"{sum(node.has_rumour is True for node in frame.nodes)} of {len(frame.nodes)}"
+        if unknown := sum(node.has_rumour is None and node.process != "down" for node in frame.nodes):
+            return Label((f"◉ {reached}, {unknown} unknown", f"◉ {reached}?"), "warn")
         noun = frame.focus.rumour_noun
         return Label((f"◉ {reached} have the {noun}", f"◉ {reached}"), "good")
     if frame.focus.protocol == SUSPICION:
         verdicts = [is_suspected(node.detector) for node in frame.nodes if node.detector]
         peer = frame.focus.peer
+        if not verdicts:
+            return Label((f"no reports on {peer}",), "dim")
         if not any(verdicts):
             return Label((f"nobody suspects {peer}", "no suspicion"), "good")
         return Label((f"{sum(verdicts)} of {len(verdicts)} suspect {peer}", f"{sum(verdicts)} suspect {peer}"), "bad")
@@ -55,13 +58,15 @@ def _describe_state(frame: Frame) -> Label:
     if leaders:
         short = f"★ {frame.name_of(leaders[0].node)} leads"
         return Label((f"{short} term {leaders[0].term}", short) if leaders[0].term else (short,), "leader")
-    is_known = frame.focus.protocol == RAFT and all(node.process != "unknown" for node in frame.nodes)
+    is_known = frame.focus.protocol == RAFT and all(node.process not in ("unknown", "starting") for node in frame.nodes)
     return Label(("▲ no leader",), "warn") if is_known else Label(("no leader known",), "dim")
 
 
 def _describe_news(frame: Frame) -> Label:
     if violation := next((note for note in frame.notes if note.is_violation), None):
         return Label((f"✗ {violation.text}", "✗ VIOLATION"), "badge.bad")
+    if untraced := sum(node.process == "unknown" for node in frame.nodes):
+        return Label((f"the trace has a gap for {count(untraced, 'node')}", "gap in the trace"), "warn")
     if frame.quorum is not None:
         return _describe_quorum(frame)
     if any(node.detector and is_suspected(node.detector) for node in frame.nodes):
@@ -75,8 +80,8 @@ def _describe_news(frame: Frame) -> Label:
     if not frame.notes:
         if frame.focus.protocol == RAFT and frame.timer_max_us > 1:
             return Label(("a card's border is its election timer", "border: election timer"), "dim")
-        running = [node.process == "up" for node in frame.nodes if is_node(node.node)]
-        return Label((f"{sum(running)} of {len(running)} nodes running",), "dim")
+        stopped = sum(node.process in ("down", "paused") for node in frame.nodes)
+        return Label((f"{count(stopped, 'node')} stopped" if stopped else "no events yet",), "dim")
     return Label((frame.notes[-1].text,), "bad" if frame.notes[-1].is_trouble else "text")
 
 

@@ -12,6 +12,7 @@ from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
 from cluster.causes.picture.frames import Frame
 from cluster.causes.picture.observed import MESSAGES
 from cluster.core.raft.messages import AppendEntries
+from cluster.core.types import sorted_by_number
 from cluster.telemetry.turns import SentMessage
 from cluster.text.plaintext import mask_controls
 from tui.widgets.cluster_picture.scene import Label, Link, Message, Stroke
@@ -22,6 +23,7 @@ _STYLE_BY_WEIGHT = {
     Weight.HEARTBEAT: "text",
     Weight.BACKGROUND: "faint",
 }
+_DISTINCT_LINKS_NODES_MAX = 7  # the links of more nodes often share a lane, so labels name both ends
 _LOST_AT_RECEIVER = ("down", "full")
 
 
@@ -39,9 +41,10 @@ def list_links(frame: Frame, *, is_crowded: bool) -> Iterator[Link]:
     for a, b in sorted(frame.cuts):
         is_mutual = (b, a) in frame.cuts
         if a < b or not is_mutual:
-            cross = "╳" if is_mutual else "→╳"
-            label = Label((f"{frame.name_of(a)} {cross} {frame.name_of(b)}", cross), "bad")
-            yield Link(a, b, "cut", Stroke.DASHED, label=label)
+            left, right = sorted_by_number((a, b))
+            cross = "╳" if is_mutual else "→╳" if a == left else "╳←"
+            label = Label((f"{frame.name_of(left)} {cross} {frame.name_of(right)}", cross), "bad")
+            yield Link(a, b, "cut", Stroke.DASHED, is_blocked=True, label=label)
     is_client_idle = all(CLIENT not in (flight.sent.sender, flight.sent.receiver) for flight in frame.flights)
     if frame.exchange is not None and is_client_idle:
         yield _describe_exchange(frame.exchange)
@@ -123,6 +126,11 @@ def _describe_flight(frame: Frame, flight: Flight, *, is_quiet: bool) -> Message
         wordings = (f"{label.text} #{first}" if first == last else f"{label.text} #{first}-{last}", label.text)
         if first == last and (content := frame.contents.get((first, append.entries[0].term))):
             wordings = (f"{label.text} {content}", *wordings)
+    if len(frame.nodes) > _DISTINCT_LINKS_NODES_MAX and frame.focus.protocol != RUMOUR:
+        wordings = (
+            f"{label.text} {frame.name_of(flight.sent.sender)}→{frame.name_of(flight.sent.receiver)}",
+            label.text,
+        )
     if label.weight is Weight.BACKGROUND and frame.focus.protocol != MESSAGES:
         wordings, is_quiet = ("",), True
     elif is_quiet and frame.began_us is None and any(map(_is_prominent, frame.labels)):

@@ -61,7 +61,8 @@ def _render_picture(view: TalkView, scene: Scene, ui: UiState, width: int, heigh
 
 
 def _mark_dropped(flight: Flight) -> Flight:
-    label = replace(flight.label, text=f"✗{flight.label.text}", long_text="", is_rejection=True)
+    text = f"✗{flight.label.text}"
+    label = replace(flight.label, text=text, long_text=f"{text} dropped", is_rejection=True)
     return replace(flight, label=label)
 
 

@@ -156,7 +156,7 @@ def _measure_picture(pilot: Pilot, processes: DashboardProcesses, duration_s: fl
     times: set[str] = set()
 
     def note_time(screen: Screen) -> bool:
-        times.update(re.findall(r"time ([\d.]+) s", screen.row(_PICTURE_TIME_ROW)))
+        times.update(re.findall(r"(\d+\.\d{4}) s", screen.row(_PICTURE_TIME_ROW)))
         return False
 
     if pilot.time_key_press("M", lambda screen: note_time(screen) or bool(times)) is None:
