@@ -148,7 +148,7 @@ class Clip:
             return list_exchanges(trace, last_step)
         if self.focus.protocol != RAFT or not self.is_slow_motion:
             return []
-        exchanges = [each for each in list_exchanges(trace, last_step, first_step) if not each.manages_session]
+        exchanges = [each for each in list_exchanges(trace, last_step, first_step) if each.uses_one_key]
         return exchanges if len(exchanges) <= _REQUESTS_MAX else []
 
     def _list_requests(self) -> Iterator[_Message]:

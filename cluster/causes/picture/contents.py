@@ -15,7 +15,7 @@ from cluster.causes.raft.summaries import client_requests, unwrap_operation
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.effects import FromClient, FromPeer, SendReply
-from cluster.core.kv.ops import CloseSession, Get, KeepSession, OpenSession, Put
+from cluster.core.kv.ops import Cas, Delete, Get, Put
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.ready import MembershipChanged
@@ -37,8 +37,9 @@ class Exchange(NamedTuple):
     replied: Turn | None = None
 
     @property
-    def manages_session(self) -> bool:
-        return isinstance(unwrap_operation(self.request), OpenSession | KeepSession | CloseSession)
+    def uses_one_key(self) -> bool:
+        """False for housekeeping, such as opening a session or a checker's scan."""
+        return isinstance(unwrap_operation(self.request), Put | Get | Cas | Delete)
 
     def describe_request(self) -> str:
         """Return `put x=1` or `get x`."""

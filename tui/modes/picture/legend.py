@@ -20,7 +20,7 @@ LEGEND: Legend = {
     ],
     "Nodes": [
         *(node_symbol(state) for state in ("leader", "follower", "candidate", "stale", "paused", "dead", "starting")),
-        Symbol("╌╌━┓", "follower", "a card's border is its election timer: the solid part remains"),
+        Symbol("──━┓", "follower", "a card's border is its election timer: the thick part remains"),
         Symbol("■■□", "title", "the votes that a majority needs, of which two have arrived, including the node's own"),
         Symbol("term 2 ✓", "term.2", "a log entry of term 2, which the node knows to be committed"),
         Symbol("⋮", "warn+inverse", "log entries are left out below this row"),

@@ -83,7 +83,7 @@ def _enlarge(name: str, width: int) -> list[str]:
 
 
 def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
-    """Draw the border clockwise from its top left corner. The part that the timer has drained is dashed."""
+    """Draw the border clockwise from its top left corner. The part that the timer has drained is faint."""
     left, right, top, bottom = box.columns[0], box.columns[-1], box.rows[0], box.rows[-1]
     cells = [
         (left, top, "╭╭"),
@@ -99,11 +99,11 @@ def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
     for index, (x, y, forms) in enumerate(cells):
         whole, dashed = forms[0], forms[1]
         if index < drained:
-            canvas.put(x, y, dashed, "line")
+            canvas.put_cell((x, y), whole if node.has_heavy_timer else dashed, "line")
         elif node.timer is not None and node.has_heavy_timer:
-            canvas.put(x, y, whole.translate(_HEAVY), node.state)
+            canvas.put_cell((x, y), whole.translate(_HEAVY), node.state)
         else:
-            canvas.put(x, y, dashed if node.state == "dead" else whole, node.state)
+            canvas.put_cell((x, y), dashed if node.state == "dead" else whole, node.state)
 
 
 def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_link: bool) -> None:

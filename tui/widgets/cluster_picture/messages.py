@@ -21,6 +21,7 @@ from tui.widgets.drawing.canvas import Canvas, Point
 
 _DIRECTIONS = {(-1, 0): LEFT, (1, 0): RIGHT, (0, -1): UP, (0, 1): DOWN}
 _ARROWHEADS = {(-1, 0): "◀", (1, 0): "▶", (0, -1): "▲", (0, 1): "▼"}
+_TWO_WAY_LENGTH_MIN = 18  # has room for two labels such as "no:voted"
 _TRAVEL_MIN = 10  # a longer wording is used only if its label can still move by this many cells
 
 
@@ -45,14 +46,17 @@ class Traffic:
         """Draw the messages, of which the first are the most important. Return those that have a path."""
         wires = [(link, path) for link in links if (path := self._stage.find_path(link.source, link.target))]
         journeys = [(message, path) for message in messages if (path := self._find_journey(message))]
-        for _, path in journeys:
+        wired = {frozenset(link[:2]) for link, _ in wires}
+        for path in dict.fromkeys(path for message, path in journeys if frozenset(message[:2]) not in wired):
             self._draw_line(path, len(path), Stroke.LIGHT, "line")
         for link, path in wires:
             self._draw_line(path, len(path), link.stroke, link.style)
             if link.stroke is Stroke.HEAVY:
                 self._put_mark(path[-1], _arrowhead(path, len(path) - 1), link.style)
         prominent = {(message.source, message.target) for message in messages if not message.is_quiet}
-        placed = [self._place(each, path, (each.target, each.source) in prominent) for each, path in journeys]
+        placed = [
+            self._place(each, path, prominent >= {each[:2], (each.target, each.source)}) for each, path in journeys
+        ]
         for (message, path), (_, passed) in reversed(list(zip(journeys, placed, strict=True))):
             if not message.is_quiet:
                 self._draw_line(path, passed, Stroke.HEAVY, message.label.style)
@@ -91,7 +95,13 @@ class Traffic:
         index = round(message.progress * (len(path) - 1))
         lane = _find_lane(path)
         passed = min(1, max(0, (index - path.index(lane[0])) / max(1, len(lane) - 1)))
-        for text in _list_texts(message, lane, len(lane) // 2 + 2 if is_two_way else len(lane)):
+        if is_two_way and len(lane) >= _TWO_WAY_LENGTH_MIN:
+            # Oncoming labels meet in the middle and swap halves, so that neither pushes the other back.
+            half = len(lane) // 2
+            lane, passed = (
+                (lane[:half], min(1, 2 * passed)) if message.progress <= 0.5 else (lane[-half:], max(0, 2 * passed - 1))
+            )
+        for text in _list_texts(message, lane):
             if at := self._find_room(lane, cell_len(text), passed):
                 return DrawnMessage(message, at, text), index + 1
         return DrawnMessage(message, path[index], "✗" if message.is_lost else _arrowhead(path, index)), index + 1
@@ -112,6 +122,7 @@ class Traffic:
         return None
 
     def _draw_line(self, path: Path, length: int, stroke: Stroke, style: str) -> None:
+        characters = CHARACTERS[stroke]
         for cell, directions in _list_directions(path)[:length]:
             if cell in self._node_cells:
                 below = self._canvas.style_at(*cell) or ""
@@ -122,24 +133,24 @@ class Traffic:
                 # Lines that share a stretch fork. Lines that only cross do not join.
                 joined = directions | earlier if earlier & directions and earlier_style == style else directions
                 self._lines[cell] = joined, style
-                self._canvas.put(*cell, CHARACTERS[stroke][joined], style)
+                self._canvas.put_cell(cell, characters[joined], style)
 
     def _put_mark(self, cell: Point, mark: str, style: str) -> None:
         below = self._canvas.style_at(*cell) or ""
         self._canvas.put(*cell, mark, below if "inverse" in below else style)
 
 
-def _list_texts(message: Message, lane: Path, room: int) -> list[str]:
+def _list_texts(message: Message, lane: Path) -> list[str]:
     """Return the forms of a message's label, longest first."""
     *longer, shortest = message.label.wordings
     if not shortest:
         return []
-    wording = Label((*longer, "")).fitted(max(0, room - _TRAVEL_MIN)) or shortest
+    wording = Label((*longer, "")).fitted(max(0, len(lane) - _TRAVEL_MIN)) or shortest
     is_rightward = lane[-1] > lane[0]
     mark = "✗" if message.is_lost else "▶" if is_rightward else "◀"
     padded = [f" {each} {mark}" if is_rightward else f"{mark} {each} " for each in (wording, shortest)]
     tight = shortest + mark if is_rightward else mark + shortest
-    return [*(text for text in padded if cell_len(text) + 2 < room), tight]
+    return [*(text for text in padded if cell_len(text) + 2 < len(lane)), tight]
 
 
 def _arrowhead(path: Path, index: int) -> str:

@@ -92,7 +92,7 @@ def _assign_ports(cards: Mapping[NodeId, range], pairs: Sequence[Pair], client: 
         leftward = [a for a, b in reversed(pairs) if b == node]
         peers = leftward + [b for a, b in reversed(pairs) if a == node]
         # Ports near the middle leave the longest way for a message to a neighbor. On a narrow card, some coincide.
-        spacing = min(2.0, (len(card) - 3) / max(1, len(peers) - 1))
+        spacing = min(2.0, max(5, len(card) - 5) / max(1, len(peers) - 1))
         first = card.start + (len(card) - 1 - spacing * (len(peers) - 1)) // 2
         for position, peer in enumerate(peers):
             ports[node, peer] = int(first + position * spacing)

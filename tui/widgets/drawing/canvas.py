@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from rich.cells import cell_len
 
 from tui.state import Row, Span
@@ -9,6 +11,7 @@ from tui.state import Row, Span
 Point = tuple[int, int]  # x, y
 
 
+@lru_cache(maxsize=1024)  # an animation draws the same glyphs and labels in every frame
 def _split_into_cells(text: str) -> list[str]:
     """Return the text of each cell. A wide character is followed by an empty cell, and an accent joins its letter."""
     cells: list[str] = []
@@ -34,6 +37,12 @@ class Canvas:
             for offset, character in enumerate(text if text.isascii() else _split_into_cells(text)):
                 if 0 <= x + offset < self.width:
                     self._cells[y][x + offset] = (character, style)
+
+    def put_cell(self, cell: Point, character: str, style: str) -> None:
+        """Write one narrow character, several times faster than `put`."""
+        x, y = cell
+        if 0 <= x < self.width and 0 <= y < self.height:
+            self._cells[y][x] = (character, style)
 
     def is_blank(self, x: int, y: int, length: int) -> bool:
         """Return whether nothing has been drawn in `length` cells from (x, y)."""

@@ -10,12 +10,14 @@ from cluster.causes.picture.frames import Frame
 from cluster.causes.picture.observed import MESSAGES
 from cluster.text.plaintext import mask_controls
 from tui.modes.picture.panes.logs import names_entries
+from tui.modes.picture.panes.summary import describe_faults
 from tui.modes.picture.panes.traffic import label_style
 from tui.state import Line, Row
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.spans import width_of
 from tui.widgets.legend import Symbol
 
+_FAULTS_WIDTH_MAX = 32  # fits beside a short rumor at 80 columns
 _LOSSES_WIDTH = len(" ✗ 100 lost ")  # always reserved, so that the first loss pushes out no symbol
 
 
@@ -42,8 +44,8 @@ def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:
         yield Symbol("✓", "text+inverse", "known as committed")
         if frame.began_us is not None:
             yield Symbol("bright", "text", "= in caption" if names_entries(frame, emphasis) else "= logs differ")
-    else:
-        yield from (Symbol(f"fault: {fault}", "bad", "") for fault in frame.faults)
+    elif frame.faults:
+        yield Symbol(f"fault: {describe_faults(frame).fitted(_FAULTS_WIDTH_MAX)}", "bad", "")
     labels = sorted(frame.labels, key=lambda each: (not each.is_rejection, -each.weight.value, each.text, each.meaning))
     # A user's message type has several labels if its weight varies.
     for label in {(label.text, label.meaning): label for label in labels}.values():
@@ -53,4 +55,4 @@ def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:
         elif label.is_rejection or label.long_text not in ("", label.text):
             yield Symbol(label.text, label_style(label), f"= {mask_controls(label.meaning)}")
     if protocol == RAFT and frame.timer_max_us > 1:
-        yield Symbol("╌╌━┓", "follower", "election timer")
+        yield Symbol("──━┓", "follower", "election timer")

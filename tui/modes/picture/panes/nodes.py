@@ -87,7 +87,7 @@ def _describe_stopped(frame: Frame, node: PicturedNode) -> Iterator[Label]:
     if node.process == "paused" and frame.focus.protocol == SUSPICION:
         yield Label(("still alive", "alive"), "text")
     if node.role == "leader":
-        yield Label(("was leader", "led"), "dim")
+        yield Label(("was leader", "was ★"), "dim")
 
 
 def _describe_votes(frame: Frame, node: PicturedNode) -> Iterator[Label]:
@@ -102,7 +102,7 @@ def _describe_votes(frame: Frame, node: PicturedNode) -> Iterator[Label]:
         yield from _describe_joint_role(frame, node)
     if frame.focus.protocol == RAFT and (is_candidate or node.responses):
         voters = sorted_by_number({node.node, *(voter for voter, granted in node.responses if granted)})
-        yield _count_votes(frame, len(voters))
+        yield _count_votes(frame, len(voters), has_won=not is_candidate)
         yield Label((f"from {' '.join(voters)}", " ".join(voters), ""), "text")
     elif is_candidate and node.vote == node.node:  # a user's node does not report which votes have arrived
         votes = sum((other.vote, other.term) == (node.node, node.term) for other in frame.nodes)
@@ -114,13 +114,13 @@ def _describe_votes(frame: Frame, node: PicturedNode) -> Iterator[Label]:
         yield Label(("voted for itself", "voted self", "self"), "text")
 
 
-def _count_votes(frame: Frame, votes: int) -> Label:
+def _count_votes(frame: Frame, votes: int, *, has_won: bool) -> Label:
     """Return a box for each vote that a majority needs. In joint consensus, no single number is enough."""
     if frame.membership is None or frame.membership.is_joint:
         return Label((count(votes, "vote"), "■" * votes), "title")
-    needed = len(frame.membership.voters) // 2 + 1
+    needed = votes if has_won else len(frame.membership.voters) // 2 + 1  # voters may have joined since a win
     boxes = ("■" * votes).ljust(needed, "□")
-    return Label((f"votes {' '.join(boxes)}", f"votes {boxes}", boxes, f"{votes}/{needed}"), "title")
+    return Label((f"votes {' '.join(boxes)}", f"votes {boxes}", " ".join(boxes), boxes, f"{votes}/{needed}"), "title")
 
 
 def _describe_joint_role(frame: Frame, node: PicturedNode) -> Iterator[Label]:

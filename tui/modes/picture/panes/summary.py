@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from rich.cells import cell_len
 
 from cluster.causes.descriptions import format_seconds
@@ -76,13 +78,19 @@ def _describe_news(frame: Frame) -> Label:
             verdict, style = ("correct", "good") if process == "down" else ("false alarm", "warn")
             return Label((f"{verdict}: {peer} {truth}", verdict), style)
     if frame.faults and not frame.notes:
-        return Label(("; ".join(frame.faults), "; ".join(fault.split()[0] for fault in frame.faults)), "bad")
+        return describe_faults(frame)
     if not frame.notes:
         if frame.focus.protocol == RAFT and frame.timer_max_us > 1:
             return Label(("a card's border is its election timer", "border: election timer"), "dim")
         stopped = sum(node.process in ("down", "paused") for node in frame.nodes)
-        return Label((f"{count(stopped, 'node')} stopped" if stopped else "no events yet",), "dim")
+        return Label((f"{count(stopped, 'node')} stopped" if stopped else "no node is down",), "dim")
     return Label((frame.notes[-1].text,), "bad" if frame.notes[-1].is_trouble else "text")
+
+
+def describe_faults(frame: Frame) -> Label:
+    text = "; ".join(frame.faults)
+    without_lists = re.sub(r"\w+(,\w+)+", lambda match: count(match[0].count(",") + 1, "node"), text)
+    return Label((text, without_lists), "bad")
 
 
 def _describe_quorum(frame: Frame) -> Label:

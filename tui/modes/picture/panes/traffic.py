@@ -125,7 +125,7 @@ def _describe_flight(frame: Frame, flight: Flight, *, is_quiet: bool) -> Message
         first, last = append.prev_index + 1, append.prev_index + len(append.entries)
         wordings = (f"{label.text} #{first}" if first == last else f"{label.text} #{first}-{last}", label.text)
         if first == last and (content := frame.contents.get((first, append.entries[0].term))):
-            wordings = (f"{label.text} {content}", *wordings)
+            wordings = (f"{label.text} {content}", label.text)
     if len(frame.nodes) > _DISTINCT_LINKS_NODES_MAX and frame.focus.protocol != RUMOUR:
         wordings = (
             f"{label.text} {frame.name_of(flight.sent.sender)}→{frame.name_of(flight.sent.receiver)}",
