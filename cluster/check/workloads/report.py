@@ -12,40 +12,23 @@ from typing import Any
 
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.log_records import parse_poll_results
-from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result, Verdict
+from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result
 from cluster.check.workloads.txn.summaries import TRANSACTION_TEMPLATES
 from cluster.check.workloads.values import format_excerpt, format_value, identify, is_array, value_of
+from cluster.telemetry.verdict import Verdict
 
 _DEPENDENCIES_SHOWN_MAX = 12
 _OPERATIONS_SHOWN_MAX = 2 * _DEPENDENCIES_SHOWN_MAX
 _STEPS_SHOWN_MAX = 8
 _VALUE_CHARS_MAX = 160
 
-# Templates for `Anomaly.details`. `{on_key}` becomes " in key K", or "" for a workload without keys.
+# For the anomalies that have no `template` of their own.
 _ANOMALY_TEMPLATES = {
-    "wrong-echo": "sent {sent}, received {received}",
-    "duplicate-id": "ID {id} was generated twice",
     "lost": "acknowledged or read, but missing from a final read{on_key}: {elements}",
     "never-added": "a read returned {element}{on_key}, which no client had added",
     "aborted-read": "{element}{on_key} was read although its write failed",
     "duplicate": "{element}{on_key} appears more than once",
-    "wrong-total": "a final read returned {value}{on_key}, but the acknowledged adds sum to {acknowledged}",
-    "excess-total": "a read returned {value}{on_key}, but clients had tried to add only {attempted} in all",
-    "stale-read": "a read returned {value}{on_key}, although adds that sum to {acknowledged} had been acknowledged",
     "unfinished": "an operation has no result record, so the file may be truncated",
-    "inconsistent-offsets": "offset {offset} of key {key} has two messages: {messages}",
-    "never-sent": "a poll returned {element}{on_key}, which no client had sent",
-    "lost-write": "message {element} at offset {offset} of key {key} was never polled, but offset {polled} was",
-    "unseen": "message {element} at offset {offset} of key {key} was acknowledged, but even the final polls lack it",
-    "nonmonotonic-send": "a client's message got offset {previous} of key {key}, and its next one got offset {offset}",
-    "missing-commit": "offset {offset} of key {key} was committed, but a later listing returned {listed}",
-    "unrecorded-polls": "this file lacks the results of the final polls, so {unpolled} messages were not checked; "
-    "Maelstrom's history.txt has the results",
-    "nonmonotonic-poll": "a client polled offset {previous} of key {key}, and its next poll returned offset {offset}",
-    "int-nonmonotonic-poll": "one poll returned offset {previous} of key {key} and then offset {offset}",
-    "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
-    "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
-    "uncommitted-offset": "key {key} lists committed offset {offset}, but no client committed past {highest}",
     **TRANSACTION_TEMPLATES,
 }
 _CYCLE_SUMMARIES = {
@@ -101,7 +84,7 @@ def summarize_result(result: Result) -> str:
         return summarize_anomaly(result.anomalies[0])
     if result.reason:
         return _REASON_TEXTS[result.reason].format(types=" or ".join(result.never_succeeded))
-    if result.verdict is Verdict.INVALID:
+    if result.verdict is Verdict.VIOLATION:
         return f"--strict rejects the warning {summarize_anomaly(result.warnings[0])}"
     return "no anomalies"
 
@@ -113,7 +96,7 @@ def summarize_anomaly(anomaly: Anomaly) -> str:
         return f"{name}: {_CYCLE_SUMMARIES[kind]} among {len(anomaly.cycle):,} transactions"
     details = {field: format_value(value, _VALUE_CHARS_MAX) for field, value in anomaly.details.items()}
     on_key = f" in key {details['key']}" if "key" in details else ""
-    summary = _ANOMALY_TEMPLATES[anomaly.name].format(**details, on_key=on_key)
+    summary = (anomaly.template or _ANOMALY_TEMPLATES[anomaly.name]).format(**details, on_key=on_key)
     if anomaly.details.get("indefinite"):
         summary += f", and no subset of the indefinite adds {details['indefinite']} makes up the difference"
     return f"{name}: {summary}"
@@ -218,7 +201,7 @@ def _describe_steps(steps: Any, relevant_keys: list[Any], is_cited: Callable[[An
 def result_document(result: Result) -> dict[str, Any]:
     """Convert a result to JSON values. A dependency refers to an operation by its index in `operations`."""
     return {
-        "verdict": result.verdict.value,
+        "verdict": result.verdict.history_word,
         "reason": result.reason and result.reason.value,
         "consistency": list(result.consistency),
         "anomalies": [_anomaly_document(anomaly) for anomaly in result.anomalies],

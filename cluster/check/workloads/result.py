@@ -2,20 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from enum import StrEnum
 from typing import Any
 
 import msgspec
 
 from cluster.check.workloads.history import Operation
-
-
-class Verdict(StrEnum):
-    VALID = "valid"
-    INVALID = "invalid"
-    UNKNOWN = "unknown"  # the checker cannot decide
-    VACUOUS = "vacuous"  # the history does not exercise the property
+from cluster.telemetry.verdict import Verdict
 
 
 class Reason(StrEnum):
@@ -80,6 +74,7 @@ class Anomaly(msgspec.Struct, frozen=True):
         details: JSON values that locate it, such as `key` and `element`.
         cycle: The dependency cycle, for a cyclic transaction anomaly.
         count: The number of instances found. The witness shows one of them.
+        template: Its summary, as a format string for `details`. `{on_key}` becomes " in key K", or "" without a key.
     """
 
     name: str
@@ -87,13 +82,14 @@ class Anomaly(msgspec.Struct, frozen=True):
     details: dict[str, Any] = {}
     cycle: tuple[Dependency, ...] = ()
     count: int = 1
+    template: str = ""
 
 
 class Result(msgspec.Struct, frozen=True):
     """The result of one check.
 
     Attributes:
-        anomalies: One entry per anomaly name. Empty unless the verdict is `invalid`, and also if only
+        anomalies: One entry per anomaly name. Empty unless the verdict is a violation, and also if only
             `--strict` made it so.
         reason: Why the verdict is `unknown` or `vacuous`. None for the other verdicts.
         metrics: Counts and durations, such as `propagation_p99_ms`.
@@ -124,26 +120,27 @@ def build_result(
 ) -> Result:
     """Derive the verdict. An anomaly takes precedence over a `reason` for an unknown or vacuous verdict."""
     if anomalies:
-        verdict = Verdict.INVALID
+        verdict = Verdict.VIOLATION
         reason = None
     elif reason is None:
-        verdict = Verdict.VALID
+        verdict = Verdict.PASS
     else:
         verdict = Verdict.VACUOUS if reason in _VACUOUS_REASONS else Verdict.UNKNOWN
     return Result(verdict, tuple(anomalies), reason, metrics or {}, warnings=tuple(warnings))
 
 
 def reject_warnings(result: Result) -> Result:
-    """Apply `--strict`: make a valid result invalid if it has warnings."""
-    if result.verdict is Verdict.VALID and result.warnings:
-        return msgspec.structs.replace(result, verdict=Verdict.INVALID)
+    """Apply `--strict`: turn a pass into a violation if it has warnings."""
+    if result.verdict is Verdict.PASS and result.warnings:
+        return msgspec.structs.replace(result, verdict=Verdict.VIOLATION)
     return result
 
 
 class AnomalyLog:
-    """Keeps the first witness of each anomaly name, and counts all instances."""
+    """Keeps the first witness of each anomaly name, and counts all instances. `templates` are by name."""
 
-    def __init__(self) -> None:
+    def __init__(self, templates: Mapping[str, str] | None = None) -> None:
+        self._templates = templates or {}
         self._first: dict[str, Anomaly] = {}
         self._counts: dict[str, int] = {}
         self._subjects: set[tuple[str, Hashable]] = set()
@@ -151,7 +148,8 @@ class AnomalyLog:
     def add(self, name: str, *operations: Operation, **details: Any) -> None:
         self._counts[name] = self._counts.get(name, 0) + 1
         if name not in self._first:
-            self._first[name] = Anomaly(name, tuple(dict.fromkeys(operations)), details)
+            witness = tuple(dict.fromkeys(operations))
+            self._first[name] = Anomaly(name, witness, details, template=self._templates.get(name, ""))
 
     def add_once(self, subject: Hashable, name: str, *operations: Operation, **details: Any) -> None:
         """Add an instance, unless one with this name was already added for `subject`, such as a key."""

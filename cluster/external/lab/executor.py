@@ -15,9 +15,9 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.external.lab.disk_faults import check_disk_fault
 from cluster.external.lab.lab import UserNodeLab
-from cluster.external.lab.server_commands import NO_WORKLOAD, explain_for_servers
-from cluster.external.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.external.maelstrom.ordering import check_ordered_verbs
+from cluster.external.protocol.control import AwaitQuiescence, Response, RunCommand
+from cluster.external.targets import NO_WORKLOAD, kind_of
 from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
@@ -40,11 +40,11 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Workload) and parsed.rate != 0 and not self._lab.options.workload:
             raise UsageError(NO_WORKLOAD)
         self._check_phase(parsed)
-        servers = self._lab.target.servers
-        if servers and (reason := explain_for_servers(parsed, servers, self._lab.options.workload)):
+        kind = kind_of(self._lab.options.servers)
+        if reason := kind.explain_impossible(parsed, self._lab.options.workload):
             raise UsageError(reason)
         if isinstance(parsed, user_nodes.Finish):
-            self._expectations.cancel_all_repeated()
+            self._expectations.cancel_repeated()
             self._lab.finish()
             return "running final reads and checks"
         if isinstance(parsed, model.Action):
@@ -57,8 +57,7 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Put | model.Get):
             self._check_client_operation(parsed)
             return self._await_operation(self._send_to_router(parsed))
-        built_in_conditions = ("voter",) if self._lab.target.servers else ("suspected", "voter")
-        if isinstance(parsed, model.Expect) and parsed.condition in built_in_conditions:
+        if isinstance(parsed, model.Expect) and parsed.condition in kind.unsupported_conditions:
             raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
             self._lab.workload.rate = _DEFAULT_RATE
@@ -88,6 +87,7 @@ class UserNodeExecutor(CommandExecutor):
         return results.get()
 
     def _inject_fault(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
+        self._check_not_attached(fault.verb, fault.stopped_nodes())
         if self._lab.options.is_ordered:
             check_ordered_verbs([fault.verb])
         if isinstance(fault, model.Disk) and self._lab.options.servers is not None:
@@ -113,12 +113,6 @@ class UserNodeExecutor(CommandExecutor):
                     f"a fault between {ends[0].name} and {ends[1].name} needs a private network, "
                     f"but {file.fallback_reason}"
                 )
-
-    def _pause_or_crash(
-        self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
-    ) -> CommandResult:
-        self._check_not_attached(fault.verb, fault.targets)
-        return super()._pause_or_crash(fault, roster, issuer, text)
 
     def _check_not_attached(self, verb: str, nodes: Container[NodeId]) -> None:
         for node in self._lab.target.attached:

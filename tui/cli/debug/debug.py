@@ -23,7 +23,7 @@ import msgspec
 from cluster.commands.tuning import TuningChange
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
+from cluster.sim.setup import FAULT_ALIASES, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input, read_script, starts_with
@@ -41,7 +41,7 @@ from tui.option_types import Duration, keep_going_option, list_given_options, se
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.commands.script import ScriptLine
-    from cluster.external.sim.repro import Program, ProgramRepro
+    from cluster.external.sim.repros.repro import Program, ProgramRepro
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from cluster.telemetry.skips import RunWarning
@@ -49,8 +49,6 @@ if TYPE_CHECKING:
 
 # Runs the debugger with its opening notices and a source of extra JSON fields, and returns the exit code.
 _RunDebugger = Callable[[Sequence[str], Callable[[], Mapping[str, object]]], int]
-_FAULT_DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
-_FAULT_NAMES = tuple(_FAULT_DISPLAY_NAMES.get(name, name) for name in FAULTS)
 COMMANDS_HELP = """\
   to TARGET              Go to a step (877), message (m906), time (1.2s),
                          end, violation or a PATTERN
@@ -133,7 +131,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     "--faults",
     metavar="LIST",
     shell_complete=complete(list_faults, is_list=True),
-    help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(_FAULT_NAMES)}.  "
+    help=f"Random faults to inject: all, none, or a comma-separated list of {', '.join(FAULT_ALIASES)}.  "
     "[default: all; with --calm or --script, none]",
 )
 @click.option(
@@ -299,7 +297,7 @@ def _debug_simulation(debugger: Debugger, lines: Sequence[ScriptLine], run: _Run
     setup = debugger.run.setup
     if setup.script and not lines:
         lines = parse_script_lines("\n".join(setup.script))
-    code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines))
+    code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines).document())
     for notice in format_notices(report_branch(debugger.run, lines)):
         print_error(notice, GOOD)
     if code != GOOD:
@@ -420,11 +418,12 @@ def _open_program_repro(
     ctx: click.Context, repro: ProgramRepro, path: str, argv: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
-    from cluster.external.sim.debugger import ProgramDebugger
-    from cluster.external.sim.repro import check_replay, check_servers, explain_difference
+    from cluster.external.sim.debugger.program import ProgramDebugger
+    from cluster.external.sim.repros.repro import check_replay, check_servers, explain_difference
+    from cluster.external.targets import kind_of
     from tui.cli.debug.repro_files import open_stored_recording
 
-    noun, argument = ("server file", "FILE.toml") if repro.setup.options.servers else ("program", "PROGRAM")
+    kind = kind_of(repro.setup.options.servers)
     debugger: ReadOnlyDebugger[Any]
     warning = ""
     if argv:
@@ -435,11 +434,11 @@ def _open_program_repro(
         if difference := explain_difference(repro, program, debugger.run.outcome):
             warning = f"{path}: this run differs from the stored one, because {difference}"
     elif rerun:
-        raise UsageError(f"--rerun needs the {noun}: faultline debug {quote_path(path)} {argument}")
+        raise UsageError(f"--rerun needs the {kind.noun}: faultline debug {quote_path(path)} {kind.argument}")
     else:
         debugger, _ = _open_recording(open_stored_recording(repro, path), path, is_repro=True)
         debugger.run.set_diagnosis(repro.diagnosis)
-        debugger.read_only_reason = f"branches need the {noun}: faultline debug {quote_path(path)} {argument}"
+        debugger.read_only_reason = f"branches need the {kind.noun}: faultline debug {quote_path(path)} {kind.argument}"
     if debugger.run.violation is not None:
         debugger.go_to_violation()
     return debugger, warning
@@ -448,8 +447,8 @@ def _open_program_repro(
 def _open_named_program(
     ctx: click.Context, repro: ProgramRepro, argv: Sequence[str]
 ) -> AbstractContextManager[Program]:
-    from cluster.external.sim.state_options import parse_state_options
-    from cluster.external.sim.sweep import open_program, open_servers
+    from cluster.external.sim.run.state_options import parse_state_options
+    from cluster.external.sim.search.sweep import open_program, open_servers
     from tui.cli.debug.sim_servers import load_server_argument
     from tui.cli.own.lab_spec import parse_param
 

@@ -14,10 +14,10 @@ from functools import partial
 from typing import Final
 
 from cluster.core.types import MS, Micros
-from cluster.external.sim.machine import Machine
-from cluster.external.sim.native.settings import RUNTIME_VERSION
-from cluster.external.sim.process import NodeDebugger, NodeExited, NodeProcess, Turn
-from cluster.external.sim.runtimes import Runtime
+from cluster.external.sim.disk.machine import Machine
+from cluster.external.sim.runtimes.native.launch import ServerRuntime
+from cluster.external.sim.runtimes.process import NodeProcess
+from cluster.external.sim.runtimes.turns import NodeDebugger, NodeExited, Turn
 from cluster.external.sim.servers.host import Host
 from cluster.external.sim.servers.network import Network
 from cluster.external.sim.servers.sandbox import Sandbox, build_environment, resolve_folder
@@ -117,9 +117,10 @@ class Programs:
         server = self._sandbox.programs.get(name)
         if self.debugger is not None and server:
             settings = {**settings, "holds_first_write": 1}
+        overrides = {**self._settings, "first_port": ports.start, "port_count": len(ports), **settings}
         launch = partial(
             NodeProcess,
-            Runtime("native", "", RUNTIME_VERSION, command, command[0], self._cwd),
+            ServerRuntime(command, command[0], cwd=self._cwd, overrides=overrides, inherited=environment),
             name,
             self._setup.seed,
             stall_threads=self._setup.stalls_threads and machine == name,
@@ -129,8 +130,6 @@ class Programs:
             now_us=clock.read(self._clock.lab_us),
             busy_limit_s=_BUSY_LIMIT_S,
             debugger=self.debugger,
-            overrides={**self._settings, "first_port": ports.start, "port_count": len(ports), **settings},
-            environment=environment,
             label=server.name if server else name,
         )
         host = Host(self._network, machine)

@@ -13,12 +13,12 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, NodeId, Role
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.target import action_process_name
-from cluster.external.maelstrom import control
-from cluster.external.sim.commands import CommandRunner
-from cluster.external.sim.native.affinity import stay_on_one_cpu
-from cluster.external.sim.outcome import ProgramOutcome, RunStopped
-from cluster.external.sim.process import Turn
-from cluster.external.sim.run import Run
+from cluster.external.protocol import control
+from cluster.external.sim.run.commands import CommandRunner
+from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped
+from cluster.external.sim.run.phases import Run
+from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
+from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.servers.actions import SimulatedActions
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
@@ -29,12 +29,14 @@ from cluster.external.sim.servers.wires import PacketLog
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.verdict import Verdict
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
 
 
 class ServerRun(Run):
+    log_chars_max = None  # the log files need whole lines
     clock_type = VirtualClock
     clock: VirtualClock
     _engine: ServerEngine
@@ -75,9 +77,7 @@ class ServerRun(Run):
                     self._checkers.idle_faults,
                     self._handle_problem,
                     self._commands.faults,
-                    self._commands.end_faults,
                     engine.observe,
-                    lambda: self.clock.lab_us,
                 )
                 self._commands.actions = SimulatedActions(parts, self._nodes, engine)
                 voters = tuple(server.node for server in file.servers if server.role) or setup.nodes
@@ -85,7 +85,7 @@ class ServerRun(Run):
         notes = outcome.notes | self._nodes.notes
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
-        if outcome.verdict == "vacuous" and engine.common_error:
+        if outcome.verdict is Verdict.VACUOUS and engine.common_error:
             notes["common error"] = engine.common_error
         return replace(
             outcome,
@@ -139,10 +139,10 @@ class ServerRun(Run):
         states = self._engine.states
         is_server = node in self._setup.nodes
         if node.endswith(action_process_name("")):  # pkill tries many files, and a failed action is reported anyway
-            turn = turn._replace(missing=())
+            turn = replace(turn, missing=())
         if turn.stderr:
-            turn = turn._replace(
-                stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
+            turn = replace(
+                turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
         super()._record_turn(node, turn)
         if is_server and states.is_active:

@@ -15,7 +15,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.external.sim import driver, experiments, loops, process, shrink
+from cluster.external.sim.messages import loops
+from cluster.external.sim.runtimes import pipes, process
+from cluster.external.sim.search import experiments, shrink
 from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tests.cluster.external.sim import planted_node
@@ -25,7 +27,6 @@ from tests.marks import exhaustive_except
 from tui.cli import run
 from tui.cli.own.sim_command import format_sim_command
 
-pytestmark = pytest.mark.processes
 NODE = (PYTHON, planted_node.__file__)
 SMALL = ("-w", "g-counter", "-n", "2", "--rate", "10", "--for", "2s", "--calm", "--faults", "partition")
 # Responds to its first echo request twice, and never to the second.
@@ -122,8 +123,8 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
     assert out.endswith("the failure is gone from the stored run and from 3 seeds\n")
 
     with monkeypatch.context() as patch:  # a run that was stopped does not show that the failure is gone
-        patch.setattr(driver, "_MESSAGES_PER_NODE_S_MAX", 0)
-        patch.setattr(driver, "_MESSAGES_PER_NODE_OPERATION_MAX", 0)
+        patch.setattr("cluster.external.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 0)
+        patch.setattr("cluster.external.sim.messages.run._MESSAGES_PER_NODE_OPERATION_MAX", 0)
         code, out, _ = sim("--repro", repro, *NODE)
     assert (code, "message storm" in out, "does not show" in out) == (3, True, False)
 
@@ -267,7 +268,7 @@ def test_service_that_recovers_slowly_is_only_vacuous(sim):
 
 @pytest.mark.parametrize(
     "command",
-    [("sim", "--seeds", "0..0", "--faults", "none"), pytest.param(("own", "--headless"), marks=pytest.mark.exhaustive)],
+    [("sim", "--seeds", "0..0", "--faults", "none"), pytest.param(("own", "--headless"), marks=pytest.mark.processes)],
 )
 def test_hang_warning_shows_the_exception_of_a_dead_thread(tmp_path, command):
     Path("node.py").write_text(DYING_WORKER, encoding="utf-8")
@@ -277,9 +278,9 @@ def test_hang_warning_shows_the_exception_of_a_dead_thread(tmp_path, command):
     assert "its last error was IndexError: pop from empty list (node.py, line 8)" in result.stdout
 
 
-@pytest.mark.exhaustive
+@pytest.mark.processes
 def test_hung_node_ends_the_sweep_with_its_stack_and_a_shrunk_repro(sim, monkeypatch, capsys):
-    monkeypatch.setattr(process, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
+    monkeypatch.setattr(pipes, "_READ_BYTES", 8)  # as when the reader keeps up with the writer
     monkeypatch.setitem(process.NodeProcess.__init__.__kwdefaults__, "busy_limit_s", 2)
     monkeypatch.setattr(shrink, "RUNS_MAX", 1)
     code, out, err = sim(*NODE, "spin", *SMALL, "--seeds", "3..9", "--json")
@@ -335,7 +336,7 @@ def test_error_is_one_line(sim, arguments, code, text):
     assert text in err
 
 
-@pytest.mark.exhaustive
+@pytest.mark.processes
 @pytest.mark.parametrize("ending", exhaustive_except([signal.SIGKILL, signal.SIGINT], [signal.SIGKILL]))
 def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     temporary = tmp_path / "tmp"
@@ -357,6 +358,7 @@ def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     assert not list(temporary.glob("faultline-sim-*"))
 
 
+@pytest.mark.processes
 @pytest.mark.parametrize(("ending", "jobs"), [(signal.SIGTERM, "1"), (signal.SIGHUP, "2")])
 def test_failure_is_saved_at_once_and_reported_in_full_after_a_signal(sim, tmp_path, ending, jobs):
     arguments = ["sim", *NODE, "no retry", *SMALL, "--seeds", "0..999999", "--stop", "0", "--jobs", jobs, "--json"]
@@ -386,7 +388,7 @@ def test_report_says_which_repro_could_not_be_written(sim, monkeypatch, successe
             raise OSError(errno.ENOSPC, "No space left on device")
         path.write_bytes(data)
 
-    monkeypatch.setattr("cluster.external.sim.sweep_repros.write_atomically", write_until_full)
+    monkeypatch.setattr("cluster.external.sim.search.sweep_repros.write_atomically", write_until_full)
     monkeypatch.setattr(shrink, "RUNS_MAX", 3)
     code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0")
     assert (code, err.count("faultline: saved "), "No space left" in err) == (1, successes, True)

@@ -1,0 +1,217 @@
+"""Derives the verdict of a sweep of a user's program, and builds its report."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
+from cluster.commands import display_command
+from cluster.core.types import SECOND
+from cluster.external.sim.plan import SweepPlan
+from cluster.external.sim.repros.repro import ProgramIdentity
+from cluster.external.sim.run.diagnostics import FSYNC_NOTE
+from cluster.external.sim.run.outcome import Finding, ProgramOutcome
+from cluster.external.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
+from cluster.external.targets import kind_of
+from cluster.telemetry.base_report import Report
+from cluster.telemetry.script.results import list_line_notes
+from cluster.telemetry.script.verdict import derive_verdict
+from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.skips import RunWarning
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.text.phrases import format_count
+
+_INCONCLUSIVE = {Verdict.VACUOUS: "proved nothing", Verdict.UNKNOWN: "could not be checked"}
+
+
+class Replay(msgspec.Struct, frozen=True):
+    """How the replay of a repro compares with the stored run."""
+
+    file: str
+    stored: Finding
+    difference: str  # "" if it is the same run
+    is_reproduced: bool
+    is_swept: bool  # whether the report is that of a sweep that followed the replay
+
+    def document(self) -> dict[str, object]:
+        return {
+            "file": self.file,
+            "same": not self.difference,
+            "difference": self.difference,
+            "reproduced": self.is_reproduced,
+            "swept": self.is_swept,
+            "stored": {"monitor": self.stored.check, "code": self.stored.code, "evidence": self.stored.evidence},
+        }
+
+
+class ProgramReport(Report, kw_only=True):
+    """The report of a sweep or a replay. The CLI adds `page` and `strict_command`."""
+
+    program: ProgramIdentity
+    plan: SweepPlan
+    totals: ProgramTotals
+    replay: Replay | None = None
+    page: str = ""
+    strict_command: str = ""
+
+    @property
+    def failures(self) -> list[FailureGroup]:
+        return self.totals.violations + self.totals.unknowns
+
+    def name_servers(self, text: str) -> str:
+        return substitute_names(kind_of(self.plan.options.servers).names, text)
+
+    def document(self) -> dict[str, object]:
+        """Return the JSON report. Its fields mean the same as those of the built-in sweep with the same name."""
+        plan, totals = self.plan, self.totals
+        servers = [{"node": node, "name": server} for node, server in kind_of(plan.options.servers).names.items()]
+        return {
+            "verdict": self.verdict.kind.sweep_word,
+            **self.verdict.document(),
+            "interrupted": totals.interrupted,
+            "program": msgspec.to_builtins(self.program),
+            "workload": plan.options.workload,
+            "nodes": len(plan.nodes),
+            **({"servers": servers, "leader_changed_seeds": totals.leader_changes} if servers else {}),
+            "seeds": totals.seed_count,
+            "seed_verdicts": {verdict.value: seeds.count for verdict, seeds in totals.verdicts.items()},
+            "steps": totals.steps,
+            "messages": totals.messages,
+            "dropped": totals.dropped,
+            "operations": totals.operations,
+            "succeeded": totals.succeeded,
+            "faults": dict(totals.faults),
+            "outages": msgspec.to_builtins(list(totals.worst_outages)),
+            "outage_seed": totals.outage_seed,
+            "state_checks": list(totals.state_checks),
+            "unchecked": self.unchecked,
+            "virtual_s": round(totals.virtual_us / SECOND, 3),
+            "wall_s": round(totals.wall_s, 3),
+            "violating_seeds": totals.violating_seeds,
+            "violations": [_describe_group(group) for group in totals.violations],
+            "unknowns": [_describe_group(group) for group in totals.unknowns],
+            "divergence": msgspec.to_builtins(totals.divergence),
+            **super().document(),
+            "trace_hash": totals.trace_hash,
+            "page": self.page,
+            **({"strict_command": self.strict_command} if self.strict_command else {}),
+            **({"replay": self.replay.document()} if self.replay else {}),
+        }
+
+
+def build_program_report(
+    program: ProgramIdentity, plan: SweepPlan, totals: ProgramTotals, seeds_planned: int
+) -> ProgramReport:
+    verdict = _derive_sweep_verdict(totals)
+    warnings = _list_warnings(plan, totals, verdict)
+    verdict = totals.apply_interrupt(verdict, seeds_planned)
+    if verdict.code is ExitCode.INTERRUPTED:
+        verdict = replace(verdict, reason=f"{verdict.reason}, while {totals.activity}")
+    tests_power = totals.faults["power"] or "power" in plan.fault_kinds
+    notes = [_describe_remark(seeds) for code, seeds in totals.notes.items() if code != FSYNC_NOTE or not tests_power]
+    return ProgramReport(
+        verdict=verdict,
+        unchecked=totals.state_gaps,
+        script=totals.script_results,
+        notes=list_line_notes(totals.script_results) + notes,
+        warnings=warnings,
+        program=program,
+        plan=plan,
+        totals=totals,
+    )
+
+
+def _derive_sweep_verdict(totals: ProgramTotals) -> RunVerdict:
+    if totals.divergence is not None:
+        reason = f"the program is not deterministic: two runs of seed {totals.divergence.seed} differ"
+        return RunVerdict(Verdict.UNKNOWN, reason)
+    is_vacuous = False
+    reason = ""
+    if Verdict.UNKNOWN in totals.verdicts:
+        reason = _describe_seeds(totals, Verdict.UNKNOWN)
+    elif not totals.seed_count:
+        reason = "no seed finished"
+    elif totals.is_mostly_vacuous:  # harsh conditions make some seeds vacuous even for a correct program
+        is_vacuous = True
+        reason = _describe_seeds(totals, Verdict.VACUOUS)
+    checks = [group.finding.check for group in totals.violations]
+    verdict = derive_verdict(
+        totals.script_results, violated=bool(checks), inconclusive_reason=reason, is_vacuous=is_vacuous
+    )
+    return replace(verdict, reason=totals.describe_violations(checks)) if verdict.kind is Verdict.VIOLATION else verdict
+
+
+def _describe_seeds(totals: ProgramTotals, verdict: Verdict) -> str:
+    seeds = totals.verdicts[verdict]
+    share = f"{seeds.count:,} of {format_count(totals.seed_count, 'seed')}"
+    return f"{share} {_INCONCLUSIVE[verdict]}; seed {seeds.first_seed}: {seeds.text}"
+
+
+def _describe_remark(seeds: SeedsWith) -> str:
+    others = f", and {seeds.count - 1:,} more" if seeds.count > 1 else ""
+    return f"{seeds.text} (seed {seeds.first_seed}{others})"
+
+
+def _describe_group(group: FailureGroup) -> dict[str, object]:
+    outcome, finding = group.smallest, group.finding
+    setup = outcome.setup
+    causes = msgspec.to_builtins(list(group.causes))
+    for cause, command in zip(causes, group.cause_commands, strict=False):  # the Python API has no commands
+        cause["command"] = command
+    return {
+        "seed": setup.seed,
+        "monitor": finding.check,
+        "code": finding.code,
+        "evidence": finding.evidence,
+        "witness": list(finding.witness),
+        "is_of_state": finding.is_of_state,
+        "operations": len(outcome.started),
+        "messages": outcome.messages,
+        "faults": format_faults(outcome),
+        "crash_details": list(outcome.crash_details),
+        "conditions": {
+            "latency_us": setup.options.latency_us,
+            "latency_distribution": setup.options.latency_distribution,
+            "thread_stalls": setup.stalls_threads,
+            "duration_us": outcome.ended_us,
+            **({"began_us": outcome.began_us} if setup.options.servers else {}),
+        },
+        "count": group.count,
+        "seeds": group.seeds,
+        "minimized": group.is_minimized,
+        "shrink_budget_spent": group.is_budget_spent,
+        "repro": group.repro,
+        "page": group.page,
+        "repro_outdated": group.is_repro_outdated,
+        "causes": causes,
+        "experiments": group.diagnosis and _describe_experiments(group.diagnosis),
+    }
+
+
+def _describe_experiments(diagnosis: Diagnosis) -> dict[str, object]:
+    return {
+        "runs": diagnosis.runs,
+        "runs_max": diagnosis.runs_max,
+        "untested": diagnosis.untested,
+        "text": summarize_experiments(diagnosis),
+    }
+
+
+def format_faults(outcome: ProgramOutcome) -> list[str]:
+    return [f"at {line.at_us / SECOND:.10g} {display_command(line.command.canonical())}" for line in outcome.injected]
+
+
+def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) -> list[RunWarning]:
+    warnings = [RunWarning("node_warning", _describe_remark(seeds)) for seeds in totals.warnings.values()]
+    for inconclusive in _INCONCLUSIVE:
+        text = _describe_seeds(totals, inconclusive) if inconclusive in totals.verdicts else ""
+        if text and text != verdict.reason:
+            warnings.append(RunWarning(f"{inconclusive}_seeds", text))
+    missing = [kind for kind in plan.fault_kinds if not totals.faults[kind]]
+    if missing and verdict.code is ExitCode.PASS:
+        warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
+    if totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:
+        advice = "longer faults and a longer --for" if plan.script else "a longer --for"
+        warnings.append(RunWarning("leader_unchanged", f"no seed changed the leader; to test failover, use {advice}"))
+    return warnings
