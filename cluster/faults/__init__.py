@@ -33,9 +33,10 @@ share of the messages by 700 ms. `tests/e2e/test_fault_recipe.py` applies them a
 
        "spike": lambda delays_us, fault, rng: tuple(each + 700 * MS for each in delays_us),
 
-Parsing, help, completion, the legend, `--faults` and the check that the fault had an effect derive from these. So does
-the error in a lab that `labs` omits. Between servers, a rule applies to UDP and TCP. TCP turns a drop into a delay and
-discards copies, so servers reject a fault whose `message_effect` is "copy".
+Parsing, help, completion, the legend, `--faults` and the error in a lab that `labs` omits derive from these. The fault
+may count as effective once its rule has run, so test that the rule changes something. Between servers, a rule applies
+to UDP and TCP. TCP turns a drop into a delay and discards copies, so servers reject a fault whose `message_effect` is
+"copy". Default sweeps of users' systems use only the faults with `default_in`, and `own --nemesis` has its own list.
 
 Then regenerate the manual's tables and the golden screens, as CONTRIBUTING.md describes, and update the tests that list
 the faults, such as `tests/tui/modes/lab/test_fault_menus.py`. `random_in` adds the fault to `--faults all`, and so
@@ -44,9 +45,11 @@ changes those seeds' runs, but no saved repro. `all` is the built-in simulator's
 Other faults need more:
 
 - Further arguments: subclass `RandomLinkFault` beside the verb, with its own `canonical` and parser, and append fields
-  of the same names to `LinkFault`, where the rule reads them. Of two overlapping values, the larger applies. If the
-  fault is random, either make these arguments optional or generate them in `cluster/sim/schedule.py` and
-  `cluster/external/sim/plan.py`.
+  of exactly the same names to `LinkFault`, where the rule reads them. They must default to zero there, because the
+  larger of two overlapping values applies. If the last argument is a time, set `ends_with_time`, or it is read as the
+  fault's duration. Use every argument in `example`: `tests/cluster/commands/test_verbs.py` checks that `canonical`
+  keeps them. If the fault is random, either make these arguments optional or generate them in
+  `cluster/sim/schedule.py` and `cluster/external/sim/plan.py`.
 - A change to a message's body: follow `corrupt` in `cluster/external/maelstrom/network.py`.
 - A clock or disk fault: add its command to `Fault` in `cluster/commands/model.py`, its field to `NodeFault`, and its
   case to `cluster/faults/fault_table.py`. Apply it wherever `skew_us` or `disk_delay_us` is read, and declare only

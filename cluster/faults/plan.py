@@ -56,6 +56,7 @@ MESSAGE_RULES: dict[str, MessageRule] = {
 # For each verb that affects a share of the messages, the field of `LinkFault` that holds its probability. `reorder` is
 # sampled for each copy, and `corrupt` needs the message's body, so they have no rule.
 CHANCE_FIELDS = {verb: verb for verb in (*MESSAGE_RULES, "reorder", "corrupt")} | {"dup": "duplicate"}
+assert set(CHANCE_FIELDS.values()) <= set(LinkFault.__struct_fields__), "each message rule has a field in LinkFault"
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):

@@ -23,6 +23,7 @@ ALLOWED = {
         "tui/shell/prompts.py: copy screen",
     ),
     "parses a file format": (
+        "cluster/causes/picture/emphasis.py",  # the highlights of a talk's caption
         "cluster/check/formats/jepsen_log.py",
         "cluster/sim/repro.py: faultline repro ([1-9][0-9]{0,5})\\Z",
         "cluster/talks/conditions.py: , | and ",

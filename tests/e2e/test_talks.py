@@ -194,7 +194,11 @@ def test_speaker_crashes_the_leader_writes_cuts_a_link_and_returns_to_the_script
     with closing(Terminal(runtime, 80, 24)) as terminal:
         terminal.start("demo", "--talk", "raft-safety", "--at", "2", "--runs", str(runtime / "runs"))
         terminal.until("SIMULATED step 4", "★ n1 leads term 1", ": Cmd")
-        for command, result in (("crash leader", "★ n[23] leads term 2"), ("put y 7", "t2 y=7 +✓"), ("cut n3 | n5", "n3 ╳ n5")):
+        for command, result in (
+            ("crash leader", "★ n[23] leads term 2"),
+            ("put y 7", "t2 y=7 +✓"),
+            ("cut n3 | n5", "n3 ╳ n5"),
+        ):
             terminal.press("End")
             terminal.type_line(f":{command}")
             terminal.until(f"Off script: .*{re.escape(command)}", "0 to return")

@@ -20,9 +20,9 @@ class Emphasis(NamedTuple):
 
     def names_message(self, flight: Flight) -> bool:
         """Return whether the message is named. `(no)` includes `no:log`, and `(✗ entry)` names only lost entries."""
-        names = {flight.label.text, flight.label.text.partition(":")[0]}
+        names = [flight.label.text, flight.label.text.partition(":")[0]]
         if flight.lost is not None:
-            names = {_LOST, *(_LOST + name for name in names)}
+            names = [_LOST, *(_LOST + name for name in names)]
         return not self.labels.isdisjoint(names)
 
     def names_entry(self, index: int, content: str) -> bool:

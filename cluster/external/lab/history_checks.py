@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from cluster.check.formats.entry import Malformed
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.check.workloads.history import History, Operation, Outcome
-from cluster.check.workloads.registry import check_workload
+from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.check.workloads.report import explain_anomaly, summarize_anomaly, summarize_result
 from cluster.check.workloads.result import Anomaly, Reason
 from cluster.external.lab.final_result import FinalResult, format_message_ids
@@ -65,6 +65,7 @@ class BatchCheck:
     """Collects the history, and checks it at the end of the run."""
 
     def __init__(self, workload: str, consistency: tuple[str, ...]) -> None:
+        assert workload in WORKLOADS, f"{workload} needs a checker in cluster/check/workloads/registry.py"
         self.name = workload
         self._consistency = consistency
         self._history = History()

@@ -57,8 +57,8 @@ PROMISED = [
 
 
 def test_table_has_the_documented_verbs() -> None:
-    assert {verb.verb for verb in VERBS} >= set(PROMISED)
-    assert BY_STORED_NAME.keys() >= {
+    assert sorted(verb.verb for verb in VERBS) == sorted(PROMISED)
+    assert BY_STORED_NAME.keys() == {
         *PROMISED,
         "reject",
         "corrupt",

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
+from hashlib import blake2s
 from itertools import product
-from random import Random
 
 from cluster.commands.roster import Pair
 from cluster.core.types import NodeId
@@ -47,8 +47,11 @@ def arrange_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tu
 
 def _list_orders(deliveries: Sequence[Pair], shuffles: int) -> list[Sequence[Pair]]:
     """Return the order of arrival, and others in which the branches may interlock better."""
-    rng = Random(0)
-    return [deliveries, *(rng.sample(deliveries, len(deliveries)) for _ in range(shuffles))]
+    return [deliveries, *(sorted(deliveries, key=partial(_scramble, salt)) for salt in range(shuffles))]
+
+
+def _scramble(salt: int, delivery: Pair) -> bytes:
+    return blake2s(f"{salt} {delivery[1]}".encode()).digest()
 
 
 def _assign_rows(deliveries: Sequence[Pair], row_length: int) -> dict[NodeId, int]:
