@@ -1,11 +1,11 @@
-"""Draws a node as a card, or a group of nodes as chips."""
+"""Draws a node as a card or a tile, or a group of nodes as chips."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
 
-from rich.cells import cell_len
+from rich.cells import cell_len, set_cell_size
 
 from cluster.core.types import NodeId
 from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, LARGE_NAME_HEIGHT, Box, chip_width
@@ -19,6 +19,7 @@ _LARGE_FONT = (
     "█▀▄ █ █ ▀█  ▄▄█  ▄█ █▄█ █▄▄ █▄▄   █ █▄█ █▄█",
     "█ █ █▄█ ▄█▄ █▄▄ ▄▄█   █ ▄▄█ █▄█   █ █▄█ ▄▄█",
 )
+_HEAVY = str.maketrans("╭╮╯╰─│", "┏┓┛┗━┃")
 _QUIET_STATES = ("follower", "learner", "observer")
 
 
@@ -49,6 +50,18 @@ def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: 
             canvas.put(x, text_rows.start + 1, "•", "badge")
 
 
+def draw_tile(canvas: Canvas, node: Node, box: Box, *, is_quiet: bool = False) -> None:
+    """Draw the glyph of the node's role and its name. A box of several rows has a border."""
+    columns = box.columns
+    if len(box.rows) > 1:
+        _draw_border(canvas, node, box)
+        columns = columns[1:-1]
+    is_solid = not is_quiet and (node.claims_to_lead or node.state in ("good", "bad"))
+    fill = "+inverse" if is_solid else ""
+    text = set_cell_size(node.role.wordings[0][0] + node.name, len(columns))
+    canvas.put(columns.start, box.rows[len(box.rows) // 2], text, "badge" if node.is_selected else node.state + fill)
+
+
 def find_text_rows(card_rows: range) -> range:
     """Return the rows of the name, the role and the notes. They are the same on every card, so that they line up."""
     has_large_name = len(card_rows) >= CARD_HEIGHT_MIN + LARGE_NAME_HEIGHT
@@ -70,7 +83,7 @@ def _enlarge(name: str, width: int) -> list[str]:
 
 
 def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
-    """Draw the border clockwise from its top left corner. The part that the timer has drained is dashed."""
+    """Draw the border clockwise from its top left corner. The part that the timer has drained is faint."""
     left, right, top, bottom = box.columns[0], box.columns[-1], box.rows[0], box.rows[-1]
     cells = [
         (left, top, "╭╭"),
@@ -86,9 +99,11 @@ def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
     for index, (x, y, forms) in enumerate(cells):
         whole, dashed = forms[0], forms[1]
         if index < drained:
-            canvas.put(x, y, dashed, "line")
+            canvas.put_cell((x, y), whole if node.has_heavy_timer else dashed, "line")
+        elif node.timer is not None and node.has_heavy_timer:
+            canvas.put_cell((x, y), whole.translate(_HEAVY), node.state)
         else:
-            canvas.put(x, y, dashed if node.state == "dead" else whole, node.state)
+            canvas.put_cell((x, y), dashed if node.state == "dead" else whole, node.state)
 
 
 def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_link: bool) -> None:
