@@ -32,7 +32,6 @@ from tests.tui.sample_raft_gossip import ZERO, lab
 from tui.cli import run
 from tui.cli.incident.talk_rehearsal import rehearse_talk
 from tui.cli.own.examples import EXAMPLES_DIR
-from tui.cli.own.headless_report import format_own_report
 
 VIOLATION, USAGE, UNKNOWN, ENVIRONMENT = 1, 2, 3, 4
 LIVE = ("live", "--headless", "-n", "1", "--for", "0.1s")
@@ -289,13 +288,15 @@ def test_full_disk_stops_the_recording_but_not_the_lab(runtime: Path) -> None:
 @pytest.mark.exhaustive
 @pytest.mark.processes
 def test_own_warns_about_an_incomplete_recording_without_failing_strict(runtime: Path) -> None:
-    done = faultline(runtime, "own", str(EXAMPLES_DIR / "echo.py"), *OWN_OPTIONS, "--strict", "--record", "/dev/full")
+    arguments = ("own", str(EXAMPLES_DIR / "echo.py"), *OWN_OPTIONS, "--strict", "--record", "/dev/full")
+    done = faultline(runtime, *arguments)
     assert done.returncode == 0, done.stderr
     report = json.loads(done.stdout)
     assert [(warning["code"], warning["text"]) for warning in report["warnings"]] == [
         ("incomplete_file", "recording /dev/full stopped: No space left on device")
     ]
-    assert format_own_report(report).endswith("PASS (with warnings)")
+    text = faultline(runtime, *(argument for argument in arguments if argument != "--json")).stdout
+    assert text.rstrip().endswith("PASS (with warnings)")
 
 
 @pytest.mark.exhaustive

@@ -135,7 +135,7 @@ def test_every_declared_screen_overlay_and_pane_can_be_loaded(mode: Mode[Control
         screen = MODES.load_screen(name)
         assert {
             screen.TITLE_BAR_ID,
-            screen.SUMMARY_BAR_ID,
+            *filter(None, [screen.SUMMARY_BAR_ID]),  # the moving picture has its own summary
             screen.NARRATION_BAR_ID,
             *(pane.name for pane in screen.PANES),
         } <= set(mode.panes)

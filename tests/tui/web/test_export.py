@@ -169,7 +169,7 @@ async def test_link_shows_the_picture_that_its_caption_describes(safety_url, bro
     await wait_for_text(page, "★ n5")
     assert "x=2 was committed and applied, and now x=3 has replaced it" in await page.text_content("#caption")
     picture = await page.text_content("#rows")
-    assert (picture.count("2:x=2"), picture.count("3:x=3")) == (0, 5)
+    assert (picture.count("t2 x=2"), picture.count("t3 x=3")) == (0, 5)
 
 
 @pytest.mark.exhaustive

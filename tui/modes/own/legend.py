@@ -12,7 +12,7 @@ from tui.modes.lab.legend import PICTURE_SYMBOLS, REPLAY_SYMBOLS, fault_symbols
 from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.modes.lab.panes.live.phi import CELL_BY_CAUSE, MARK_BY_STATE
 from tui.modes.own.view import UNRESPONSIVE_GLYPH
-from tui.modes.picture.legend import LEGEND as BUILT_IN_PICTURE_LEGEND
+from tui.modes.picture.legend import LINK_SYMBOLS
 from tui.state import UiState
 from tui.widgets.legend import Legend, Symbol, node_symbol, symbols_from_table
 
@@ -78,11 +78,11 @@ _SUMMARY_SYMBOLS = [
 ]
 PICTURE_LEGEND: Legend = {
     "Messages": [
-        Symbol("rv", "candidate+inverse", "message of a rare type; the bottom row expands the initials"),
+        Symbol("rv", "candidate+inverse", "message of a rare type; the row below the cards expands the initials"),
         Symbol("ae", "text", "message of a frequent type"),
         Symbol("gossip", "accent+inverse", "the selected message, or one that delivers the selected value"),
         Symbol("r", "faint", "message from or to a client"),
-        *BUILT_IN_PICTURE_LEGEND["Messages"][-2:],
+        *LINK_SYMBOLS,
     ],
     "Nodes": [
         *_NODE_SYMBOLS,

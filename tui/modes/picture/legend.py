@@ -6,6 +6,16 @@ from cluster.causes.picture.focus import LABELS, REJECTION_LABELS, Weight
 from tui.modes.picture.panes.traffic import label_style
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
+LINK_SYMBOLS = [
+    Symbol("┌─┐ ┴┷", "line", "a link, and where it meets a card"),
+    Symbol("╌ ╎", "line", "a link to a node that is stopped or cut off"),
+    Symbol("┏━┓ ┃", "accent", "the way that a message has come"),
+    Symbol("◀ ▶ ▼", "accent", "its direction"),
+    Symbol("✗", "bad", "lost message"),
+    Symbol("█", "cut", "partition"),
+    Symbol("╳ →╳", "bad", "cut link: both ways, one way"),
+    Symbol("▸", "accent", "an event, oldest first"),
+]
 LEGEND: Legend = {
     "Messages": [
         *(
@@ -14,13 +24,11 @@ LEGEND: Legend = {
             if label.weight is not Weight.BACKGROUND
         ),
         Symbol("▶", "faint", "other gossip, or a message without room for its label"),
-        Symbol("✗", "bad", "lost message"),
-        Symbol("█", "cut", "partition"),
-        Symbol("╳ →╳", "bad", "cut link: both ways, one way"),
+        *LINK_SYMBOLS,
     ],
     "Nodes": [
         *(node_symbol(state) for state in ("leader", "follower", "candidate", "stale", "paused", "dead", "starting")),
-        Symbol("──━┓", "follower", "a card's border is its election timer: the thick part remains"),
+        Symbol("┗━┛ └─┘", "follower", "a card's border is its election timer: the thick part remains"),
         Symbol("■■□", "title", "the votes that a majority needs, of which two have arrived, including the node's own"),
         Symbol("term 2 ✓", "term.2", "a log entry of term 2, which the node knows to be committed"),
         Symbol("⋮", "warn+inverse", "log entries are left out below this row"),

@@ -20,6 +20,7 @@ _LARGE_FONT = (
     "█ █ █▄█ ▄█▄ █▄▄ ▄▄█   █ ▄▄█ █▄█   █ █▄█ ▄▄█",
 )
 _HEAVY = str.maketrans("╭╮╯╰─│", "┏┓┛┗━┃")
+_SQUARE = str.maketrans("╭╮╯╰", "┌┐┘└")  # like the heavy corners, which have no rounded form
 _QUIET_STATES = ("follower", "learner", "observer")
 
 
@@ -99,7 +100,7 @@ def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
     for index, (x, y, forms) in enumerate(cells):
         whole, dashed = forms[0], forms[1]
         if index < drained:
-            canvas.put_cell((x, y), whole if node.has_heavy_timer else dashed, "line")
+            canvas.put_cell((x, y), whole.translate(_SQUARE) if node.has_heavy_timer else dashed, "line")
         elif node.timer is not None and node.has_heavy_timer:
             canvas.put_cell((x, y), whole.translate(_HEAVY), node.state)
         else:
