@@ -7,7 +7,7 @@ from tui.modes.picture.panes.traffic import label_style
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
 LINK_SYMBOLS = [
-    Symbol("┌─┐ ┴┷", "line", "a link, and where it meets a card"),
+    Symbol("┌┐ ┴┷", "line", "a link, and where it meets a card"),
     Symbol("╌ ╎", "line", "a link to a node that is stopped or cut off"),
     Symbol("┏━┓ ┃", "accent", "the way that a message has come"),
     Symbol("◀ ▶ ▼", "accent", "its direction"),

@@ -11,6 +11,6 @@ from tui.widgets.drawing.spans import fit, width_of
 def rows(view: PictureView, ui: UiState, width: int, height: int) -> list[Row]:
     title = [(" ╱╱ ", "accent"), ("faultline", "title"), (" │ ", "line"), ("INSTANT REPLAY", "badge")]
     if ui.has_lab and ui.mode == "LIVE":
-        title.append((" the lab runs on", "dim"))
+        title.append((" (lab unaffected)", "dim"))
     title += render_progress(view, width - width_of(title))
     return fit([title], width, height, ascii=ui.ascii)
