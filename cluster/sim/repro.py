@@ -37,7 +37,8 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 9: `ProgramSetup.simulates_directories`, the hashes of a program's arguments and imported files, ordered links, and
 #    the state that nodes report.
 # 10: a run of a server file, with its dependencies. Other programs are still saved as version 9.
-# 11: `ProgramSetup.numbers_repetitions`, for a program or servers. Only a script with `every` needs it.
+# 11: the crash points and waits of servers, and `ProgramSetup.numbers_repetitions`. Other programs need this version
+#     only for a script with `every`.
 VERSION: Final = 11
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11)
 _SUBJECTS: Final = {10: ("servers", "FILE.toml"), 11: ("a program or servers", "PROGRAM")}  # by version

@@ -51,8 +51,7 @@ from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import decode_text
 
 _FORMAT = "faultline repro 9"
-_SERVER_FORMAT = "faultline repro 10"
-_REPETITIONS_FORMAT = "faultline repro 11"
+_NEWEST_FORMAT = "faultline repro 11"
 _ITEMS_PER_FRAME = 64
 
 
@@ -315,9 +314,8 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 
 def encode_program_repro(repro: ProgramRepro) -> bytes:
     """Encode a repro in the current format, even if it was read from an older one."""
-    repro = replace(repro, format=_SERVER_FORMAT if repro.setup.options.servers else _FORMAT)
-    if repro.setup.numbers_repetitions:
-        repro = replace(repro, format=_REPETITIONS_FORMAT)
+    needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions
+    repro = replace(repro, format=_NEWEST_FORMAT if needs_newest else _FORMAT)
     return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
 
 

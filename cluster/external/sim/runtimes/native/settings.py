@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 
 from cluster.external.lab.options import user_python_path
 
-RUNTIME_VERSION: Final = 1
+RUNTIME_VERSION: Final = 2
 RUNTIME_FILE: Final = "faultline-runtime"
 RANDOM_DEVICE_FILE: Final = "random_device.so"
 
