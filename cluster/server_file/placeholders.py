@@ -43,6 +43,7 @@ _ProbeT = TypeVar("_ProbeT", bound=Probe)
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
 _PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME})\}}")
+_ARGUMENT_LIST = re.compile(rf"\{{(?P<name>{_NAME})\.\.\.\}}")
 
 
 def build_constants(text: str, params: Mapping[str, str], host: Mapping[str, str]) -> dict[str, str]:
@@ -112,6 +113,7 @@ class _Expander:
         self._file = file
         self._budget = ExpansionBudget(file.path)
         self._lists: dict[str, str] = {}
+        self._items: dict[str, dict[NodeId, str]] = {}  # each server's part of those lists
         shared = file.constants | {"run_id": run_id}
         for server in file.programs:
             shared[f"{server.name}.data"] = allocations[server.node].data_dir
@@ -119,7 +121,7 @@ class _Expander:
         self._key_prefix = f"faultline/{run_id}/" if any(server.is_attached for server in file.servers) else ""
         self._values = {
             server.node: shared
-            | {"host": server.host}
+            | {"host": server.host, "index0": str(server.index - 1)}
             | _port_values(allocations[server.node], "")
             | {"name": server.name, "index": str(server.index), "data": allocations[server.node].data_dir}
             for server in file.programs
@@ -161,15 +163,25 @@ class _Expander:
         group = [server for server in self._file.servers if server.group == first.group]
         for name, template in first.each.items():
             key = f"each.{name}"
-            items = [self._expand(server, key, template.text) + template.separator for server in group]
+            items = {server.node: self._expand(server, key, template.text) for server in group}
             self._count(first, key, len(template.separator) * len(group))
-            self._lists[f"{first.group}.{key}"] = "".join(items).removesuffix(template.separator)
+            self._items[f"{first.group}.{key}"] = items
+            self._lists[f"{first.group}.{key}"] = template.separator.join(items.values())
+
+    def _list_items(self, server: Server, name: str) -> list[str] | None:
+        """Return the items of the list `each.NAME`, `others.NAME` or `TABLE.each.NAME`, or None if there is none."""
+        kind, _, rest = name.partition(".")
+        is_own = kind in ("each", "others") and rest in server.each
+        items = self._items.get(f"{server.group}.each.{rest}" if is_own else name)
+        omitted = server.node if is_own and kind == "others" else None
+        return None if items is None else [item for node, item in items.items() if node != omitted]
 
     def expand_server(self, server: Server) -> Server:
         self._values[server.node] |= self._lists
-        self._values[server.node] |= {
-            f"each.{name}": self._lists[f"{server.group}.each.{name}"] for name in server.each
-        }
+        for name, template in server.each.items():
+            self._values[server.node][f"each.{name}"] = self._lists[f"{server.group}.each.{name}"]
+            others = template.separator.join(self._list_items(server, f"others.{name}") or ())
+            self._values[server.node].setdefault(f"others.{name}", others)  # a server may be named "others"
         for pattern in server.path:
             if found := _PLACEHOLDER.search(expand_constants(pattern, dict.fromkeys(self._file.constants, ""))):
                 raise self._error(server, "path", f"{found[0]} is not known before the run; use {{dir}} or a parameter")
@@ -202,7 +214,16 @@ class _Expander:
         )
 
     def _expand_words(self, server: Server, key: str, words: tuple[str, ...], **marks: str) -> tuple[str, ...]:
-        return tuple(self._expand(server, key, word, marks=marks) for word in words)
+        expanded: list[str] = []
+        for word in words:
+            is_argument = bool(expanded) or key.endswith("extra_args")
+            found = _ARGUMENT_LIST.fullmatch(word) if is_argument else None
+            if found and (items := self._list_items(server, found["name"])) is not None:
+                self._count(server, key, sum(map(len, items)) + len(items))
+                expanded += items
+            else:
+                expanded.append(self._expand(server, key, word, marks=marks))
+        return tuple(expanded)
 
     def _expand_probe(self, server: Server, key: str, probe: _ProbeT) -> _ProbeT:
         url_key, payload_key = ("http", "post") if probe.is_http else ("tcp", "send")
@@ -265,8 +286,10 @@ class _Expander:
         unknown = f"unknown placeholder {{{name}}}"
         port = name.removesuffix(".proxy")
         group, _, rest = name.partition(".")
-        if key.startswith("each.") and "each" in name.split("."):
+        if key.startswith("each.") and {"each", "others"} & {*name.split(".")}:
             return f"an `each` template cannot contain {{{name}}}"
+        if self._list_items(server, name.removesuffix("...")) is not None and name.endswith("..."):
+            return f"{{{name}}} must be a whole argument of a command; elsewhere, omit the dots"
         if name == "password":
             return f"{unknown}; set the `password` key"
         if group == "env":
@@ -278,6 +301,8 @@ class _Expander:
         close = difflib.get_close_matches(name.lower(), values, n=1, cutoff=0.7)
         if close:
             return f"{unknown}; did you mean {{{close[0]}}}?"
+        if group in ("each", "others"):
+            return f"{unknown}; define its template in the key `each.{rest.rstrip('.')}`"
         if group == "param":
             return f"{unknown}; give it a default value in the [param] table"
         return f"{unknown}; declare the port in `ports`, or write {{{{{name}}}}} for literal braces"

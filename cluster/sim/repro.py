@@ -41,7 +41,6 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 #     only for a script with `every`.
 VERSION: Final = 11
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11)
-_SUBJECTS: Final = {10: ("servers", "FILE.toml"), 11: ("a program or servers", "PROGRAM")}  # by version
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
@@ -53,8 +52,9 @@ _NO_VIOLATION = Violation("", 0, "")
 _FORMAT = re.compile(r"faultline repro ([1-9][0-9]{0,5})\Z")
 
 
-class _FormatField(msgspec.Struct, frozen=True):
+class _Header(msgspec.Struct, frozen=True):
     format: str
+    dependencies: object = None  # only a repro of servers has them
 
 
 class _StoredSetup(msgspec.Struct, frozen=True):
@@ -121,8 +121,9 @@ def decode_repro(data: bytes, name: str) -> Repro:
 
     Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
     """
-    if (version := read_version(data, name)) in PROGRAM_VERSIONS:
-        kind, argument = _SUBJECTS.get(version, ("a program", "PROGRAM"))
+    if read_version(data, name) in PROGRAM_VERSIONS:
+        is_of_servers = decode_json(decode_text(data), _Header).dependencies is not None
+        kind, argument = ("servers", "FILE.toml") if is_of_servers else ("a program", "PROGRAM")
         raise UsageError(f"{name} is the repro of {kind}: use `faultline sim --repro {quote_path(name)} {argument}`")
     try:
         repro = _decode(decode_text(data))
@@ -138,7 +139,7 @@ def decode_repro(data: bytes, name: str) -> Repro:
 def read_version(data: bytes, name: str) -> int:
     """Return the format version of a repro file. Raise the same errors as `decode_repro`."""
     try:
-        written_as = " ".join(decode_json(decode_text(data), _FormatField).format.split())
+        written_as = " ".join(decode_json(decode_text(data), _Header).format.split())
     except TextDecodeError as error:
         raise UsageError(f"{name}:{error.line}: not a faultline repro file: {error.reason}") from None
     except DocumentError as error:

@@ -108,6 +108,41 @@ def test_each_template_has_a_separator_and_is_visible_to_other_servers():
     assert (app.ready, app.address) == (None, "")
 
 
+RAFT = '[server.raft]\ncount = 3\nports = ["peer"]\neach.peer = "{index0}={peer}"\n'
+
+
+@pytest.mark.parametrize(
+    ("argument", "expanded"),
+    [
+        ("{index0}", ("1",)),
+        ("--peers={others.peer}", ("--peers=0=1000,2=3000",)),
+        ("{others.peer...}", ("0=1000", "2=3000")),
+        ("{each.peer...}", ("0=1000", "1=2000", "2=3000")),
+        ("{raft.each.peer...}", ("0=1000", "1=2000", "2=3000")),
+    ],
+)
+def test_peers_are_listed_as_programs_expect_them(argument, expanded):
+    assert expand(parse(RAFT + f'command = ["raft", "{argument}"]'))[1].command == ("raft", *expanded)
+
+
+@pytest.mark.parametrize(
+    ("command", "reason"),
+    [
+        ('["raft", "--peer={others.peer...}"]', "must be a whole argument"),
+        ('["{others.peer...}"]', "must be a whole argument"),
+        ('["raft", "{others.unlisted_url...}"]', "in the key `each.unlisted_url`"),
+    ],
+)
+def test_misplaced_list_of_arguments_is_explained(command, reason):
+    with pytest.raises(ServerFileError, match=reason):
+        expand(parse(RAFT + f"command = {command}"))
+
+
+def test_ports_and_servers_keep_the_names_of_newer_placeholders():
+    text = '[server.others]\nports = ["index0"]\neach.index0 = "x"\ncommand = ["db", "{index0}", "{others.index0}"]'
+    assert expand(parse(text))[0].command == ("db", "1000", "1000")
+
+
 def test_server_without_a_ready_probe_waits_for_its_client_port():
     assert expand(parse(DB))[0].ready == Probe(url="tcp://127.0.0.1:1000")
 
