@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import stat
+import sys
 import tempfile
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -49,6 +50,7 @@ class Inode:
     is_pinned: bool = False
     size: int = 0
     copy: Pieces = field(default_factory=dict)  # of the contents, from which a removed file is restored
+    attributes: dict[str, bytes] = field(default_factory=dict)  # the extended ones, for the same purpose
     writes: deque[Write] = field(default_factory=deque)
     entries: dict[str, Inode] = field(default_factory=dict)
     durable_entries: dict[str, Inode] = field(default_factory=dict)
@@ -127,15 +129,24 @@ def revert_data(inode: Inode, path: Path, keep_chance: float, create_rng: Create
     return lost
 
 
+def list_displaced(tree: dict[Names, Inode], other: dict[Names, Inode]) -> list[Names]:
+    """Return the paths of `tree` that lead to another inode in `other`, or through another directory."""
+    displaced: dict[Names, None] = {}
+    for names, inode in tree.items():
+        if other.get(names) is not inode or names[:-1] in displaced:
+            displaced[names] = None
+    return list(displaced)
+
+
 def rearrange(root: Path, old: dict[Names, Inode], new: dict[Names, Inode]) -> None:
     """Change a real directory tree from one result of `Inode.walk` to another."""
-    removed = [names for names, inode in old.items() if new.get(names) is not inode]
-    added = [names for names, inode in new.items() if old.get(names) is not inode]
+    removed = list_displaced(old, new)
+    added = list_displaced(new, old)
     old_names = {inode: names for names, inode in old.items()}
     with tempfile.TemporaryDirectory(dir=root) as staging, ExitStack() as edits:
         for names in sorted({names[:-1] for names in (*removed, *added)} & old.keys() - {()}):
             path = root.joinpath(*names)
-            if old[names] is new.get(names):
+            if names not in removed:
                 edits.enter_context(_editing(path, path.lstat()))
             elif old[names].file_type == stat.S_IFDIR:
                 path.chmod(stat.S_IRWXU)
@@ -143,7 +154,7 @@ def rearrange(root: Path, old: dict[Names, Inode], new: dict[Names, Inode]) -> N
         for inode, path in staged.items():
             if inode not in old_names:
                 _restore(inode, path)
-            elif inode.file_type != stat.S_IFDIR and not inode.is_pinned:  # a pinned file keeps its present names
+            elif inode.file_type != stat.S_IFDIR:
                 os.link(root.joinpath(*old_names[inode]), path, follow_symlinks=False)
         for names in reversed(removed):
             (os.rmdir if old[names].file_type == stat.S_IFDIR else os.unlink)(root.joinpath(*names))
@@ -151,6 +162,7 @@ def rearrange(root: Path, old: dict[Names, Inode], new: dict[Names, Inode]) -> N
             inode, path = new[names], root.joinpath(*names)
             if inode.file_type == stat.S_IFDIR:
                 path.mkdir()
+                _write_attributes(path, inode.attributes)
                 edits.enter_context(_editing(path, inode.status))
             elif os.path.lexists(staged[inode]):
                 os.link(staged[inode], path, follow_symlinks=False)
@@ -164,6 +176,22 @@ def _restore(inode: Inode, path: Path) -> None:
     elif inode.file_type == stat.S_IFREG and not inode.is_pinned:
         with path.open("wb") as file, _editing(path, inode.status):
             _write_pieces(file.fileno(), inode.copy, inode.size)
+            _write_attributes(path, inode.attributes)
+
+
+def read_attributes(path: Path) -> dict[str, bytes]:
+    """Return a file's extended attributes, if the platform and the file system have them."""
+    if sys.platform == "linux":
+        with suppress(OSError):
+            return {name: os.getxattr(path, name) for name in os.listxattr(path, follow_symlinks=False)}
+    return {}
+
+
+def _write_attributes(path: Path, attributes: dict[str, bytes]) -> None:
+    if sys.platform == "linux":
+        for name, value in attributes.items():
+            with suppress(OSError):  # the host may protect its own, such as an SELinux label
+                os.setxattr(path, name, value)
 
 
 def _write_pieces(fd: int, pieces: Pieces, size: int) -> None:

@@ -46,6 +46,8 @@ from cluster.external.sim.disk.inodes import (
     Write,
     compare_sectors,
     count_bytes,
+    list_displaced,
+    read_attributes,
     rearrange,
     revert_data,
 )
@@ -121,6 +123,11 @@ class Disk:
         if operation.call != "fsync":
             for path in operation.paths:
                 self._scan_path(Path(path).parts, None)
+        if operation.call in ("remove", "rmdir", "rename"):
+            last = Path(operation.paths[-1]).parts
+            if top := self._find(last):
+                for names, inode in top.walk(last):
+                    self._save_metadata(inode, self._data_dir.joinpath(*names))
 
     def finish(self, operation: FileOperation, change: FileChange) -> None:
         """Record the effect of an operation, which may have failed."""
@@ -241,6 +248,13 @@ class Disk:
             self._pin(names)
         return found
 
+    def _save_metadata(self, inode: Inode, path: Path) -> None:
+        """Remember what a power loss needs, besides the contents, to create a file or a directory again."""
+        with suppress(OSError):
+            inode.attributes = read_attributes(path)
+            if stat.S_IFMT((status := path.lstat()).st_mode) == inode.file_type:
+                inode.status = status
+
     def _add_write(self, inode: Inode, write: Write) -> None:
         self.can_tear = len(write.sectors) > 1 or bool(write.block_boundaries)
         inode.writes.append(write)
@@ -297,6 +311,8 @@ class Disk:
             if inode is None:
                 directory.former_names.add(name)
         if change is None or self._has_native_syncs or any(inode.is_pinned for inode in replaced):
+            if self._orders_relinks and change and self._relinks:  # an unreported change has no place in the order
+                needs += self._relinks[-1].targets
             self._persist((*targets, *needs))
             for (directory, name), inode in targets.items():
                 _set_entry(directory.durable_entries, name, inode)
@@ -317,10 +333,11 @@ class Disk:
     def _persist(self, entries: Iterable[Entry], before: float = math.inf) -> None:
         """Make the changes to these entries durable, and the earlier changes that those depend on."""
         needed = set(entries)
-        durable = []
+        durable: list[_Relink] = []
         pending = []
         for relink in reversed(self._relinks):
-            if needed.isdisjoint(relink.targets) or relink.change.number >= before:
+            is_needed = (self._orders_relinks and durable) or not needed.isdisjoint(relink.targets)
+            if not is_needed or relink.change.number >= before:
                 pending.append(relink)
             else:
                 durable.append(relink)
@@ -359,7 +376,12 @@ class Disk:
         old = dict(self._root.walk())
         _revert_entries(self._root)
         self._data_dir.chmod(stat.S_IMODE(self._data_dir.stat().st_mode) | stat.S_IRWXU)
-        rearrange(self._data_dir, old, dict(self._root.walk()))
+        self._rearrange(old, dict(self._root.walk()))
+
+    def _rearrange(self, old: dict[Names, Inode], new: dict[Names, Inode]) -> None:
+        for names in list_displaced(old, new):
+            self._save_metadata(old[names], self._data_dir.joinpath(*names))
+        rearrange(self._data_dir, old, new)
 
 
 def _set_entry(entries: dict[str, Inode], name: str, inode: Inode | None) -> None:
