@@ -107,15 +107,22 @@ class Link:
 
     def decide_datagram(self, size_bytes: int, rng: Rng, now_us: Micros) -> list[Micros]:
         """Count a datagram, and return the delay of each copy to deliver."""
+        return self.throttle_datagram(self.copy_datagram(size_bytes, rng), size_bytes, now_us)
+
+    def copy_datagram(self, size_bytes: int, rng: Rng) -> list[Micros]:
+        """Count a datagram, and apply every fault but the throttle."""
         self._count_traffic(size_bytes)
         if self.fault.cut:
             self.count_blocked(dropped_packets=1)
         decision = decide(self._datagram_fault, size_bytes, rng)
         self.count_effects(decision.effects)
-        if self.throttle is None or not decision.delays_us:
-            return list(decision.delays_us)
+        return list(decision.delays_us)
+
+    def throttle_datagram(self, delays_us: list[Micros], size_bytes: int, now_us: Micros) -> list[Micros]:
+        if self.throttle is None or not delays_us:
+            return delays_us
         queued_us = self.throttle.admit(size_bytes, self.fault.bytes_per_s, now_us)
-        return [] if queued_us is None else [queued_us + delay_us for delay_us in decision.delays_us]
+        return [] if queued_us is None else [queued_us + delay_us for delay_us in delays_us]
 
     def delay_segment(self, size_bytes: int, rng: Rng) -> Micros:
         """Return the delay that latency and message rules add to a segment of a simulated connection."""

@@ -5,7 +5,7 @@ The program's output consists of these packets. DATA is in base64.
     listen ID LOCAL 0    bind ID LOCAL REMOTE        connect ID LOCAL REMOTE    timeouts ID IDLE INTERVAL COUNT USER_MS
     data ID 0 DATA       datagram ID ADDRESS DATA    stdout 0 0 DATA
     window ID BYTES      end ID                      close ID                   abort ID
-    signal PID NUMBER    /FILE PID 0 DATA
+    signal PID NUMBER    /FILE PID 0 DATA            full ID                    room ID
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from cluster.core.types import MS, SECOND
 from cluster.external.proxy.links import Link
 from cluster.external.sim.servers.addresses import Address
 from cluster.external.sim.servers.network import Binding, Network
-from cluster.external.sim.servers.tcp import Endpoint, Timeouts
+from cluster.external.sim.servers.tcp import BacklogFull, Endpoint, Timeouts
+from cluster.external.sim.servers.wires import OBSERVER
 
 _DATAGRAM_BYTES_MAX: Final = 4 << 20  # for a paused program; its sockets' buffers would hold no more
 
@@ -40,6 +41,7 @@ class Host:
         self._machine = machine
         self._endpoints: dict[int, Endpoint] = {}
         self._bindings: dict[int, Binding] = {}
+        self._full_listeners: set[int] = set()
         self._accepted_ids = itertools.count(2, 2)
         self._datagram_bytes = 0
         self.inbox: list[bytes] = []
@@ -63,6 +65,9 @@ class Host:
         self.inbox.append(line)
 
     def _accept(self, listener: int, links: tuple[Link, Link], local: Address, remote: Address) -> Endpoint:
+        # Probes always get in. They alone could fill the backlog of a port that is open only to show readiness.
+        if listener in self._full_listeners and links[0].counters.target != OBSERVER:
+            raise BacklogFull
         socket = next(self._accepted_ids)
         self._deliver(listener, b"accepted", socket, local, remote)
         self._endpoints[socket] = Endpoint(self._network.wires, links, partial(self._deliver, socket))
@@ -97,6 +102,10 @@ class Host:
                 self._endpoints[socket].timeouts = Timeouts(idle_s * SECOND, interval_s * SECOND, count, user_ms * MS)
             case b"window", (size_bytes,):
                 self._endpoints[socket].widen_window(size_bytes)
+            case b"full", ():
+                self._full_listeners.add(socket)
+            case b"room", ():
+                self._full_listeners.remove(socket)
             case b"end", ():
                 self._endpoints[socket].end()
             case _:
@@ -104,6 +113,7 @@ class Host:
 
     def _close(self, socket: int, *, is_abrupt: bool) -> None:
         if socket in self._bindings:
+            self._full_listeners.discard(socket)
             self._network.unbind(self._bindings.pop(socket))
         elif is_abrupt:
             self._endpoints.pop(socket).abort()

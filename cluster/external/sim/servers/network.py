@@ -92,11 +92,9 @@ class Network:
         link = self.wires.links.get(source or sender.machine, target)
         loop = self.wires.loop
         now_us = loop.clock.lab_us
-        delays_us = self.wires.delay_datagram(link, len(data))
+        delays_us = self.wires.delay_datagram(link, data)
         for delay_us in delays_us:
             loop.schedule(now_us + delay_us, self._deliver_datagram, link, sender, destination, data, now_us)
-        if not delays_us:
-            self.wires.record(link, "udp", data, now_us, "loss" if link.fault.loss else "throttle")
 
     def _deliver_datagram(self, link: Link, sender: Binding, destination: Address, data: bytes, sent_us: int) -> None:
         if self.wires.is_blocked(link):

@@ -17,7 +17,8 @@ from typing import Final, NamedTuple, Protocol
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.proxy.links import Link
-from cluster.external.sim.servers.wires import Wires
+from cluster.external.sim.servers.wires import SEGMENT_BYTES, Wires
+from cluster.external.sim.setup import HOP_US
 from cluster.faults.plan import LinkFault
 
 WINDOW_BYTES: Final = 1 << 20  # as in runtime/state.h
@@ -27,6 +28,10 @@ _ON_THE_WIRE_US: Final[Micros] = 50 * MS
 # What Linux's defaults for tcp_syn_retries and tcp_retries2 amount to
 _CONNECT_TIMEOUT_US: Final[Micros] = 127 * SECOND
 _RETRANSMIT_TIMEOUT_US: Final[Micros] = 925 * SECOND
+
+
+class BacklogFull(Exception):
+    """A listener has no room for a connection. Linux then ignores the handshake, and the caller repeats it."""
 
 
 class Receiver(Protocol):
@@ -49,6 +54,7 @@ class _Segment(NamedTuple):
     kind: bytes
     numbers: tuple[int, ...]
     data: bytes | None
+    write_bytes: int = 0  # the size of the whole write, if `data` is a piece of it
 
 
 class Endpoint:
@@ -171,19 +177,36 @@ class Endpoint:
                 return
             segment = segments.popleft()
             if self._peer is None:
-                self._finish_handshake()
+                self._finish_handshake(segment)
             else:
+                if segment.data and len(segment.data) > SEGMENT_BYTES:
+                    segment = self._split(segment, segment.data)
                 if self._wires.log and segment.data:
                     loss = "" if self._peer.receiver else "closed"
-                    self._wires.record(self._link, "tcp", segment.data, segment.sent_us, loss)
+                    self._wires.record(self._link, "tcp", segment.data, segment.sent_us, loss, segment.write_bytes)
                 self._peer._receive(segment)
+
+    def _split(self, segment: _Segment, data: bytes) -> _Segment:
+        """Return the part of a write that arrives now, and put any rest back, for the receiver's next turn."""
+        write_bytes = segment.write_bytes or len(data)
+        size_bytes = self._wires.choose_piece(self._link, segment.sent_us, len(data), write_bytes)
+        if size_bytes == len(data):
+            return segment
+        segment = segment._replace(write_bytes=write_bytes)
+        self._segments.appendleft(segment._replace(due_us=self._clock.lab_us + HOP_US, data=data[size_bytes:]))
+        return segment._replace(data=data[:size_bytes])
 
     def _is_blocked(self, *, needs_response: bool) -> bool:
         return self._wires.is_blocked(self._link) or (needs_response and self._wires.is_blocked(self._return_link))
 
-    def _finish_handshake(self) -> None:
+    def _finish_handshake(self, segment: _Segment) -> None:
         assert self._accept is not None
-        peer = self._peer = None if self._find_rejecting_link() else self._accept()
+        try:
+            peer = self._peer = None if self._find_rejecting_link() else self._accept()
+        except BacklogFull:
+            # Linux retries every second at first. Its later backoff is left out, as it is after a partition.
+            self._segments.appendleft(segment._replace(due_us=self._clock.lab_us + SECOND))
+            return
         if peer is None:
             self._fail(errno.ECONNREFUSED)
             return

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.commands.targets import CLIENT
-from cluster.core.types import Micros
+from cluster.core.types import MS, Micros
 from cluster.external.latency import sample_latency
 from cluster.external.proxy.links import Link, LinkTable
 from cluster.external.sim.run.operations import KeyedRng
@@ -18,7 +18,11 @@ from cluster.telemetry import traffic
 from cluster.telemetry.specs import UserNodeOptions
 
 OBSERVER: Final = "observer"  # the machine of the probes
+SEGMENT_BYTES: Final = 1_448  # the TCP data in an Ethernet frame
 
+# A real receiver can wake up after any segment. Each piece costs a turn, so most segments arrive together.
+_SPLIT_CHANCE: Final = 0.25
+_RECENT_SPLIT_US: Final[Micros] = 10 * MS  # a program fails on half a message at once, or after one sync
 _RETRANSMITS_MAX: Final = 5  # so that a connection recovers within seconds, even after a loss of 100%
 _PACKETS_MAX: Final = 100_000  # the debugger needs seconds to load this many
 _NEARBY: Final = (CLIENT, OBSERVER)  # as with message nodes, the base latency applies only between nodes
@@ -32,15 +36,25 @@ class PacketLog:
         self._records: list[traffic.MessageRecord] = []
         self._count = self._taken_count = 0
 
-    def add(self, link: Link, kind: str, size_bytes: int, sent_us: Micros, now_us: Micros, loss: str = "") -> None:
-        """Record a packet that arrives now, or is lost for the reason `loss`."""
+    def add(
+        self,
+        link: Link,
+        kind: str,
+        size_bytes: int,
+        sent_us: Micros,
+        now_us: Micros,
+        loss: str = "",
+        write_bytes: int = 0,
+    ) -> None:
+        """Record a packet that arrives now, or is lost for the reason `loss`. Only a piece has `write_bytes`."""
         source, target = self._names.get(link.counters.source), self._names.get(link.counters.target)
         if not source or not target or source == target:
             return
         self._count += 1
         if self._count <= _PACKETS_MAX:
             state = traffic.MESSAGE_DROPPED if loss else traffic.MESSAGE_DELIVERED
-            body = f'{{"bytes":{size_bytes}}}'
+            whole = f',"piece_of":{write_bytes}' if write_bytes else ""
+            body = f'{{"bytes":{size_bytes}{whole}}}'
             fault = link.fault.fault_id if loss else 0
             self._records.append(
                 traffic.MessageRecord(
@@ -71,21 +85,47 @@ class Wires:
         self._rng = KeyedRng(seed, "network")
         self._step_us: Micros = 0
         self._sent_this_step = Counter[Link]()
+        self._servers = options.servers.nodes if options.servers else ()
+        self._last_splits: dict[str, tuple[Micros, int, int]] = {}  # by receiver: when, and how much of how much
 
     def is_blocked(self, link: Link) -> bool:
         return (link.fault.cut and not link.fault.reject) or link.counters.target in self.powered_off
 
-    def record(self, link: Link, kind: str, data: bytes, sent_us: Micros, loss: str = "") -> None:
+    def record(self, link: Link, kind: str, data: bytes, sent_us: Micros, loss: str = "", write_bytes: int = 0) -> None:
         """Log a packet that arrives now, unless its link is blocked or it has another reason for a `loss`."""
         if self.log is not None:
             if loss or self.is_blocked(link):
                 loss = "partition" if link.fault.cut else loss or "down"
-            self.log.add(link, kind, len(data), sent_us, self.loop.clock.lab_us, loss)
+            self.log.add(link, kind, len(data), sent_us, self.loop.clock.lab_us, loss, write_bytes)
 
-    def delay_datagram(self, link: Link, size_bytes: int) -> list[Micros]:
-        """Return the delay of each copy that arrives."""
+    def delay_datagram(self, link: Link, data: bytes) -> list[Micros]:
+        """Return the delay of each copy that arrives. If none does, log the loss."""
         base_us = self._sample_base_delay(link)
-        return [base_us + delay_us for delay_us in link.decide_datagram(size_bytes, self._rng, self._step_us)]
+        copies_us = link.copy_datagram(len(data), self._rng)
+        delays_us = link.throttle_datagram(copies_us, len(data), self._step_us)
+        if not delays_us:
+            self.record(link, "udp", data, self._step_us, "throttle" if copies_us else "loss")
+        return [base_us + delay_us for delay_us in delays_us]
+
+    def choose_piece(self, link: Link, sent_us: Micros, left_bytes: int, write_bytes: int) -> int:
+        """Return how many of a write's last `left_bytes`, which must exceed one segment, arrive together now."""
+        source, target = link.counters.source, link.counters.target
+        # Loopback segments hold 64 KiB. Adapters, probes and setup steps are not under test, and may rely on that.
+        if source == target or source not in self._servers or target not in self._servers:
+            return left_bytes
+        self._rng.restart("split", source, target, sent_us, left_bytes)
+        if self._rng.random() >= _SPLIT_CHANCE:
+            return left_bytes
+        size_bytes = SEGMENT_BYTES * (1 + self._rng.randrange((left_bytes - 1) // SEGMENT_BYTES))
+        self._last_splits[target] = (self.loop.clock.lab_us, write_bytes - left_bytes + size_bytes, write_bytes)
+        return size_bytes
+
+    def describe_recent_split(self, machine: str) -> str:
+        """Return a suffix for an error that a short read may have caused, or ""."""
+        at_us, arrived_bytes, write_bytes = self._last_splits.get(machine, (0, 0, 0))
+        if not write_bytes or self.loop.clock.lab_us - at_us > _RECENT_SPLIT_US:
+            return ""
+        return f"; TCP had just split a peer's {write_bytes:,}-byte write after {arrived_bytes:,} bytes"
 
     def delay_segment(self, link: Link, size_bytes: int) -> Micros:
         if OBSERVER in (link.counters.source, link.counters.target):

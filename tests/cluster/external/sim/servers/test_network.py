@@ -1,6 +1,7 @@
 """TCP and UDP under faults, without any process. The timeouts are those of tcp(7)."""
 
 import errno
+import json
 
 import pytest
 from msgspec.structs import replace
@@ -10,8 +11,9 @@ from cluster.external.sim.servers.addresses import encode_address
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
 from cluster.external.sim.servers.network import Binding, Network
 from cluster.external.sim.servers.tcp import WINDOW_BYTES, Endpoint, Timeouts
-from cluster.external.sim.servers.wires import Wires
+from cluster.external.sim.servers.wires import PacketLog, Wires
 from cluster.faults.plan import LinkFault
+from cluster.server_file.model import Server, ServerFile
 from cluster.sim.rng import SeededRng
 from tests.cluster.external.sim.servers.rig import OPTIONS
 
@@ -36,17 +38,20 @@ class Pair:
 
     def __init__(self, seed=0):
         self.loop = VirtualLoop(VirtualClock())
-        options = replace(OPTIONS, latency_us=5 * MS, latency_distribution="exponential")
+        servers = tuple(Server(node=node, name=node, group="", command=()) for node in ("n1", "n2"))
+        file = ServerFile(path="", servers=servers)
+        options = replace(OPTIONS, servers=file, latency_us=5 * MS, latency_distribution="exponential")
         self.network = Network(Wires(self.loop, seed, options), {80: "n2.peer"})
+        self.log = self.network.wires.log = PacketLog(file.nodes)
         self.network.bind(Binding("n2", SERVER, Socket(), self._accept))
 
     def _accept(self, links, _local, _remote):
         self.server_end = Endpoint(self.network.wires, links, self.server)
         return self.server_end
 
-    def connect(self):
+    def connect(self, machine="n1"):
         self.caller, self.server = Socket(), Socket()
-        self.caller_end = self.network.connect("n1", CALLER, SERVER, self.caller)
+        self.caller_end = self.network.connect(machine, CALLER, SERVER, self.caller)
         self.wait(1)
         return self
 
@@ -218,3 +223,48 @@ def test_datagrams_are_reordered_lost_and_duplicated():
     assert 25 < len(send_datagrams(loss=0.5)) < 75
     assert len(send_datagrams(duplicate=1.0)) == 200
     assert send_datagrams(cut=True) == []
+
+
+@pytest.mark.parametrize(
+    ("fault", "reasons"),
+    [
+        ({"loss": 0.5}, {"loss"}),
+        ({"loss": 1.0, "bytes_per_s": 50}, {"loss"}),
+        ({"loss": 0.5, "bytes_per_s": 50}, {"loss", "throttle"}),
+        ({"bytes_per_s": 50}, {"throttle"}),
+        ({"cut": True}, {"partition"}),
+    ],
+)
+def test_lost_datagram_is_logged_with_its_reason(fault, reasons):
+    pair = Pair()
+    pair.set_fault(**fault)
+    for _ in range(100):
+        pair.network.send_datagram(Binding("n1", CALLER, Socket()), SERVER, bytes(60_000))
+    assert {record.reason for record in pair.log.take(0).records} == reasons
+
+
+def exchange(data, machine="n1", seed=0):
+    pair = Pair(seed).connect(machine)
+    for _ in range(40):
+        pair.caller_end.write(data)
+        pair.server_end.write(data)
+        pair.wait(0.001)
+    pair.wait(1)
+    return pair
+
+
+def test_writes_between_servers_are_split_at_seeded_segment_boundaries():
+    data = bytes(range(250)) * 12
+    pair = exchange(data)
+    assert b"".join(pair.server.chunks) == b"".join(pair.caller.chunks) == data * 40
+    assert set(map(len, pair.server.chunks + pair.caller.chunks)) == {3000, 1448, 2896, 1552, 104}
+    assert exchange(data).server.chunks == pair.server.chunks != exchange(data, seed=1).server.chunks
+    for body in (json.loads(record.body) for record in pair.log.take(0).records):
+        assert body.get("piece_of") == (3000 if body["bytes"] < 3000 else None)
+    assert pair.network.wires.describe_recent_split("n2") == ""
+
+
+@pytest.mark.parametrize(("machine", "size"), [("n1", 1448), ("n2", 9000), ("client", 9000), ("observer", 9000)])
+def test_other_writes_stay_whole(machine, size):
+    pair = exchange(bytes(size), machine)
+    assert pair.server.chunks == pair.caller.chunks == [bytes(size)] * 40
