@@ -312,6 +312,7 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         name=group.name,
         group=group.name,
         command=command + group.to_strings("extra_args", table.extra_args),
+        cwd=group.to_strings("cwd", [table.cwd])[0],
         env=_parse_environment(group),
         files=_parse_files(group),
         each=_parse_each(group),
@@ -622,6 +623,8 @@ def _sample_allocation(server: Server) -> Allocation:
 
 def _check_expanded(group: _Group, server: Server) -> None:
     """Validate a server's addresses and regular expressions, after its placeholders have been expanded."""
+    if server.cwd and not server.cwd.startswith("/"):
+        raise group.error("cwd", f'expected an absolute path, such as "{{data}}" or "{{dir}}", got {quote(server.cwd)}')
     if server.client and server.client.kind != "adapter":
         _check_host(group, "client", server, server.client.address)
     for key, probe in (("ready", server.ready), ("role", server.role), ("members", server.members)):

@@ -48,6 +48,9 @@ def load_server_file(
 def require_programs(file: ServerFile) -> None:
     """Raise `EnvironmentFailed` if a program is missing or not executable, or if a `user` does not exist."""
     for server in file.programs:
+        cwd = expand_constants(server.cwd, file.constants)
+        if cwd and "{" not in cwd and not os.path.isdir(cwd):
+            raise EnvironmentFailed(escape_line(f"{file.path}: {server.table}.cwd: {cwd} is not a directory"))
         commands = {
             "command": server.command,
             "init": server.init,
@@ -60,9 +63,20 @@ def require_programs(file: ServerFile) -> None:
         for key, command in commands.items():
             if command:
                 program = expand_constants(command[0], file.constants)
+                if cwd and key in ("command", "init"):
+                    program = _locate_in_cwd(file, server, key, program)
                 _require_program(file, server, key, program, "" if key == "client" else server.install)
         if switches_user(server):
             _require_account(file, server)
+
+
+def _locate_in_cwd(file: ServerFile, server: Server, key: str, program: str) -> str:
+    path = expand_constants(server.locate(program), file.constants)
+    is_created = key == "command" and server.init
+    if path != program and os.path.isfile(program) and not os.path.isfile(path) and not is_created:
+        reason = f"{program} is not in `cwd`; give its full path, in which {{dir}} is the server file's directory"
+        raise EnvironmentFailed(escape_line(f"{file.path}: {server.table}.{key}: {reason}"))
+    return path
 
 
 def _require_account(file: ServerFile, server: Server) -> None:

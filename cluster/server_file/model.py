@@ -8,6 +8,7 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 
 from __future__ import annotations
 
+import os
 from typing import Final, Literal
 
 import msgspec
@@ -168,6 +169,8 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         password: The password of its workload client, and the value of `{password}`.
         masked: The texts to mask in its command line and output: all of the file's passwords. Set by expansion.
         init: The command that prepares an empty data directory, before `command` runs.
+        cwd: The directory in which `init` and `command` run, or "" for faultline's own.
+        aliases: Its lower-case name, ID, ports and addresses, unless another server shares them. Set by expansion.
         path: Glob patterns for the directories to append to PATH.
         user: The account that runs `init` and `command` if faultline runs as root.
         stop_signal: The name of the signal that shuts the server down gracefully, or "" if the file names none.
@@ -222,6 +225,12 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     has_disk_faults: bool = False
     disk_bytes: int = 0
     actions: dict[str, Action] = {}
+    cwd: str = ""
+    aliases: tuple[str, ...] = ()
+
+    def locate(self, program: str) -> str:
+        """Return the path of the program of `init` or `command`, or its bare name if it must be found on PATH."""
+        return os.path.join(self.cwd, program.removeprefix("./")) if self.cwd and "/" in program else program
 
     @property
     def is_attached(self) -> bool:

@@ -192,6 +192,8 @@ class _Expander:
             server,
             command=self._expand_words(server, "command", server.command),
             init=self._expand_words(server, "init", server.init),
+            cwd=self._expand(server, "cwd", server.cwd),
+            aliases=tuple(alias for alias, node in self._nodes_by_alias.items() if node == server.node),
             env={name: self._expand(server, f"env.{name}", value) for name, value in server.env.items()},
             files={path: self._expand(server, f'file."{path}"', text) for path, text in server.files.items()},
             each={},

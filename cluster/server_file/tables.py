@@ -53,6 +53,7 @@ class ActionTable(msgspec.Struct, frozen=True):
 
 class SetupTable(msgspec.Struct, frozen=True):
     command: tuple[Word, ...] = ()
+    cwd: str = ""
     env: dict[str, Word] = {}
     file: dict[str, str] = {}
     install: str = ""

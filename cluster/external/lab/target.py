@@ -107,7 +107,7 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
         user = server.user if switches_user(server) else ""
         intercepts_syncs = server.has_disk_faults and not sync_calls.explain_unavailable()
         setup = ServerSetup(
-            server.env, server.files, _encode(server.init), user, file.needs_namespaces, intercepts_syncs
+            server.env, server.files, _encode(server.init), user, file.needs_namespaces, intercepts_syncs, server.cwd
         )
         programs[node] = Program(
             node,

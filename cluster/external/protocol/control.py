@@ -60,6 +60,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     user: str = ""  # "" if the process keeps faultline's user
     enters_namespaces: bool = False
     intercepts_syncs: bool = False
+    cwd: str = ""
 
 
 class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):

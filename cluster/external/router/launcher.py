@@ -116,6 +116,9 @@ def _prepare_data_dir(data_dir: Path, setup: ServerSetup, environment: dict[str,
         empty_directory(data_dir)  # a crash may have interrupted an earlier `init`
     try:
         create_files(data_dir, setup.files)
+        if setup.cwd:
+            prepare_cwd(data_dir, setup.cwd)
+            os.chdir(setup.cwd)
     except EnvironmentFailed as error:
         _fail(str(error))
     if not needs_init:
@@ -126,6 +129,16 @@ def _prepare_data_dir(data_dir: Path, setup: ServerSetup, environment: dict[str,
     if status := os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]):
         os._exit(status if status > 0 else 128 - status)  # silently, so that the command's own error is quoted
     (data_dir / _INITIALIZED_MARKER).touch()
+
+
+def prepare_cwd(data_dir: Path, cwd: str) -> None:
+    """Create a working directory that is inside `data_dir`. Raise `EnvironmentFailed` if it cannot be entered."""
+    try:
+        if Path(os.path.normpath(cwd)).is_relative_to(data_dir):
+            os.makedirs(cwd, exist_ok=True)
+        os.stat(f"{cwd}/.")
+    except OSError as error:
+        raise EnvironmentFailed(f"cannot use {cwd} as `cwd`: {error.strerror}") from None
 
 
 def empty_directory(directory: Path) -> None:

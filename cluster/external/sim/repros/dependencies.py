@@ -99,7 +99,8 @@ def _find_named_files(file: ServerFile) -> dict[str, str]:
     named: dict[str, str] = {}
     for server in file.servers:
         words = [expand_constants(word, file.constants) for word in server.command]
-        named |= {os.path.realpath(part): part for word in words for part in re.split("[=:]", word)}
+        cwd = expand_constants(server.cwd, file.constants)
+        named |= {os.path.realpath(os.path.join(cwd, part)): part for word in words for part in re.split("[=:]", word)}
         started_by_shell = [word for previous, word in pairwise(" ".join(words).split()) if previous == "exec"]
         for word in (words[0], *started_by_shell):
             named[os.path.realpath(shutil.which(word, path=build_search_path(server, file.constants)) or word)] = word

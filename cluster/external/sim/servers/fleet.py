@@ -14,7 +14,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.crash_logs import explain_startup_error
 from cluster.external.protocol.control import ProblemKind
-from cluster.external.router.launcher import create_files, empty_directory
+from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
 from cluster.external.sim.disk.machine import Machine, list_first
 from cluster.external.sim.run.diagnostics import describe_lost_changes, save_log
 from cluster.external.sim.runtimes.base import USE_OWN
@@ -129,10 +129,16 @@ class ServerFleet:
 
     def _initialize(self, member: _Member) -> None:
         create_files(self._engine.sandbox.root / member.server.node, member.server.files)
+        self._prepare_cwd(member.server)
         if member.server.init:
             self._run_once(member, member.server.init, self._finish_init)
         else:
             self._finish_init(member)
+
+    def _prepare_cwd(self, server: Server) -> None:
+        sandbox = self._engine.sandbox
+        if server.cwd:
+            prepare_cwd(sandbox.root / server.node, sandbox.to_real_path(server.cwd))
 
     def _finish_init(self, member: _Member) -> None:
         if member.server.is_setup:
@@ -172,6 +178,7 @@ class ServerFleet:
             self._initialize(member)
             return
         node = member.server.node
+        self._prepare_cwd(member.server)  # an action may have deleted it
         member.program = self._programs.start(
             node,
             (*member.server.command, *self.extra_args.get(node, ())),

@@ -111,16 +111,20 @@ class Programs:
         settings: Mapping[str, object] = {},
     ) -> Program:
         """Launch a program, which gets its first turn in this step."""
+        server = self._sandbox.programs.get(name)
+        cwd = self._cwd
+        if server and server.cwd:
+            cwd = self._sandbox.to_real_path(server.cwd)
+            command = (server.locate(command[0]), *command[1:])
         command = _resolve_command(command, environment)
         clock = clock or MachineClock()
         ports = self._sandbox.free_ports.pop(0)
-        server = self._sandbox.programs.get(name)
         if self.debugger is not None and server:
             settings = {**settings, "holds_first_write": 1}
         overrides = {**self._settings, "first_port": ports.start, "port_count": len(ports), **settings}
         launch = partial(
             NodeProcess,
-            ServerRuntime(command, command[0], cwd=self._cwd, overrides=overrides, inherited=environment),
+            ServerRuntime(command, command[0], cwd=cwd, overrides=overrides, inherited=environment),
             name,
             self._setup.seed,
             stall_threads=self._setup.stalls_threads and machine == name,

@@ -56,14 +56,21 @@ class Sandbox:
         count = _HOSTS_PER_PROGRAM * len(file.programs) + 1
         size = len(EPHEMERAL_PORTS) // count
         self.free_ports = [EPHEMERAL_PORTS[index * size : (index + 1) * size] for index in range(count)]
-        data_mounts = {allocation.data_dir: root / node for node, allocation in allocations.items()}
+        self._data_mounts = {allocation.data_dir: root / node for node, allocation in allocations.items()}
         self.settings = {
             "hostname": _HOSTNAME,
             "user_id": _USER_ID,
             "real_start": root.stat().st_mtime_ns,  # so that no program sees the real time of another's file
-            **data_mounts,
+            **self._data_mounts,
             **self._create_mounts(file),
         }
+
+    def to_real_path(self, path: str) -> str:
+        """Translate a path that may be in a program's data directory."""
+        for simulated, real in self._data_mounts.items():
+            if Path(path).is_relative_to(simulated):
+                return str(real / Path(path).relative_to(simulated))
+        return path
 
     def _create_mounts(self, file: ServerFile) -> dict[str, object]:
         root = self.root
