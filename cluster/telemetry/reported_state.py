@@ -5,7 +5,7 @@ them. The *documented* fields are checked before they reach an event, and have t
 
     role                A lower-case string, such as "leader", "follower", "candidate" or any other word
     term, commit        Integers from 0
-    voted_for           A node of the lab, or null
+    voted_for           A node of the lab, null, or a text such as "ID 7" for a name that matches no server
     voters, suspects    Lists of nodes of the lab
     log                 Not a field of an event, but a `ReportedLog`
 

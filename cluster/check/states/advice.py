@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
 from cluster.check.states.fields import find_near_misses
 from cluster.check.states.step import Step
-from cluster.core.types import NodeId
+from cluster.core.types import NodeId, Role
 from cluster.text.phrases import join_words
+
+_RAFT_ROLES: Final = frozenset(("", "leader", "follower", "precandidate", "candidate", "learner"))
+_ROLES_MAX: Final = 8
 
 
 class ReportAdvice:
@@ -17,6 +20,7 @@ class ReportAdvice:
     def __init__(self, nodes: Sequence[NodeId]) -> None:
         self._nodes = nodes
         self._reporters: set[NodeId] = set()
+        self._roles: set[str] = set()  # of the nodes that have a term
         self._shift_remedy = ""
         self._uncommitted_min: int | None = None  # the fewest uncommitted entries that a log had after a commit
         self._has_lost_prefix = False
@@ -27,6 +31,8 @@ class ReportAdvice:
             self._shift_remedy = "it starts at -1, so add 1 to it"
 
     def observe_step(self, step: Step) -> None:
+        if "term" in step.after.known and (len(self._roles) < _ROLES_MAX or step.after.role == Role.LEADER):
+            self._roles.add(step.after.role)
         log = step.after.log
         if log.holds(1) and not log.term(1) and not log.is_indexed:
             self._shift_remedy = "if log[0] is a placeholder, report log[1:]"
@@ -51,6 +57,8 @@ class ReportAdvice:
         if near_misses := find_near_misses(fields):
             renames = ", ".join(f"{name} to {meaning}" for name, meaning in near_misses.items())
             notes.append(f"Raft's checks ignore some of the fields; to have them checked, rename {renames}")
+        if Role.LEADER not in self._roles and (roles := sorted(self._roles - _RAFT_ROLES)):
+            notes.append(f"unknown roles count as followers: {', '.join(roles)}; report leader, candidate or follower")
         if self._reporters and (silent := [node for node in self._nodes if node not in self._reporters]):
             notes.append(f"the state checks did not cover {join_words(silent)}, which reported no state")
         if self._has_lost_prefix:

@@ -16,6 +16,22 @@ VALUE_BYTES_MAX: Final = 64 * 1024
 FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}")
 
 _ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
+_ROLE_SYNONYMS: Final = {
+    **dict.fromkeys(("primary", "master", "leading", "l"), "leader"),
+    **dict.fromkeys(("secondary", "backup", "replica", "standby", "slave", "following", "f"), "follower"),
+    "c": "candidate",
+    **dict.fromkeys(("nonvoter", "observer"), "learner"),
+}
+_ROLE_DETAILS = re.compile(r"(?<=\w)(?: \{|[{@]|\([A-Z]).*", re.DOTALL)  # as in `Leader { next: 3 }` and `Leader@1f`
+# As in `Some(2)`, `NodeId(2)`, `Optional[2]` and `"a"`
+_WRAPPED_NAME = re.compile(r"""(?:[A-Z]\w*[(\[]|b?["'])(.*)[)\]"']""")
+# The long numbers are -1 without a sign, and the largest signed integers.
+_NOBODY = re.compile(
+    r"-1?|<?(?:null|nil|none)>?|undefined|nobody|no[-_ ]?(?:one|vote)|not[-_ ]?voted|optional\w*\.empty"
+    rf"|0{{8}}[0-]*|{2**31 - 1}|{2**32 - 1}|{2**63 - 1}|{2**64 - 1}",
+    re.IGNORECASE,
+)
+_WRAPPERS_MAX: Final = 4
 _SYNONYMS: Final = {"currentterm": "term", "commitindex": "commit", "vote": "voted_for"}
 
 
@@ -74,12 +90,36 @@ def find_near_misses(fields: Mapping[str, Any]) -> dict[str, str]:
     return {name: meaning for name, meaning in meanings.items() if meaning and meaning not in fields}
 
 
+def read_name(value: Any) -> str:
+    """Return a program's name for a node, without the wrappers of its language, or "" if it means nobody."""
+    name = str(value).strip()
+    for _ in range(_WRAPPERS_MAX):
+        if wrapped := _WRAPPED_NAME.fullmatch(name):
+            name = wrapped[1]
+    return "" if _NOBODY.fullmatch(name) else name
+
+
+def to_raft_role(role: str) -> str:
+    """Return Raft's word for a stored role, such as `leader` for `role.primary`, or else the role itself."""
+    word = "".join(filter(str.isalpha, role.rpartition(".")[2])).removeprefix("state").removeprefix("role")
+    return _ROLE_SYNONYMS.get(word, role)
+
+
+def read_role(fields: Mapping[str, Any]) -> str:
+    """Return the role for Raft's checks, or "". Without votes, each shard may have a primary in the same term."""
+    role: str = fields.get("role", "")
+    return to_raft_role(role) if "voted_for" in fields else role
+
+
 def _parse_role(value: Any, _nodes: Sequence[NodeId]) -> str:
     """Accept the usual spellings, such as `LEADER`, `State.Leader` and `StateLeader`."""
+    if isinstance(value, str):
+        for text in (value, _ROLE_DETAILS.sub("", value)):
+            if role := _ROLE.fullmatch("".join(filter(str.isalpha, text.lower().rpartition(".")[2]))):
+                return role[1]
     if not isinstance(value, str) or not 0 < len(value) <= FIELD_NAME_CHARS_MAX:
         raise InvalidState(f'expected a word such as "leader", got {format_value(value)}')
-    role = _ROLE.fullmatch("".join(filter(str.isalpha, value.lower().rpartition(".")[2])))
-    return role[1] if role else value.lower()
+    return value.lower()
 
 
 def _parse_number(value: Any, _nodes: Sequence[NodeId]) -> int:
@@ -89,9 +129,10 @@ def _parse_number(value: Any, _nodes: Sequence[NodeId]) -> int:
 
 
 def _parse_vote(value: Any, nodes: Sequence[NodeId]) -> NodeId | None:
-    if value not in (None, "", *nodes):
+    name = value if value in nodes else read_name(value)
+    if name not in ("", *nodes):
         raise InvalidState(f'expected null or a node ID such as "{nodes[0]}", got {format_value(value)}')
-    return value or None
+    return name or None
 
 
 def _parse_nodes(value: Any, nodes: Sequence[NodeId]) -> list[NodeId]:

@@ -25,8 +25,8 @@ from cluster.check.invariants.vote_once import VoteOnce
 from cluster.check.states.entries import CommittedEntries, EntryMatching
 from cluster.check.states.quorums import CommitQuorum, CommitTerm, ElectionQuorum, ElectionRestriction
 from cluster.check.states.step import RaftState, Step
-from cluster.check.violation import Violation
-from cluster.core.types import Role
+from cluster.check.violation import Observation, Violation
+from cluster.core.types import Micros, NodeId, Role
 from cluster.telemetry import events
 from cluster.telemetry.reported_state import BLANK_NODE_STATE
 
@@ -43,6 +43,26 @@ class _LeaderCompleteness(LeaderCompleteness):
     def _on_node_state(self, event: events.NodeState) -> Violation | None:
         has_case = self._find_highest_commit_before(event.term) is not None
         return super()._on_node_state(event) if has_case else None
+
+
+class _VoteOnce(VoteOnce):
+    """Dates a double vote at the step that cleared the first vote, if there was one, because the bug is there."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._cleared_us: dict[NodeId, Micros] = {}
+
+    def _on_node_state(self, event: events.NodeState) -> Violation | None:
+        violation = super()._on_node_state(event)
+        if event.vote is None and event.term in self._votes.get(event.node, ()):
+            self._cleared_us.setdefault(event.node, event.at_us)
+            return violation
+        cleared_us = self._cleared_us.pop(event.node, None)
+        if violation is None or cleared_us is None:
+            return violation
+        first, second = violation.observations
+        clearing = Observation(event.node, cleared_us, f"clears its vote, still in term {event.term}")
+        return replace(violation, at_us=cleared_us, observations=(first, clearing, second))
 
 
 class _LogOrder(LogOrder):
@@ -62,7 +82,7 @@ class Needs(NamedTuple):
 NEEDS_BY_MONITOR: Final[Mapping[type[Monitor], Needs]] = {
     ElectionSafety: Needs(("role", "term"), 'no node had the role "leader"'),
     MonotonicTerm: Needs(("term",)),
-    VoteOnce: Needs(("term", "voted_for"), "no node voted"),
+    _VoteOnce: Needs(("term", "voted_for"), "no node voted"),
     LeaderAppendOnly: Needs(("role", "term", "log"), 'no node had the role "leader"'),
     _CommitDurability: Needs(("term", "commit", "log"), "no commit was seen"),
     EntryMatching: Needs(("log",), "no entry was in two logs"),
@@ -127,7 +147,7 @@ class RaftChecks:
             return lag
         if not self._monitors[kind].checked or kind in self._held:
             return "no case before the violation" if self._has_failed else needs.lack
-        return self._lost_vote if kind is VoteOnce else ""
+        return self._lost_vote if kind is _VoteOnce else ""
 
     def forget_disks(self, wipe: events.FaultBegan) -> None:
         for handlers in self._handlers.values():
@@ -163,7 +183,7 @@ class RaftChecks:
             if type(event) is events.NodeState:
                 if kind.reads_only_leaders and event.role != Role.LEADER:
                     continue
-                if kind in (VoteOnce, MonotonicTerm):  # a restart is checked later than the step that lost the vote
+                if kind in (_VoteOnce, MonotonicTerm):  # a restart is checked later than the step that lost the vote
                     event = replace(event, at_us=step.after.vote_us)
             if type(event) in handlers and (violation := handlers[type(event)](event)):
                 return violation

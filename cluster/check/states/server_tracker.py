@@ -11,12 +11,16 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from cluster.check.states.fields import ProgramState, read_name, to_raft_role
+from cluster.check.states.log import InvalidState, format_value
+from cluster.check.states.peer_names import ADD_SELF, PeerNames
 from cluster.check.states.step import RaftState, Step
 from cluster.check.states.tracker import StateTracker
 from cluster.core.types import Micros, NodeId, Role
 
 # A server that reports on a timer can receive a probe at the same moment, but hardly this often in a row.
 _PROMPT_STEPS_MIN: Final = 6
+_PEER_FIELDS: Final = ("voted_for", "voters", "suspects")
 
 
 class ServerStateTracker(StateTracker):
@@ -31,7 +35,9 @@ class ServerStateTracker(StateTracker):
     ) -> None:
         super().__init__(list(groups), on_step_end, lambda step: on_change(self._restrict(step)))
         self._groups = groups
-        self._aliases = aliases
+        self._names = PeerNames({node: node for node in groups} | dict(aliases), self._nodes[0])
+        self._named_peers: dict[NodeId, dict[str, Any]] = {node: {} for node in groups}  # `_PEER_FIELDS`, as reported
+        self._has_uncounted_votes = False
         self._reporting_groups: set[str] = set()
         # The servers that have received or sent anything since they were last settled
         self._with_input: set[NodeId] = set()
@@ -39,17 +45,56 @@ class ServerStateTracker(StateTracker):
 
     def update(self, node: NodeId, update: Mapping[str, Any], *, is_watched: bool = False) -> dict[str, str]:
         self._reporting_groups.add(self._groups[node])
-        resolved = {name: self._resolve(update[name]) for name in ("voted_for", "voters", "suspects") if name in update}
-        errors = super().update(node, {**update, **resolved})
+        if own_name := read_name(update.get("self")):
+            self._names.learn(node, own_name)
+        # A name's meaning depends on the role and the term, and on the names known by now, so read it again, last.
+        named = self._named_peers[node]
+        named.update((name, update[name]) for name in _PEER_FIELDS if name in update)
+        named_before = set(self._processes[node].named)
+        errors = super().update(node, {name: value for name, value in update.items() if name not in named} | named)
+        self._processes[node].named &= named_before | update.keys()  # a repeated field would end a burst
         # Until it has a term again, it may not have read its disk.
         if self.read_reported(node).fields.get("term") or not self._last_states[node].term:
             self._processes[node].is_recovering = False
         return errors
 
-    def _resolve(self, value: Any) -> Any:
-        if isinstance(value, list):
-            return [self._aliases.get(str(each).lower(), each) for each in value]
-        return self._aliases.get(value.lower(), value) if isinstance(value, str) else value
+    def _apply_field(self, node: NodeId, name: str, value: Any) -> ProgramState:
+        state = self.read_reported(node)
+        if name == "voted_for":
+            role = to_raft_role(state.fields.get("role", ""))
+            vote = self._names.read_vote(node, role, state.fields.get("term", 0), value)
+            return state.updated(name, vote, [vote or node])
+        if name in _PEER_FIELDS and isinstance(value, list):
+            peers = [self._names.find(read_name(each)) for each in value]
+            if all(peers):
+                return state.updated(name, peers, self._nodes)
+            if state.has("self"):  # the other servers may not have started yet
+                return state.without(name)
+            raise InvalidState(f"{format_value(value[peers.index(None)])} matches no server; {ADD_SELF}")
+        return super()._apply_field(node, name, value)
+
+    def start_process(self, node: NodeId, epoch: int) -> None:
+        super().start_process(node, epoch)
+        self._named_peers[node].clear()
+
+    def forget(self, node: NodeId, names: Collection[str], *, is_invalid: bool) -> None:
+        super().forget(node, names, is_invalid=is_invalid)
+        for name in names:
+            self._named_peers[node].pop(name, None)
+
+    def _find_role_term(self, node: NodeId, role: str) -> int:
+        """Take an unmatched name to be that of any server whose own name is unknown."""
+        nodes = [node] if node in self._groups else self._groups.keys() - self._names.own_names.keys()
+        return max((self._role_terms.get((each, role), -1) for each in nodes), default=-1)
+
+    def list_notes(self) -> list[str]:
+        unread = {
+            f"{name} was ignored, because one of its names matches no server"
+            for node, named in self._named_peers.items()
+            for name in named
+            if not self.read_reported(node).has(name)
+        }
+        return [self._names.describe_unmatched(), *sorted(unread)]
 
     def record_message(self, node: NodeId, receiver: str, kind: str, at_us: Micros, *, is_response: bool) -> None:
         """Record that a server has sent something, before `end_turn`."""
@@ -75,6 +120,8 @@ class ServerStateTracker(StateTracker):
         return ends_step
 
     def explain_lag(self, name: str) -> str:
+        if name == "voted_for" and self._has_uncounted_votes:
+            return "a vote matches no server"
         return super().explain_lag(name) or ("too few changes" if self._prompt_steps < _PROMPT_STEPS_MIN else "")
 
     def _restrict(self, step: Step) -> Step:
@@ -83,5 +130,20 @@ class ServerStateTracker(StateTracker):
             node: state if self._groups[node] in self._reporting_groups else RaftState(node, role=Role.LEARNER)
             for node, state in step.cluster.items()
         }
+        if step.after.led_term not in (None, step.before.led_term):
+            cluster |= self._recount_votes(step.after, cluster)
         prompt_fields = step.prompt_fields if self._prompt_steps >= _PROMPT_STEPS_MIN else ()
         return replace(step, cluster=cluster, prompt_fields=prompt_fields)
+
+    def _recount_votes(self, leader: RaftState, cluster: Mapping[NodeId, RaftState]) -> dict[NodeId, RaftState]:
+        """Return the states of a new leader's voters, whose votes may be older than the match of its name."""
+        choices = {
+            node: self._names.find(ballot.name)
+            for node, ballot in self._names.ballots.items()
+            if ballot.name and node != leader.node and cluster[node].term == leader.term
+        }
+        voters = [node for node, choice in choices.items() if choice == leader.node]
+        if not voters:  # the others may have an unmatched name for the leader
+            voters = [node for node, choice in choices.items() if choice is None]
+            self._has_uncounted_votes |= bool(voters)
+        return {node: replace(cluster[node], vote=leader.node, doubtful_vote=None) for node in voters}

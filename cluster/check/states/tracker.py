@@ -46,7 +46,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
-from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState
+from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, read_role
 from cluster.check.states.log import InvalidState, StateLog
 from cluster.check.states.step import RaftState, Step
 from cluster.core.types import MS, Micros, NodeId, Role
@@ -122,7 +122,7 @@ class _Process:
     def build_state(self) -> RaftState:
         fields = self.settled.fields
         known = frozenset(filter(self.settled.has, DOCUMENTED_FIELDS))
-        role = "" if self.is_role_carried else fields.get("role", "")
+        role = "" if self.is_role_carried else read_role(fields)
         is_vote_known = self.vote_doubt is None
         if self.vote == self.node and role in _ELECTED_ROLES:
             is_vote_known = True
@@ -210,6 +210,9 @@ class StateTracker:
             return f"{name} changed in a step without a message"
         return f"no message changed a follower's {name}"
 
+    def list_notes(self) -> list[str]:
+        return []
+
     # ---- fields -----------------------------------------------------------------------------------------------------
 
     def update(self, node: NodeId, update: Mapping[str, Any], *, is_watched: bool = False) -> dict[str, str]:
@@ -219,7 +222,7 @@ class StateTracker:
         errors = {}
         for name, value in update.items():
             try:
-                process.reported = process.reported.updated(name, value, self._nodes)
+                process.reported = self._apply_field(node, name, value)
             except InvalidState as error:
                 errors[name] = str(error)
                 self.forget(node, [name], is_invalid=True)
@@ -234,11 +237,14 @@ class StateTracker:
         fields = process.reported.fields
         if self.is_real_time and before.fields.get("term") not in (None, fields.get("term")):
             process.before_new_term = before  # a burst can begin with the last lines of the previous term
-        if (role := fields.get("role")) in _ELECTED_ROLES:
+        if (role := read_role(fields)) in _ELECTED_ROLES:
             self._role_terms[node, role] = max(fields.get("term", 0), self._find_role_term(node, role))
         if (vote := fields.get("voted_for")) and vote != before.fields.get("voted_for"):
             process.chosen_led_term = self._find_role_term(vote, Role.LEADER)
         return errors
+
+    def _apply_field(self, node: NodeId, name: str, value: Any) -> ProgramState:
+        return self.read_reported(node).updated(name, value, self._nodes)
 
     def forget(self, node: NodeId, names: Collection[str], *, is_invalid: bool) -> None:
         """Make fields unknown."""
@@ -311,9 +317,11 @@ class StateTracker:
         before, after = process.settled, process.reported
         has_grown = after.log and before.log and after.log.last_index > before.log.last_index
         # Only a message can make a follower vote or append an entry.
+        vote = after.fields.get("voted_for")
+        is_for_peer = vote != process.node and (vote in self._nodes or read_role(after.fields) == Role.FOLLOWER)
         caused_by_input = {
-            "voted_for": after.fields.get("voted_for") not in (None, process.node, process.vote),
-            "log": has_grown and after.fields.get("role") != Role.LEADER,
+            "voted_for": vote not in (None, process.vote) and is_for_peer,
+            "log": has_grown and read_role(after.fields) != Role.LEADER,
         }
         for name, has_changed in caused_by_input.items():
             if has_changed and name not in self.watched:
@@ -346,7 +354,7 @@ class StateTracker:
         if after.get("role") != before.get("role"):
             process.is_role_carried = False
         elif has_new_term:
-            process.is_role_carried = after.get("role") in _ELECTED_ROLES
+            process.is_role_carried = read_role(after) in _ELECTED_ROLES
         if any(before.get(name, "") != after.get(name, "") for name in ("term", "voted_for")):
             process.vote_us = process.changed_us
             process.is_vote_sent = False
@@ -436,7 +444,7 @@ class StateTracker:
         if self._clears_votes:
             return False
         if process.vote == process.node:
-            return process.settled.fields.get("role", Role.CANDIDATE) not in _ELECTED_ROLES
+            return read_role(process.settled.fields) not in ("", *_ELECTED_ROLES)
         if message.receiver == process.vote:
             return 0 <= message.candidate_term < process.term  # it has not asked for a vote in this term
         return bool(message.receiver)  # a third node has brought the new term

@@ -51,7 +51,7 @@ class ServerCluster:
         self._links = LinkSampler()
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         groups = {server.node: server.group for server in spec.servers}
-        aliases = {server.name.lower(): server.node for server in spec.servers}
+        aliases = {alias: server.node for server in spec.servers for alias in (*server.aliases, server.name)}
         self.states = NodeStates(
             spec.nodes, invariants, None, clock, outbox, partial(ServerStateTracker, groups, aliases)
         )

@@ -118,7 +118,8 @@ class NodeStates:
     def list_notes(self) -> tuple[str, ...]:
         fields = {name: value for state in self._list_states().values() for name, value in state.fields.items()}
         caveats = (each.describe_caveat() for each in self._invariants)
-        return tuple(filter(None, (*self._advice.list_notes(fields), self.raft.note, *caveats)))
+        notes = (*self._advice.list_notes(fields), *self.tracker.list_notes(), self.raft.note, *caveats)
+        return tuple(filter(None, notes))
 
     # ---- updates ----------------------------------------------------------------------------------------------------
 
