@@ -65,6 +65,26 @@ class FileChange(msgspec.Struct, frozen=True):
     text: str = ""
 
 
+class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
+    """Holds back a random crash or power loss until a server is between two file operations.
+
+    Attributes:
+        at_us, for_us: The time and the duration in the fault's line, which identify it.
+        after, before: The operations, such as "write wal/*.log". `after` is "" at the start of the process.
+        skips: How often the server first passes the point unharmed.
+    """
+
+    at_us: Micros
+    for_us: Micros
+    node: NodeId
+    after: str
+    before: str
+    skips: int = 0
+
+    def holds(self, line: ScriptLine) -> bool:
+        return line.at_us == self.at_us and isinstance(line.command, model.Crash) and line.command.for_us == self.for_us
+
+
 class Pin(msgspec.Struct, frozen=True, array_like=True):
     """A message of the original run.
 
@@ -113,6 +133,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()
     faults: tuple[str, ...] = ()
+    crash_points: tuple[CrashPoint, ...] = ()
     strike_kinds: tuple[str, ...] = ()
     script: tuple[str, ...] = ()
     numbers_repetitions: bool = False
@@ -184,5 +205,10 @@ def check_setup(setup: ProgramSetup) -> None:
         raise UsageError("the latency or a workload option is out of range")
     if not all(0 <= operation.client < setup.clients for operation in setup.operations):
         raise UsageError(f"an operation names a client that does not exist; the clients are 0 to {setup.clients - 1}")
-    parse_lines(setup, setup.faults, "faults")
+    faults = parse_lines(setup, setup.faults, "faults")
+    for point in setup.crash_points:
+        for line in filter(point.holds, faults):
+            is_target = {point.node, "all"}.intersection(*line.command.target_expressions())
+            if not options.servers or point.node not in setup.nodes or not is_target or line.command.verb == "stop":
+                raise UsageError(f"a crash point names {point.node[:40]!r}, which '{line.text}' does not crash")
     parse_lines(setup, setup.script)

@@ -8,7 +8,7 @@ Invariant: a random choice depends on the time of its step, not on earlier steps
 from __future__ import annotations
 
 import sys
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -23,7 +23,7 @@ from cluster.text.phrases import format_count
 _KEEP_CHANCES: Final = (0.0, 0.5, 0.5, 0.9)  # for each unsynced change
 _TEAR_CHANCE: Final = 0.75
 _RARE_STEP_CHANCE: Final = 0.2
-_ROUTINE_CALLS: Final = ("write", "fsync", "sql")
+ROUTINE_CALLS: Final = ("write", "fsync", "sql")
 _NAMES_MAX: Final = 3
 _PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
 
@@ -44,6 +44,7 @@ class Machine:
 
     Attributes:
         aim: Set while a crash waits for a crash point of this node.
+        stops_between: Replaces `aim` for a server. It receives the process's previous operation and its next one.
         is_struck: Whether the process has stopped at a crash point, and its fault has yet to begin.
         details: Sentences about crash points and lost data, with their times.
     """
@@ -74,6 +75,8 @@ class Machine:
         if can_lose_power:
             self.disk = NativeDisk(data_dir) if is_native else Disk(data_dir, follows_moves=setup.simulates_directories)
         self.aim: CrashAim | None = None
+        self.stops_between: Callable[[FileOperation | None, FileOperation], bool] | None = None
+        self._previous: FileOperation | None = None
         self.is_struck = False
         self.lost_changes: list[FileChange] = []
         self.details: list[tuple[Micros, str]] = []
@@ -90,6 +93,10 @@ class Machine:
         if isinstance(self.disk, NativeDisk):
             self.disk.write_back(sys.maxsize)
 
+    def end_process(self) -> None:
+        self._previous = None
+        self.is_struck = False
+
     def begin_step(self) -> None:
         self._sent_count = 0
         self._point_count = 0
@@ -100,6 +107,10 @@ class Machine:
 
         If the node crashes, return how many of the step's messages it has sent.
         """
+        if self.stops_between is not None and operation is not None:
+            self.is_struck = self.stops_between(self._previous, operation)
+            self._previous = operation
+            return sent_count if self.is_struck else None
         if self.aim is None:
             return None
         for count in range(self._sent_count, sent_count):
@@ -107,7 +118,7 @@ class Machine:
                 return count
         self._sent_count = sent_count
         if operation is not None:
-            self._is_rare_step |= operation.call not in _ROUTINE_CALLS
+            self._is_rare_step |= operation.call not in ROUTINE_CALLS
             self._try_strike(self.aim.file, sent_count, f"before '{operation}'")
         elif self._point_count:
             self._try_strike(self.aim.send, sent_count, "at the end of the step")
@@ -122,7 +133,7 @@ class Machine:
         self.is_struck = SeededRng(self._seed, self._node, self._clock.lab_us, self._point_count).chance(chance)
         if self.is_struck:
             sent = f"after sending {format_count(sent_count, 'message')}, " if sent_count else ""
-            self._add_detail(f"stopped {sent}{place}")
+            self.add_detail(f"stopped {sent}{place}")
         return self.is_struck
 
     def begin_operation(self, operation: FileOperation) -> None:
@@ -163,14 +174,14 @@ class Machine:
         if lost:
             # A server has many old ones that do not matter, such as its lock files.
             texts = dict.fromkeys(change.text for change in (reversed(lost) if self._is_server else lost))
-            self._add_detail(f"lost {format_count(len(lost), 'unsynced change')}: {list_first(texts)}")
+            self.add_detail(f"lost {format_count(len(lost), 'unsynced change')}: {list_first(texts)}")
         return lost
 
     def _create_rng(self, change: FileChange) -> SeededRng:
         index = change.number - self._first_numbers[change.at_us]
         return SeededRng(self._seed, "disk", self._node, change.at_us, index)
 
-    def _add_detail(self, text: str) -> None:
+    def add_detail(self, text: str) -> None:
         now_us = self._clock.lab_us
         self.details.append((now_us, f"at {now_us / SECOND:.3f} s, {self._node} {text}"))
 

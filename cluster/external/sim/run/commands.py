@@ -123,8 +123,10 @@ class CommandRunner(Generic[_StrikerT]):
         self._clock = clock
         self.faults = _SimulatedFaults(setup, nodes, events, clock)
         self._script = parse_lines(setup, setup.script)
+        faults = parse_lines(setup, setup.faults)
+        timed = [line for line in faults if not any(point.holds(line) for point in setup.crash_points)]
         self._executions = heapq.merge(
-            iter_executions(parse_lines(setup, setup.faults), setup.duration_us, is_random=True),
+            iter_executions(timed, setup.duration_us, is_random=True),
             iter_executions(self._script, setup.duration_us),
             key=lambda execution: execution.at_us,
         )
@@ -135,7 +137,7 @@ class CommandRunner(Generic[_StrikerT]):
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
         self._injected_indexes: dict[int, int] = {}  # by fault ID
-        self.striker = create_striker(setup, self._inject_strike, self._end_strike)
+        self.striker = create_striker(setup, self.inject_strike, self._end_strike)
         self.is_striking = False
         checkers.stats.write_listeners.append(self._record_write)
 
@@ -226,7 +228,7 @@ class CommandRunner(Generic[_StrikerT]):
                 self.actions.begin(self.faults.table.active()[-1], partial(self._record_result, execution))
                 return None
         assert isinstance(command, model.Fault), "`parse_commands` rejects all other commands"
-        # A server's strike must not wait, and its syncs take time, so it already stops in the middle of its work.
+        # A server's strike after a write must not wait. `PointStriker` has the crashes that do.
         has_crash_points = self._setup.simulates_disk and kind_of(self._setup.options.servers).has_crash_points
         if execution.is_random and isinstance(command, model.Crash) and has_crash_points:
             # The duration identifies the fault even after shrinking has moved it.
@@ -285,7 +287,8 @@ class CommandRunner(Generic[_StrikerT]):
             self._checkers.idle_faults.record_active(fault)
         return self.faults.begin(fault)
 
-    def _inject_strike(self, line: ScriptLine) -> int:
+    def inject_strike(self, line: ScriptLine) -> int:
+        """Begin a random fault now. Return its ID, or 0 if it has not begun."""
         try:
             result = self._execute(Execution(line.at_us, 0, line, is_random=True))
         except UsageError:  # its target is down

@@ -44,6 +44,8 @@ from cluster.telemetry.script.expectation import CHECK_NAME
 RUNS_MAX: Final = 250
 COST_MAX: Final = 150_000  # over all runs
 _EXTRA_TURNS_MAX = 2_000
+# After this time, a few syncs have ended. A crash that must come sooner is better explained by its point.
+_PAST_POINT_US: Micros = 100 * MS
 _TOO_LONG = "too-long"
 
 
@@ -88,12 +90,12 @@ def shrink(
     elif kind[0] == UNKNOWN:
         _keep_first(search)
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
-        search.repeat(_simplify_conditions, _remove_fault_kinds, _remove_faults)
+        search.repeat(_simplify_conditions, _remove_fault_kinds, _remove_faults, _remove_points)
     else:
         _end_at_violation(search, kind[0])
         # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
         guesses = (_shorten, _simplify_conditions, _keep_cited, _remove_fault_kinds)
-        search.repeat(*guesses, _remove_faults, _keep_cited, _remove_operations, _start_earlier)
+        search.repeat(*guesses, _remove_faults, _remove_points, _keep_cited, _remove_operations, _start_earlier)
     return search
 
 
@@ -120,7 +122,7 @@ def _limit_growth(original: ProgramOutcome) -> TurnWatcher:
 def _size(outcome: ProgramOutcome) -> tuple[int, int]:
     setup = outcome.setup
     inputs = len(setup.operations) + len(setup.faults) + setup.stalls_threads + bool(setup.options.latency_us)
-    return inputs, outcome.messages
+    return inputs + len(setup.crash_points), outcome.messages
 
 
 def _end_at_violation(search: Search[ProgramOutcome], check: str) -> None:
@@ -157,6 +159,7 @@ def _start_earlier(search: Search[ProgramOutcome]) -> None:
         if shift_us <= 0 or search.try_changes(
             operations=tuple(replace(each, at_us=each.at_us - shift_us) for each in setup.operations),
             faults=tuple(replace(line, at_us=line.at_us - shift_us).text for line in faults),
+            crash_points=tuple(replace(each, at_us=each.at_us - shift_us) for each in setup.crash_points),
             duration_us=setup.duration_us - shift_us,
         ):
             return
@@ -204,6 +207,24 @@ def _remove_fault_kinds(search: Search[ProgramOutcome]) -> None:
 
 def _remove_faults(search: Search[ProgramOutcome]) -> None:
     search.remove_items("faults")
+
+
+def _remove_points(search: Search[ProgramOutcome]) -> None:
+    """Try a plain crash in place of each one at a crash point: some time before the point, or else after it."""
+    for point in search.best.setup.crash_points:
+        setup = search.best.setup
+        others = tuple(each for each in setup.crash_points if each != point)
+        later = (line for line in search.best.injected if line.at_us >= point.at_us)
+        struck = next((line for line in later if point.holds(replace(line, at_us=point.at_us))), None)
+        if search.try_changes(crash_points=others) or struck is None:
+            continue
+        plain = replace(struck, at_us=struck.at_us + _PAST_POINT_US)
+        lines = [plain if point.holds(line) else line for line in parse_lines(setup, setup.faults)]
+        search.try_changes(
+            crash_points=others,
+            faults=tuple(line.text for line in sorted(lines, key=lambda line: line.at_us)),
+            duration_us=max(setup.duration_us, plain.at_us + MS),
+        )
 
 
 def _remove_operations(search: Search[ProgramOutcome]) -> None:

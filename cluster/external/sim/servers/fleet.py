@@ -53,6 +53,7 @@ class _Member:
     log_tail: Sequence[str] = ()
     epoch: int = 0
     is_ready: bool = False
+    has_been_ready: bool = False  # since its `init`
     is_stopping: bool = False
     awaits_restart: bool = False
     is_held_down: bool = False
@@ -112,6 +113,12 @@ class ServerFleet:
     def find_program(self, node: NodeId) -> Program | None:
         return self._members[node].program
 
+    def is_ready(self, node: NodeId) -> bool:
+        return self._members[node].is_ready
+
+    def has_been_ready(self, node: NodeId) -> bool:
+        return self._members[node].has_been_ready
+
     def save_log(self, node: NodeId) -> str:
         return save_log(self._members[node].server.name, self._members[node].log_tail)
 
@@ -128,6 +135,7 @@ class ServerFleet:
                 self._initialize(self._members[node])
 
     def _initialize(self, member: _Member) -> None:
+        member.has_been_ready = False
         create_files(self._engine.sandbox.root / member.server.node, member.server.files)
         self._prepare_cwd(member.server)
         if member.server.init:
@@ -186,7 +194,7 @@ class ServerFleet:
             partial(self._handle_exit, member),
             machine=node,
             clock=member.clock,
-            disk=self.machines[node] if self.machines[node].disk else None,
+            disk=self.machines[node] if self.machines[node].disk or self.machines[node].stops_between else None,
             settings=member.conditions,
         )
         member.program.on_turn = partial(self._follow_turn, member)
@@ -203,7 +211,7 @@ class ServerFleet:
         if member.server.is_setup:
             member.is_ready = True
         elif member.program is not None and not member.is_stopping:
-            member.is_ready = True
+            member.is_ready = member.has_been_ready = True
             self._report_state(member, "paused" if member.program.is_paused else "up", "ready")
             self._engine.start_adapter(member.server)
         self.start(())
@@ -259,6 +267,7 @@ class ServerFleet:
     def _kill(self, member: _Member, reason: str) -> None:
         assert member.program is not None
         self._programs.kill(member.program)
+        self.machines[member.server.node].end_process()
         member.program = None
         member.is_ready = member.is_stopping = False
         self._engine.disconnect(member.server.node)

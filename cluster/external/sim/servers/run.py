@@ -20,6 +20,7 @@ from cluster.external.sim.run.phases import Run
 from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.servers.actions import SimulatedActions
+from cluster.external.sim.servers.crash_points import PointStriker
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
@@ -71,6 +72,7 @@ class ServerRun(Run):
                 self._commands = CommandRunner(
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
+                self._points = PointStriker(setup, self._nodes, self._commands, self.clock, self._log_disk)
                 parts = ActionLab(
                     sandbox.servers,
                     self._events,
@@ -89,6 +91,7 @@ class ServerRun(Run):
             notes["common error"] = engine.common_error
         return replace(
             outcome,
+            setup=self._points.resolve_setup(outcome.setup),
             notes=notes,
             state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),
@@ -104,6 +107,11 @@ class ServerRun(Run):
         # Consul's node-id, and that one failure would hide all others.
         for machine in self._nodes.machines.values():
             machine.write_back()
+
+    def _run_workload(self) -> None:
+        self._points.begin()
+        super()._run_workload()
+        self._points.stop()
 
     def _await_recovery(self) -> None:
         if any(line.command.verb == "action" for line in self._commands.injected):
@@ -145,10 +153,12 @@ class ServerRun(Run):
                 turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
         super()._record_turn(node, turn)
-        if is_server and states.is_active:
+        # A crash point can lie between two state lines. That half of a step matters only if it has sent packets.
+        if is_server and states.is_active and (turn.lines or not self._nodes.machines[node].is_struck):
             if turn.lines:
                 states.tracker.record_message(node, "", "", self.clock.lab_us, is_response=False)
             states.end_step(node, had_input=turn.had_input, is_settled=turn.is_settled)
+        self._points.end_turn()
         elapsed_s = self.clock.lab_us / SECOND
         if self._turns > _TURNS_MAX * len(self._setup.nodes) * (1 + elapsed_s):
             raise RunStopped(f"the servers woke up {self._turns:,} times in {elapsed_s:.1f} s", "busy-timer")

@@ -43,6 +43,7 @@ class ServerStriker(StrikeQueue):
         self._rest_ms = _ACTION_REST_MS if has_actions else _REST_MS
         # Without a retired member, the others may be too few to fail over.
         self._failover_max_ms = max(_LONG_MS) if has_actions else _FAILOVER_MAX_MS
+        self._write_count = 0
         self._writes_left = FIRST_ROUND_WRITES
         self._rest_until_us = self._sample_us(_REST_MS)
 
@@ -62,6 +63,21 @@ class ServerStriker(StrikeQueue):
             self._begin_round(self._rng.choice(self._setup.nodes), now_us)
         super().advance(now_us)
 
+    @property
+    def strike_count(self) -> int:
+        return len(self._lines)
+
+    @property
+    def allows_other_strike(self) -> bool:
+        """Whether no strike is about to begin, and the clients have had their first writes."""
+        has_begun = self._lines or self._write_count >= FIRST_ROUND_WRITES or not self._setup.operations
+        return bool(has_begun) and not self._pending
+
+    def rest_after(self, end_us: Micros) -> None:
+        """Begin no round until some time after another striker's fault has ended."""
+        if self._rest_until_us <= end_us:
+            self._rest_until_us = end_us + self._sample_us(_REST_MS)
+
     def record_leader(self, node: NodeId, now_us: Micros) -> None:
         self._leader = node
         if self._deposed not in (None, node):
@@ -69,6 +85,7 @@ class ServerStriker(StrikeQueue):
             self._release_us = now_us + self._sample_us(_OVERLAP_MS)
 
     def record_write(self, node: NodeId, now_us: Micros) -> None:
+        self._write_count += 1
         if self._setup.strike_kinds and now_us >= self._rest_until_us:
             self._writes_left -= 1
             if not self._writes_left:

@@ -1,0 +1,238 @@
+"""`PointStriker`: crashes a server between two file operations, also while it recovers.
+
+A turn takes no virtual time, so no timed fault can separate a truncation from the write that follows it. Here a *point*
+is a pair of consecutive operations of one server, such as "write *.tmp" and "rename *.tmp to *.snap". The server waits
+before each operation, and the seed decides on the spot whether it stops there. Rare points are the likeliest.
+
+For example, a server rewrites `state` at 2.0 s and at 2.5 s, and is struck the second time. The outcome's setup then
+has the fault "at 2.25 crash n1 for 80ms", and a `CrashPoint` that holds this fault back until n1 is between "truncate
+state" and "write state". The fault therefore still finds its point after shrinking has moved that a little.
+
+Invariants:
+- The outcome's setup gives the same run.
+- Setup steps, `init` commands and a server's first start after them are never struck.
+- A fault whose point never comes begins at the end of the workload, with a note.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from functools import lru_cache, partial
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.commands import display_command
+from cluster.commands.script import ScriptLine
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.protocol.outbox import Clock
+from cluster.external.sim.disk.machine import ROUTINE_CALLS
+from cluster.external.sim.disk.model import FileOperation
+from cluster.external.sim.run.commands import CommandRunner
+from cluster.external.sim.servers.fleet import ServerFleet
+from cluster.external.sim.servers.strikes import ServerStriker
+from cluster.external.sim.setup import CrashPoint, ProgramSetup, parse_lines
+from cluster.faults.fault_table import ACTIVE_FAULTS_MAX
+from cluster.sim.rng import SeededRng
+
+
+class _Aim(NamedTuple):
+    """The chance of a strike at a new point, at any point of a ready server, and at any point of a recovery."""
+
+    new: float
+    ready: float
+    recovering: float
+
+
+# High chances use up a run's few strikes on its first points, so some seeds have low ones, or wait for something new.
+_AIMS: Final = (_Aim(0.3, 0, 0), _Aim(0.2, 0.2, 0.2), _Aim(0.1, 0.1, 0.02), _Aim(0.05, 0, 0.1))
+_AIMING_SHARE: Final = 0.6  # the other seeds spend all their time on failovers
+_STRIKES_PER_ROUND: Final = 2  # one and another in its recovery; more would crowd out the strikes after a write
+_FREQUENT_US: Final[Micros] = SECOND  # a point that comes more often than this attracts no more strikes
+_DOWN_MS: Final = (20, 300)  # the files matter, not the outage
+_ALL_CHANCE: Final = 0.25  # for a power loss to reach the peers too, which could otherwise repair the damage
+_LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a shrunk run
+# Strikes do not overlap, because a system may tolerate only one failure. An interrupted action would fail.
+_EXCLUSIVE_VERBS: Final = ("partition", "isolate", "pause", "crash", "power", "stop", "action")
+# The parts of a name that differ between files of one kind: numbers, hashes and the random letters of temporary files
+_VARYING: Final = re.compile(r"(?<=tmp)\w+|(?<![^\W_])[^\W_]*(\d|[a-z][A-Z]|[A-Z]{2}[a-z])[^\W_]*")
+_GERUNDS: Final = {"fsync": "syncing", "mkdir": "creating", "symlink": "creating", "mmap": "mapping"}
+
+
+@dataclass
+class _Visits:
+    """How often a server has passed a point, when it last did, and how often at that very time."""
+
+    count: int = 0
+    last_us: Micros = 0
+    count_at_last: int = 0
+
+
+@dataclass
+class _Crash:
+    """A fault that waits for its point. `passes` counts how often the server has come by since the fault's time."""
+
+    line: ScriptLine
+    point: CrashPoint
+    passes: int = 0
+    detail: str = ""
+
+
+class PointStriker:
+    """Create it before the servers start. Call `begin` and `stop` around the workload, and `end_turn` after a turn."""
+
+    def __init__(
+        self,
+        setup: ProgramSetup,
+        fleet: ServerFleet,
+        commands: CommandRunner[ServerStriker],
+        clock: Clock,
+        log_disk: Callable[[NodeId, Iterable[object]], None],
+    ) -> None:
+        self._setup = setup
+        self._fleet = fleet
+        self._commands = commands
+        self._clock = clock
+        self._log_disk = log_disk
+        self._rng = SeededRng(setup.seed, "points")
+        self._kinds = [kind for kind in setup.strike_kinds if kind in ("crash", "power")]
+        self._aim = self._rng.choice(_AIMS) if self._kinds and self._rng.chance(_AIMING_SHARE) else None
+        lines = parse_lines(setup, setup.faults)
+        self._planned = [_Crash(line, point) for point in setup.crash_points for line in lines if point.holds(line)]
+        self._waiting = list(self._planned)
+        self._chosen: list[_Crash] = []
+        self._chosen_rounds: list[int] = []
+        self._struck: _Crash | None = None
+        self._visits = defaultdict[tuple[NodeId, str, str], _Visits](_Visits)
+        self._began_us: Micros | None = None
+        for node in setup.nodes if self._aim else [crash.point.node for crash in self._planned]:
+            fleet.machines[node].stops_between = partial(self._visit, node)
+
+    def begin(self) -> None:
+        self._began_us = self._clock.lab_us
+
+    def end_turn(self) -> None:
+        """Begin the fault of a server that has stopped at a point."""
+        if (crash := self._struck) is not None:
+            self._struck = None
+            self._inject(crash)
+
+    def stop(self) -> None:
+        for crash in self._waiting:
+            point = crash.point
+            if point.at_us <= self._now_us:
+                crash.detail = f"stopped after the workload: its crash point, before '{point.before}', never came"
+                self._fleet.notes.setdefault("missed point", f"{point.node} {crash.detail}")
+                self._inject(crash)
+        self._began_us = None
+
+    def resolve_setup(self, setup: ProgramSetup) -> ProgramSetup:
+        """Return `setup` with the strikes so far, and without the points of faults that have been removed."""
+        if self._chosen:
+            lines = [*parse_lines(setup, setup.faults), *(crash.line for crash in self._chosen)]
+            setup = replace(setup, faults=tuple(line.text for line in sorted(lines, key=lambda line: line.at_us)))
+        return replace(setup, crash_points=tuple(crash.point for crash in self._planned + self._chosen))
+
+    @property
+    def _now_us(self) -> Micros:
+        assert self._began_us is not None
+        return self._clock.lab_us - self._began_us
+
+    def _inject(self, crash: _Crash) -> None:
+        self._fleet.machines[crash.point.node].add_detail(crash.detail)
+        self._log_disk(crash.point.node, [crash.detail])
+        self._commands.inject_strike(replace(crash.line, at_us=self._now_us))
+
+    def _visit(self, node: NodeId, previous: FileOperation | None, operation: FileOperation) -> bool:
+        """Return whether a server stops before `operation`."""
+        place = (node, _generalize(str(previous or "")), _generalize(str(operation)))
+        visits = self._visits[place]
+        visits.count += 1  # what a server does at its first start is not new at the next one
+        if self._began_us is None:
+            return False
+        if self._fleet.has_been_ready(node) and len(self._commands.faults.table.active()) < ACTIVE_FAULTS_MAX:
+            self._struck = self._take_waiting(place) or self._choose(place, visits)
+        visits.count_at_last = visits.count_at_last + 1 if visits.last_us == self._now_us else 1
+        visits.last_us = self._now_us
+        if self._struck is not None:
+            phase = "" if self._fleet.is_ready(node) else "during recovery, "
+            self._struck.detail = f"stopped {phase}{describe_point(previous, operation)}"
+        return self._struck is not None
+
+    def _take_waiting(self, place: tuple[NodeId, str, str]) -> _Crash | None:
+        for crash in self._waiting:
+            point = crash.point
+            if (point.node, point.after, point.before) == place and point.at_us <= self._now_us:
+                crash.passes += 1
+                if crash.passes > point.skips:
+                    self._waiting.remove(crash)
+                    return crash
+        return None
+
+    def _choose(self, place: tuple[NodeId, str, str], visits: _Visits) -> _Crash | None:
+        node, after, before = place
+        if not self._rng.chance(self._find_chance(place, visits)) or not self._may_strike(node):
+            return None
+        now_us = self._now_us
+        point = CrashPoint(
+            at_us=now_us - min((now_us - visits.last_us) // 2, _LEAD_MAX_US),
+            for_us=self._rng.between(*_DOWN_MS) * MS,
+            node=node,
+            after=after,
+            before=before,
+            skips=visits.count_at_last if visits.last_us == now_us else 0,
+        )
+        kind = self._rng.choice(self._kinds)
+        target = "all" if kind == "power" and self._rng.chance(_ALL_CHANCE) else node
+        [line] = parse_lines(self._setup, [f"at {point.at_us / SECOND:.6f} {kind} {target} for {point.for_us // MS}ms"])
+        self._commands.striker.rest_after(now_us + point.for_us)
+        self._chosen_rounds.append(self._commands.striker.strike_count)
+        self._chosen.append(_Crash(line, point))
+        return self._chosen[-1]
+
+    def _find_chance(self, place: tuple[NodeId, str, str], visits: _Visits) -> float:
+        if self._aim is None:
+            return 0
+        node, *operations = place
+        # Thousands of writes to a log must not outweigh the second rename of a snapshot.
+        is_routine = all(each.startswith(ROUTINE_CALLS) for each in operations)
+        novelty = 1 / (visits.count**2 if is_routine else visits.count)
+        # The count lets a strike land inside a burst, in which no time passes.
+        rarity = max(min(1, (self._now_us - visits.last_us) / _FREQUENT_US), 1 / visits.count)
+        usual = self._aim.ready if self._fleet.is_ready(node) else self._aim.recovering
+        return max(self._aim.new * novelty, usual * rarity)
+
+    def _may_strike(self, node: NodeId) -> bool:
+        striker = self._commands.striker
+        verbs = {display_command(fault.command.verb) for fault in self._commands.faults.table.active()}
+        return (
+            striker.allows_other_strike
+            and self._chosen_rounds.count(striker.strike_count) < _STRIKES_PER_ROUND
+            and verbs.isdisjoint(_EXCLUSIVE_VERBS)
+            and all(self._fleet.is_ready(other) for other in self._setup.nodes if other != node)
+        )
+
+
+@lru_cache(maxsize=1_024)
+def _generalize(operation: str) -> str:
+    return _VARYING.sub("*", operation)
+
+
+def describe_point(previous: FileOperation | None, operation: FileOperation) -> str:
+    """Return, for example, "between truncating `state` and writing it"."""
+    if previous is None:
+        return f"before {_describe_operation(operation)}"
+    known = previous.paths[0] if len(previous.paths) == 1 else ""
+    again = " again" if str(previous) == str(operation) else ""
+    return f"between {_describe_operation(previous)} and {_describe_operation(operation, known)}{again}"
+
+
+def _describe_operation(operation: FileOperation, known_path: str = "") -> str:
+    if operation.call == "sync":
+        return "syncing all files"
+    gerund = _GERUNDS.get(operation.call, f"{operation.call.removesuffix('e')}ing")
+    words = {".": "the data directory", known_path: "it"}
+    return str(FileOperation(gerund, tuple(words.get(path, f"`{path}`") for path in operation.paths)))
