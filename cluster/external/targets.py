@@ -21,6 +21,7 @@ from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.servers import build_server_dialect
 
+NO_ROLE_PROBE = "'leader' needs a `role` probe in the server file; name a server instead"
 NO_WORKLOAD = (
     "the lab has no workload client: add a `client` setting to the server file, or use the server's own client"
 )
@@ -143,7 +144,7 @@ class Servers(TargetKind):
                 f"as in 'latency client>{name} 500ms' or 'partition client | {name}'"
             )
         if "leader" in targets and not self.can_find_leader:
-            return "'leader' needs a `role` probe in the server file; name a server instead"
+            return NO_ROLE_PROBE
         return ""
 
     def count_client_nodes(self, node_count: int) -> int:

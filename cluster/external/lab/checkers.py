@@ -99,7 +99,7 @@ class UserNodeCheckers(Checkers):
         self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
         self._warnings: dict[tuple[str, str], WarningGroup] = {}  # by node and kind of problem
         self._state_violations: list[StateViolated] = []
-        self._successes = SuccessCounter()
+        self.successes = SuccessCounter()
         self._unsupported = ""
         self._terms_seen = 0
         self._traffic = TrafficCounted(0)
@@ -126,7 +126,7 @@ class UserNodeCheckers(Checkers):
             in_lab_time = replace(line, at_us=self._last_line_us)
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
-                self._successes.feed(line)
+                self.successes.feed(line)
                 is_excused = self._were_messages_manipulated or self._has_recent_fault(line.at_us)
                 self.recovery.feed(in_lab_time, is_excused=is_excused or line.is_final)
             if not line.is_final and line.f != "assign":
@@ -281,7 +281,7 @@ class UserNodeCheckers(Checkers):
             warnings += guesses
         for text in warnings:
             self.report_problem(Problem("", ProblemKind.WARNING, text))
-        for line in self._successes.last_failures.values():
+        for line in self.successes.last_failures.values():
             if line.error == INVALID_RESPONSE:
                 warning = self._warnings.get((line.node, line.f))
                 text = describe_failed_type(line) + (f": {warning.text}" if warning else "")
@@ -320,8 +320,8 @@ class UserNodeCheckers(Checkers):
             self._emit_status(self.durability.name, self.durability.finish(), now)
 
     def _check_availability(self) -> CheckStatus:
-        invoked = self.stats.counts["invoke"] - self._successes.unsupported
-        succeeded = self._successes.available
+        invoked = self.stats.counts["invoke"] - self.successes.unsupported
+        succeeded = self.successes.available
         if not invoked:
             return CheckStatus(UNKNOWN, 0, "no operation was invoked")
         required = self._options.availability
@@ -334,7 +334,7 @@ class UserNodeCheckers(Checkers):
             return self._describe_missing_fault()
         if self._unsupported:
             return self._unsupported
-        for name, line in self._successes.last_failures.items():
+        for name, line in self.successes.last_failures.items():
             if name not in self._traffic.state_gaps:
                 return describe_failed_type(line)
         if self.stats.counts["ok"] < SUCCESSES_MIN:

@@ -83,16 +83,20 @@ class ServerCluster:
         self.roles.forget(node)
         self.states.end_process(node)
 
-    async def wait_until_formed(self) -> None:
+    async def wait_until_formed(self, leader_timeout_us: Micros = 0) -> None:
         """Return once the workload can start.
 
         The workload's clients must be ready. Also wait for a leader, for each server's first role probe and for a peer
-        in each members probe, but for at most `_FIRST_LEADER_TIMEOUT_US`.
+        in each members probe, but for at most `_FIRST_LEADER_TIMEOUT_US`. For the leader, `leader_timeout_us` can
+        raise that limit.
         """
+        leader_deadline_us = self._clock.lab_us + leader_timeout_us
         deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.options.init_timeout_us)
         probed = [server for server in self._spec.servers if server.role]
         while True:
             await asyncio.sleep(TICK_US / SECOND)
+            if probed and not self.roles.leaders and self._clock.lab_us < leader_deadline_us:
+                continue
             awaits_roles = probed and not (
                 self.roles.leaders and all(self.roles.role_of(each.node)[0] for each in probed)
             )

@@ -38,6 +38,8 @@ _MACHINE_KINDS: Final = select_verbs(lambda verb: verb.group != "network")
 DEFAULT_DURATION_US: Final[Micros] = 20 * SECOND
 OPERATIONS_MAX: Final = 100_000
 
+_SERVICE_TIMEOUT_US: Micros = 60 * SECOND  # two attempts at an election of 30 s
+_FAILOVERS_MAX_US: Micros = 240 * SECOND  # three such elections, with split votes and other faults between them
 _RATES = (5, 10, 20, 40)  # operations per second
 _LATENCIES = (
     (0, "constant"),
@@ -64,6 +66,7 @@ class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
     clients: int
     options: UserNodeOptions
     duration_us: Micros
+    is_adaptive: bool = False  # whether each run of servers can extend `duration_us`
     rate: float | None
     varies_latency: bool
     fault_kinds: tuple[str, ...]
@@ -100,6 +103,8 @@ def build_plan(
         clients=clients,
         options=replace(options, command=(), python_path=b""),
         duration_us=duration_us or (_choose_duration_us(script, rate) if script else DEFAULT_DURATION_US),
+        # Longer faults would lower a correct system's availability.
+        is_adaptive=bool(options.servers) and not (duration_us or script or options.availability),
         rate=rate if options.workload else 0,
         varies_latency=varies_latency,
         fault_kinds=() if script and faults is None else kinds,
@@ -186,12 +191,27 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
     if plan.rate is None:  # strikes wait for writes
         plan = replace(plan, rate=rng.choice(_RATES[1:]))
     setup = choose_timed_setup(plan, seed)
+    if plan.is_adaptive:
+        setup = replace(
+            setup, duration_max_us=_find_horizon_us(plan), service_timeout_us=_find_service_timeout_us(plan)
+        )
     possible = [kind for kind in _list_possible(plan.fault_kinds, plan.nodes) if kind in _SERVER_STRIKE_KINDS]
     if not possible:
         return setup
     faults = _generate_faults(plan, SeededRng(seed, "faults"), omitted=_SERVER_STRIKE_KINDS)
     kinds = [kind for kind in possible if rng.chance(0.7)] or possible  # a run has room for only a few strikes
     return replace(setup, faults=tuple(faults), strike_kinds=tuple(kinds))
+
+
+def _find_service_timeout_us(plan: SweepPlan) -> Micros:
+    return min(max(_SERVICE_TIMEOUT_US, plan.options.init_timeout_us), DURATION_MAX_US - _FAILOVERS_MAX_US)
+
+
+def _find_horizon_us(plan: SweepPlan) -> Micros:
+    """Return the longest possible length of a run, up to which its operations and faults are planned."""
+    if not plan.is_adaptive:
+        return plan.duration_us
+    return min(_find_service_timeout_us(plan) + _FAILOVERS_MAX_US, int(OPERATIONS_MAX / (plan.rate or 1)) * SECOND)
 
 
 def _allows_strikes(plan: SweepPlan) -> bool:
@@ -229,13 +249,14 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
     rate = rng.choice(_RATES) if plan.rate is None else plan.rate
     # Races need concurrent requests, which a low rate rarely produces by itself.
     burst_max = rng.choice((1, 1, 3, 6))
+    horizon_us = _find_horizon_us(plan)
     at_us = 0
     while rate:
         burst = rng.between(1, burst_max)
         at_us += 1 + int(2 * rng.random() * burst * SECOND / rate)
         for _ in range(burst):
             at_us += rng.between(1, 200) if burst > 1 else 0
-            if at_us >= plan.duration_us:
+            if at_us >= horizon_us:
                 return
             yield PlannedOperation(at_us, rng.randrange(plan.clients), rng.randrange(1 << 30))
 
@@ -259,7 +280,7 @@ def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = (
         if kind == "power":
             typical_ms = min(typical_ms, _POWER_CYCLE_MS)
         at_ms = rng.between(0, duration_ms // 3)
-        while at_ms < duration_ms:
+        while at_ms < _find_horizon_us(plan) // MS:
             length_ms = rng.between(typical_ms // 2 + 1, typical_ms * 3 // 2)
             timed += [(at_ms, f"{command} for {length_ms}ms") for command in next(sequence)]
             # A bad recovery, such as one that leaves a torn record in a log, shows only at the next restart.
@@ -275,7 +296,7 @@ def _generate_actions(plan: SweepPlan, rng: SeededRng) -> Iterator[tuple[int, st
     if not (names := [kind for kind in target.omit_undos(plan.fault_kinds) if kind in target.actions]):
         return
     at_ms = rng.between(0, plan.duration_us // MS // 3)
-    while at_ms < plan.duration_us // MS:
+    while at_ms < _find_horizon_us(plan) // MS:
         name, length_ms = rng.choice(names), rng.choice(_FAULT_DURATIONS_MS)
         yield at_ms, target.add_duration(f"action {name} {rng.choice(target.list_owners(name))}", length_ms)
         at_ms += length_ms + rng.choice(_FAULT_GAPS_MS)

@@ -16,7 +16,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.options import parse_nodes
 from cluster.external.maelstrom.ordering import check_ordered_script
-from cluster.external.targets import kind_of
+from cluster.external.targets import NO_ROLE_PROBE, kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES
 from cluster.faults.fault_table import explain_unimplemented
@@ -108,6 +108,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         options: The workload, the checks and the latency. Its `command` is empty and unused.
         duration_us: When all faults are healed and the final reads begin.
+        duration_max_us: If not 0, a run of servers can extend `duration_us` up to this. It is 0 in an outcome's setup.
+        service_timeout_us: How long such a run waits for the first leader, and for the first acknowledged write.
         stalls_threads: Whether threads are suspended briefly at random calls, to expose races.
         simulates_disk: Whether the shims report file operations, asynchronous ones take time, and random crashes can
             strike inside a step. The nodes' default random generators are then also reseeded periodically. It is off
@@ -127,6 +129,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     clients: int
     options: UserNodeOptions
     duration_us: Micros
+    duration_max_us: Micros = 0
+    service_timeout_us: Micros = 0
     stalls_threads: bool = False
     simulates_disk: bool = False
     simulates_directories: bool = False
@@ -144,13 +148,21 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def parse_commands(
-    text: str, name: str, nodes: tuple[NodeId, ...], workload: str, servers: ServerFile | None = None
+    text: str,
+    name: str,
+    nodes: tuple[NodeId, ...],
+    workload: str,
+    servers: ServerFile | None = None,
+    *,
+    ignored_reason: str = "",
 ) -> list[ScriptLine]:
     """Parse a script. Raise a `UsageError` that lists the lines that are invalid or cannot be simulated."""
     dialect = replace(kind_of(servers).build_dialect(), is_simulated=True)
     lines = parse_script_lines(text, name, nodes, dialect)
     reasons = ((line.number, explain_unsupported(executed_command(line.command), workload, servers)) for line in lines)
-    reject_bad_lines([f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason])
+    reject_bad_lines(
+        [f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason not in ("", ignored_reason)]
+    )
     return lines
 
 
@@ -158,8 +170,12 @@ def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script")
     """Parse the setup's faults or its script."""
     if not lines:
         return []
-    parsed = parse_commands("\n".join(lines), name, setup.nodes, setup.options.workload, setup.options.servers)
-    if setup.options.is_ordered:
+    options = setup.options
+    # A random fault needs no role probe, because state lines can also name its leader.
+    parsed = parse_commands(
+        "\n".join(lines), name, setup.nodes, options.workload, options.servers, ignored_reason=NO_ROLE_PROBE
+    )
+    if options.is_ordered:
         check_ordered_script(parsed)
     return parsed
 
@@ -201,6 +217,8 @@ def check_setup(setup: ProgramSetup) -> None:
         raise UsageError(f"the workload must have 1 to {USER_NODE_CLIENTS_MAX} clients, not {setup.clients}")
     if not 0 <= setup.duration_us <= DURATION_MAX_US:
         raise UsageError(f"a simulated run can last at most 1h, not {setup.duration_us / SECOND:g}s")
+    if not 0 <= max(setup.duration_max_us, setup.service_timeout_us) <= DURATION_MAX_US:
+        raise UsageError("a simulated run can wait for at most 1h")
     if min(options.latency_us, options.key_count, options.max_txn_length - 1, options.max_writes_per_key) < 0:
         raise UsageError("the latency or a workload option is out of range")
     if not all(0 <= operation.client < setup.clients for operation in setup.operations):

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
-from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.run.outcome import Extension, ProgramOutcome
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, format_faults
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
@@ -29,6 +29,12 @@ _FAULTS_SHOWN_MAX = 8
 _WITNESS_LINES_MAX = 12
 _CHECKS_WIDTH = 68
 _SWEEP_OPTIONS = ("--seeds", "--jobs", "--engine")
+_AWAITED = {
+    Extension.SLOW_START: "for a slow start",
+    Extension.NO_SERVICE: "for a service that never started",
+    Extension.SLOW_FAILOVER: "for slow failovers",
+    Extension.NO_FAILOVER: "for a failover, but saw none",
+}
 
 
 def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
@@ -41,7 +47,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     is_sweep = replay is None or replay.is_swept
     rows = _replay_rows(replay, is_checked=is_sweep or bool(totals.violations)) if replay else []
     if is_sweep and totals.seed_count:
-        rows += _summary_rows(totals, has_messages=kind.has_messages)
+        rows += _summary_rows(totals, has_messages=kind.has_messages, is_adaptive=report.plan.is_adaptive)
     if kind.servers or totals.seed_count == 1:
         rows += [("outage", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:
@@ -81,10 +87,15 @@ def _replay_rows(replay: Replay, *, is_checked: bool) -> list[Row]:
     return rows
 
 
-def _summary_rows(totals: ProgramTotals, *, has_messages: bool) -> Iterator[Row]:
+def _summary_rows(totals: ProgramTotals, *, has_messages: bool, is_adaptive: bool) -> Iterator[Row]:
     verdicts = ", ".join(f"{seeds.count:,} {verdict}" for verdict, seeds in sorted(totals.verdicts.items()))
     times = f"{round(totals.virtual_us / SECOND, 3):,.0f} simulated s in {totals.wall_s:.1f} s"
     yield "seeds", f"{totals.seed_count:,} ({verdicts}); {times}"
+    if is_adaptive:
+        lengths = dict.fromkeys(f"{each / SECOND:.0f}" for each in (totals.shortest_us, totals.longest_us))
+        yield "length", f"{' to '.join(lengths)} s per seed"
+        for reason, count in totals.extensions.items():
+            yield "", f"{format_count(count, 'seed')} waited {_AWAITED[reason]}"
     yield "operations", f"{totals.operations:,} invoked, {totals.succeeded:,} succeeded"
     if has_messages:
         yield "messages", f"{totals.messages:,} sent, {totals.dropped:,} dropped"
@@ -109,6 +120,8 @@ def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) 
         rows = [(VACUOUS if finding.code in (VACUOUS, UNRECOVERED) else "unknown", finding.evidence)]
     else:
         rows = [("violation", f"{display_check(finding.check)}: {finding.evidence}")]
+    if outcome.hint:
+        rows.append(("  hint", outcome.hint))
     if is_sweep:
         seeds = ", ".join(map(str, failure.seeds[:_SEEDS_SHOWN_MAX]))
         more = ", …" if failure.count > _SEEDS_SHOWN_MAX else ""

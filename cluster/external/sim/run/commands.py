@@ -178,6 +178,8 @@ class CommandRunner(Generic[_StrikerT]):
             self._next = next(self._executions, None)
             if not execution.is_random:
                 self.results.start(execution.line_index)
+            elif not self.striker.admit_fault(execution.line):
+                continue
             try:
                 result = self._execute(execution)
             except UsageError as error:  # a random fault is skipped if, for example, its target is down
@@ -200,7 +202,8 @@ class CommandRunner(Generic[_StrikerT]):
         command: BaseCommand = execution.command
         roster = build_roster(self._events.view, SeededRng(self._setup.seed, execution.at_us).randrange(1 << 30))
         if execution.is_random and roster.leader is None and roster.running:
-            roster = replace(roster, leader=roster.running[roster.draw % len(roster.running)])
+            leader = self.striker.find_leader() or roster.running[roster.draw % len(roster.running)]
+            roster = replace(roster, leader=leader)
         is_numbered = self._setup.numbers_repetitions and not execution.is_random
         if is_numbered and not self.faults.admit(execution, roster, _SCRIPT_ISSUER):
             return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from cluster.core.types import Micros, NodeId, Rng
@@ -63,6 +63,7 @@ class PlannedGenerator(Generator):
     """Starts the planned operations while its rate is not 0.
 
     `workload_rng` is the workload's random stream. Each operation that is started is appended to `started`.
+    `admit` receives an operation's time, and can reject it.
     """
 
     def __init__(
@@ -76,11 +77,13 @@ class PlannedGenerator(Generator):
         client_count: int,
         clock: Clock,
         rng: Rng,
+        admit: Callable[[Micros], bool] = lambda _: True,
     ) -> None:
         super().__init__(workload, clients, nodes, client_count, clock, rng)
         self._planned = deque(sorted(planned, key=lambda operation: operation.at_us))
         self._started = started
         self._workload_rng = workload_rng
+        self._admit = admit
         self._by_number = list(self._idle)
 
     @property
@@ -92,7 +95,7 @@ class PlannedGenerator(Generator):
         while (due_us := self.next_due_us) is not None and due_us <= self._clock.lab_us:
             planned = self._planned.popleft()
             client = self._by_number[planned.client]
-            if client in self._idle:
+            if client in self._idle and self._admit(planned.at_us):
                 self._idle.remove(client)
                 self._started.append(planned)
                 self._workload_rng.restart(planned.seed)

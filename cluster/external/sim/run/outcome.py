@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import StrEnum
 from typing import Final, NamedTuple
 
 import msgspec
@@ -32,6 +33,15 @@ class Output(NamedTuple):
     at_us: Micros
     node: NodeId
     line: bytes
+
+
+class Extension(StrEnum):
+    """Why a run of servers lasted longer than usual."""
+
+    SLOW_START = "slow_start"
+    NO_SERVICE = "no_service"
+    SLOW_FAILOVER = "slow_failover"
+    NO_FAILOVER = "no_failover"
 
 
 class Finding(msgspec.Struct, frozen=True):
@@ -76,7 +86,9 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         unusable_code: Why a `--watch` expression or an `--invariant` function did not work, or "".
         invariant_mistakes, incomplete_invariants: Each invariant's error of that kind, or "", by its name.
         key_notes, known_keys: See `list_key_notes` and `known_literals` of `CustomInvariant`.
-        has_changed_leader: None unless several servers have a role probe.
+        has_changed_leader: None unless several servers have a role probe, or report their roles in state lines.
+        failovers: How many strikes led to a new leader or, without roles, to writes that resumed on another server.
+        hint: For a vacuous run of servers, the likeliest reason and the next step.
         actions: How often each named action succeeded.
     """
 
@@ -117,6 +129,9 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     key_notes: dict[str, str] = {}
     known_keys: frozenset[str] = frozenset()
     has_changed_leader: bool | None = None
+    failovers: int = 0
+    extensions: tuple[Extension, ...] = ()
+    hint: str = ""
     actions: dict[str, int] = {}
 
     def find(self, kind: tuple[str, str]) -> Finding | None:

@@ -93,6 +93,11 @@ class StrikeQueue:
         self._pending: list[_Strike] = []
         self._lines: list[ScriptLine] = []
         self._exclusive: tuple[int, int] | None = None  # the fault's ID, and its index in `_lines`
+        self.find_leader: Callable[[], NodeId | None] = lambda: None  # for a leader that the roster does not know
+
+    def admit_fault(self, line: ScriptLine) -> bool:
+        """Return whether to inject one of the setup's timed faults, which is due."""
+        return True
 
     def resolve_setup(self) -> ProgramSetup:
         """Return the setup with the strikes so far as timed faults."""

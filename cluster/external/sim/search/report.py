@@ -11,7 +11,7 @@ from cluster.core.types import SECOND
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import ProgramIdentity
 from cluster.external.sim.run.diagnostics import FSYNC_NOTE
-from cluster.external.sim.run.outcome import Finding, ProgramOutcome
+from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
 from cluster.external.targets import kind_of
 from cluster.telemetry.base_report import Report
@@ -74,6 +74,7 @@ class ProgramReport(Report, kw_only=True):
             "workload": plan.options.workload,
             "nodes": len(plan.nodes),
             **({"servers": servers, "leader_changed_seeds": totals.leader_changes} if servers else {}),
+            **({"length": _describe_length(totals)} if servers else {}),
             "seeds": totals.seed_count,
             "seed_verdicts": {verdict.value: seeds.count for verdict, seeds in totals.verdicts.items()},
             "steps": totals.steps,
@@ -110,6 +111,8 @@ def build_program_report(
         verdict = replace(verdict, reason=f"{verdict.reason}, while {totals.activity}")
     tests_power = totals.faults["power"] or "power" in plan.fault_kinds
     notes = [_describe_remark(seeds) for code, seeds in totals.notes.items() if code != FSYNC_NOTE or not tests_power]
+    if verdict.code is ExitCode.PASS and not any(each.code == "leader_unchanged" for each in warnings):
+        notes += _list_failover_notes(plan, totals)
     return ProgramReport(
         verdict=verdict,
         unchecked=totals.state_gaps,
@@ -120,6 +123,30 @@ def build_program_report(
         plan=plan,
         totals=totals,
     )
+
+
+def _describe_length(totals: ProgramTotals) -> dict[str, object]:
+    extended = {reason.value: count for reason, count in totals.extensions.items()}
+    return {"min_us": totals.shortest_us, "max_us": totals.longest_us, "extended_seeds": extended}
+
+
+def _list_failover_notes(plan: SweepPlan, totals: ProgramTotals) -> list[str]:
+    kind = kind_of(plan.options.servers)
+    if len(kind.servers) < 2 or not plan.fault_kinds or totals.leader_changes or totals.failovers:
+        return []
+    if totals.leader_changes is None:
+        return ["no failover was observed; if the servers have a leader, give each a `role` probe or state lines"]
+    return [f"no seed changed the leader; {_advise_on_failover(plan, totals)}"]
+
+
+def _advise_on_failover(plan: SweepPlan, totals: ProgramTotals) -> str:
+    if totals.extensions[Extension.NO_SERVICE] == totals.seed_count:
+        return "the service never started, so read the servers' logs (--log-dir)"
+    if not totals.has_struck_leader:
+        return "no partition, pause or crash was aimed at it, so failover was not tested"
+    if totals.extensions[Extension.NO_FAILOVER]:
+        return "if the servers should fail over, read their logs (--log-dir), or try --for 3m"
+    return f"to test failover, use {'longer faults and ' if plan.script else ''}a longer --for"
 
 
 def _derive_sweep_verdict(totals: ProgramTotals) -> RunVerdict:
@@ -165,6 +192,7 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
         "code": finding.code,
         "evidence": finding.evidence,
         "witness": list(finding.witness),
+        **({"hint": outcome.hint} if outcome.hint else {}),
         "is_of_state": finding.is_of_state,
         "operations": len(outcome.started),
         "messages": outcome.messages,
@@ -211,7 +239,8 @@ def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) 
     missing = [kind for kind in plan.fault_kinds if not totals.faults[kind]]
     if missing and verdict.code is ExitCode.PASS:
         warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
-    if totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:
-        advice = "longer faults and a longer --for" if plan.script else "a longer --for"
-        warnings.append(RunWarning("leader_unchanged", f"no seed changed the leader; to test failover, use {advice}"))
+    is_probed = kind_of(plan.options.servers).can_find_leader
+    if is_probed and totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:
+        advice = _advise_on_failover(plan, totals)
+        warnings.append(RunWarning("leader_unchanged", f"no seed changed the leader; {advice}"))
     return warnings

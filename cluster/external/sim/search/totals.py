@@ -10,7 +10,8 @@ import msgspec
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, Cause, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
-from cluster.external.sim.run.outcome import Finding, ProgramOutcome, format_hang
+from cluster.core.types import Micros
+from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome, format_hang
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sweep.seeds import FAILURES_MAX
@@ -93,8 +94,10 @@ class ProgramTotals(BaseTotals):
         outages: The first vacuous runs that ended while the service was down.
         worst_outages, outage_seed: The outages of the seed in which they lasted longest.
         strict_seed: The first seed that only `--strict` would fail.
-        leader_changes: The number of seeds that changed the leader, or None if the probes cannot show that.
+        leader_changes: The number of seeds that changed the leader, or None if no probe or state line shows that.
         has_struck_leader: Whether a fault was meant to cause a failover.
+        shortest_us, longest_us: The range of the workloads' lengths.
+        extensions: How many seeds lasted longer for each reason.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
 
@@ -119,6 +122,10 @@ class ProgramTotals(BaseTotals):
     incomplete_invariants: dict[str, str] = msgspec.field(default_factory=dict)
     leader_changes: int | None = None
     has_struck_leader: bool = False
+    failovers: int = 0
+    shortest_us: Micros = 0
+    longest_us: Micros = 0
+    extensions: Counter[Extension] = msgspec.field(default_factory=Counter)
     activity: str = ""
     detail: str = ""
 
@@ -171,6 +178,10 @@ class ProgramTotals(BaseTotals):
         verbs = (display_command(line.command.verb) for line in outcome.injected)
         self.faults.update("partition" if verb == "isolate" else verb for verb in verbs if verb != "action")
         self.faults.update(outcome.actions)
+        self.failovers += outcome.failovers
+        self.shortest_us = min(self.shortest_us or outcome.ended_us, outcome.ended_us)
+        self.longest_us = max(self.longest_us, outcome.ended_us)
+        self.extensions.update(outcome.extensions)
         if outcome.has_changed_leader is not None:
             self.leader_changes = (self.leader_changes or 0) + outcome.has_changed_leader
             self.has_struck_leader |= _strikes_leader(outcome.setup)

@@ -129,9 +129,9 @@ class ServerEngine:
         self._running.remove(node)
         self.cluster.forget(node)
 
-    def await_cluster(self) -> None:
+    def await_cluster(self, leader_timeout_us: Micros) -> None:
         async def wait() -> None:
-            await self.cluster.wait_until_formed()
+            await self.cluster.wait_until_formed(leader_timeout_us)
             self.is_formed = True
 
         self.observe(wait())

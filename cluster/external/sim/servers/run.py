@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.core.types import SECOND, NodeId, Role
+from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.target import action_process_name
 from cluster.external.protocol import control
@@ -26,10 +27,13 @@ from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
 from cluster.external.sim.servers.sandbox import Sandbox
 from cluster.external.sim.servers.strikes import ServerStriker
+from cluster.external.sim.servers.vacuity import suggest_next_step
 from cluster.external.sim.servers.wires import PacketLog
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.reported_state import StateReported
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.verdict import Verdict
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
@@ -50,6 +54,8 @@ class ServerRun(Run):
         assert file is not None
         self._leaders: set[NodeId] = set()  # those from before the workload; each shard has one
         self._has_changed_leader = False
+        self._stated_roles: dict[NodeId, tuple[str, int]] = {}  # with their terms, the most recently changed last
+        probed = tuple(server.node for server in file.servers if server.role)
         self._events.listen(self._follow_leader)
         self._events.listen(self._follow_wipes)
         sandbox = Sandbox(file, data_dir)
@@ -61,7 +67,7 @@ class ServerRun(Run):
                 loop,
                 self._launcher.runtime.cwd,
                 self._rngs.open,
-                self._create_generator,
+                partial(self._create_generator, admit=self._admit_operation),
                 self._record_turn,
                 self._invariants,
             )
@@ -73,6 +79,9 @@ class ServerRun(Run):
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
                 self._points = PointStriker(setup, self._nodes, self._commands, self.clock, self._log_disk)
+                self._commands.striker.find_leader = self._find_leader
+                if not probed:
+                    engine.states.listeners.append(self._follow_state)
                 parts = ActionLab(
                     sandbox.servers,
                     self._events,
@@ -82,36 +91,60 @@ class ServerRun(Run):
                     engine.observe,
                 )
                 self._commands.actions = SimulatedActions(parts, self._nodes, engine)
-                voters = tuple(server.node for server in file.servers if server.role) or setup.nodes
+                voters = probed or setup.nodes
                 outcome = self._run_phases(replace(self._describe_lab(), voters=voters, servers=sandbox.server_infos))
         notes = outcome.notes | self._nodes.notes
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
         if outcome.verdict is Verdict.VACUOUS and engine.common_error:
             notes["common error"] = engine.common_error
-        return replace(
+        pacer = self._commands.striker.pacer
+        resolved = self._points.resolve_setup(outcome.setup)
+        outcome = replace(
             outcome,
-            setup=self._points.resolve_setup(outcome.setup),
+            setup=replace(resolved, operations=outcome.started) if setup.duration_max_us else resolved,
+            failovers=len(pacer.failovers_us),
+            extensions=pacer.list_extensions(),
             notes=notes,
             state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),
             imports=tuple(path for path in outcome.imports if not path.startswith(f"{sandbox.root}/")),
-            has_changed_leader=self._has_changed_leader if sum(bool(each.role) for each in file.servers) > 1 else None,
+            has_changed_leader=self._has_changed_leader if pacer.has_roles and len(voters) > 1 else None,
+        )
+        if outcome.verdict is not Verdict.VACUOUS:
+            return outcome
+        failures = self._checkers.successes.last_failures
+        return replace(
+            outcome, hint=suggest_next_step(outcome, engine, pacer, failures, had_leader=bool(self._leaders))
         )
 
     def _start_nodes(self) -> None:
         super()._start_nodes()
-        self._engine.await_cluster()
+        self._engine.await_cluster(self._setup.service_timeout_us)
         self._run_until(lambda: self._engine.is_formed)
         # Test a cluster that has been up for a while. Many servers never sync the files of their first start, such as
         # Consul's node-id, and that one failure would hide all others.
         for machine in self._nodes.machines.values():
             machine.write_back()
 
+    @property
+    def _elapsed_us(self) -> Micros:
+        """The time on the setup's scale, or 0 before the workload."""
+        return self.clock.lab_us - self._began_us if self._began_us else 0
+
     def _run_workload(self) -> None:
+        striker = self._commands.striker
+        striker.pacer.startup_us = self.clock.lab_us
         self._points.begin()
         super()._run_workload()
+        while not self._is_history_violated() and striker.extend_run(self._elapsed_us):
+            self._ended_us = striker.pacer.end_us  # in case the run is stopped
+            self._run_until(self._is_history_violated, self._began_us + self._ended_us)
+            self._ended_us = self._elapsed_us
         self._points.stop()
+
+    def _admit_operation(self, at_us: Micros) -> bool:
+        return self._commands.striker.pacer.admit_operation(at_us)
 
     def _await_recovery(self) -> None:
         if any(line.command.verb == "action" for line in self._commands.injected):
@@ -133,15 +166,42 @@ class ServerRun(Run):
 
     def _follow_leader(self, event: Event) -> None:
         if isinstance(event, RoleReported) and event.role == Role.LEADER.value:
-            if not self._began_us or not self._leaders:
-                self._leaders = set(self._engine.cluster.roles.leaders)
-            self._has_changed_leader |= bool(self._began_us) and event.node not in self._leaders
-            self._commands.striker.record_leader(event.node, self.clock.lab_us - self._began_us)
+            self._record_leader(event.node, self._engine.cluster.roles.leaders)
+
+    def _follow_state(self, event: StateReported) -> None:
+        role, term = self._read_role(event.node)
+        if not role or self._stated_roles.get(event.node) == (role, term):
+            return
+        self._stated_roles.pop(event.node, None)
+        self._stated_roles[event.node] = (role, term)
+        pacer = self._commands.striker.pacer
+        pacer.has_roles |= role in map(str, Role)
+        pacer.has_elections |= role == Role.CANDIDATE and len(self._setup.nodes) > 2  # one of two is no majority
+        if self._find_leader() == event.node:
+            self._record_leader(event.node, [event.node])
+
+    def _read_role(self, node: NodeId) -> tuple[str, int]:
+        fields = self._engine.states.tracker.read_reported(node).fields
+        return fields.get("role", ""), fields.get("term", 0)
+
+    def _find_leader(self) -> NodeId | None:
+        """Return the running leader with the highest term, by the role probes or else the state lines."""
+        view = self._events.view
+        running = (node for node in reversed(self._stated_roles) if view.nodes[node].process in ("starting", "up"))
+        claimants = (node for node in running if self._read_role(node)[0] == Role.LEADER)
+        return find_running_leader(view) or max(claimants, key=self._read_role, default=None)
+
+    def _record_leader(self, node: NodeId, leaders: list[NodeId]) -> None:
+        if not self._began_us or not self._leaders:
+            self._leaders = set(leaders)
+        self._has_changed_leader |= bool(self._began_us) and node not in self._leaders
+        if self._events.view.traffic.phase != traffic.PHASE_FINISHING:
+            self._commands.striker.record_leader(node, self._elapsed_us)
 
     def _record_line(self, line: HistoryLine) -> None:
         super()._record_line(line)
         if line.kind == "ok" and line.is_write and self._events.view.traffic.phase == traffic.PHASE_RUNNING:
-            self._commands.striker.record_write(line.node, self.clock.lab_us - self._began_us)
+            self._commands.striker.record_write(line.node, self._elapsed_us)
 
     def _record_turn(self, node: NodeId, turn: Turn) -> None:
         states = self._engine.states

@@ -1,7 +1,10 @@
 """`ServerStriker`: stops or cuts off a server just after it has acknowledged a write.
 
 Failover takes from a second to a minute, so no fixed length suits every system. Most strikes on a leader therefore last
-until the role probes have found its successor. The next strike waits until the service works again.
+until the role probes or state lines name its successor. The next strike waits until the service works again.
+
+If nothing names the leader, a patient run (see `pacing`) holds one server after another. The writes then show the
+server's role: they either continue on the others, or stop until a failover.
 """
 
 from __future__ import annotations
@@ -9,16 +12,20 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.commands.script import ScriptLine
-from cluster.core.types import MS, Micros, NodeId
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.nemesis import Nemesis
 from cluster.external.sim.run.strikes import FIRST_ROUND_WRITES, StrikeQueue
+from cluster.external.sim.servers.pacing import FAILOVER_MAX_US, SLOW_US, Pacer
 from cluster.external.sim.setup import ProgramSetup, list_verbs
 
 _ROUND_WRITES: Final = (1, 2, 4, 12)
 _DELAYS_US: Final = (1, 1, 300, 3 * MS)  # mostly before a sync or replication that the acknowledgement did not await
 _FAILOVER_CHANCE: Final = 0.6  # the other strikes test quick restarts, followers and odd partitions
-_FAILOVER_MAX_MS: Final = 90_000  # Patroni and Sentinel take 30 s by default, and more if the first attempt fails
+_IN_FLIGHT_US: Final[Micros] = SECOND  # a write that is acknowledged so soon after a strike may have preceded it
+_POLL_US: Final[Micros] = 250 * MS
 _OVERLAP_MS: Final = (300, 3_000)  # after the failover, so that both leaders get requests
 _QUICK_MS: Final = (20, 1_500)
 _LONG_MS: Final = (1_000, 10_000)  # enough for most failure detectors
@@ -42,25 +49,56 @@ class ServerStriker(StrikeQueue):
         has_actions = "action" in list_verbs(setup)
         self._rest_ms = _ACTION_REST_MS if has_actions else _REST_MS
         # Without a retired member, the others may be too few to fail over.
-        self._failover_max_ms = max(_LONG_MS) if has_actions else _FAILOVER_MAX_MS
         self._write_count = 0
+        self._failover_max_us = max(_LONG_MS) * MS if has_actions else FAILOVER_MAX_US
+        self._has_successors = len(self._voters or setup.nodes) > 1
+        self.pacer = Pacer(setup, can_fail_over=self._has_successors and bool(setup.strike_kinds) and not has_actions)
+        self.pacer.has_roles = bool(self._voters)
+        self._has_one_client = sum(bool(server.client) for server in setup.options.servers.servers) == 1
+        self._possible_leaders = list(setup.nodes)  # while nothing names the leader
+        self._strike_end_us: Micros = 0
+        self._admitted: list[str] = []
         self._writes_left = FIRST_ROUND_WRITES
         self._rest_until_us = self._sample_us(_REST_MS)
 
     def _sample_us(self, range_ms: tuple[int, int]) -> Micros:
         return self._rng.between(*range_ms) * MS
 
+    def admit_fault(self, line: ScriptLine) -> bool:
+        if is_admitted := self.pacer.admits_fault(line.at_us):
+            self._admitted.append(line.text)
+        return is_admitted
+
+    def resolve_setup(self) -> ProgramSetup:
+        if self._setup.duration_max_us:
+            faults = tuple(self._admitted)
+            self._setup = replace(self._setup, faults=faults, duration_us=self.pacer.end_us, duration_max_us=0)
+        return super().resolve_setup()
+
+    @property
+    def _follows_writes(self) -> bool:
+        return bool(self._setup.operations) and not self.pacer.lacks_service
+
     @property
     def next_due_us(self) -> Micros | None:
-        return super().next_due_us or self._release_us or (None if self._setup.operations else self._rest_until_us)
+        return super().next_due_us or self._release_us or (None if self._follows_writes else self._rest_until_us)
 
     def advance(self, now_us: Micros) -> None:
         if self._release_us is not None and self._release_us <= now_us:
             self._release_us = None
             self._end_exclusive(now_us)
+            self._strike_end_us = now_us
             self._rest_until_us = now_us + self._sample_us(self._rest_ms)
-        if not self._setup.operations and now_us >= self._rest_until_us:
-            self._begin_round(self._rng.choice(self._setup.nodes), now_us)
+        if self._deposed and now_us >= self._strike_end_us:
+            self._deposed = self.pacer.held_us = None
+            self.pacer.give_up()
+        if not self._follows_writes and now_us >= self._rest_until_us:
+            # Restarts reset the election timers, so steady strikes could keep a slow system from ever electing.
+            is_electing = self._leader and not self.find_leader() and not self._is_stalled(now_us)
+            if is_electing or not self.pacer.admits_fault(now_us):
+                self._rest_until_us = now_us + _POLL_US
+            else:
+                self._begin_round(self._rng.choice(self._setup.nodes), now_us)
         super().advance(now_us)
 
     @property
@@ -70,7 +108,8 @@ class ServerStriker(StrikeQueue):
     @property
     def allows_other_strike(self) -> bool:
         """Whether no strike is about to begin, and the clients have had their first writes."""
-        has_begun = self._lines or self._write_count >= FIRST_ROUND_WRITES or not self._setup.operations
+        needs_writes = self._setup.operations and self._write_count < FIRST_ROUND_WRITES
+        has_begun = self._lines or not (needs_writes or self.pacer.lacks_service)
         return bool(has_begun) and not self._pending
 
     def rest_after(self, end_us: Micros) -> None:
@@ -78,40 +117,87 @@ class ServerStriker(StrikeQueue):
         if self._rest_until_us <= end_us:
             self._rest_until_us = end_us + self._sample_us(_REST_MS)
 
+    def _is_stalled(self, now_us: Micros) -> bool:
+        return now_us > max(self._strike_end_us, self.pacer.served_us or 0) + self.pacer.patience_us
+
+    def extend_run(self, now_us: Micros) -> bool:
+        """Return whether the workload continues, until the new `pacer.end_us`."""
+        if self.pacer.wants_failover and self._is_stalled(now_us):
+            self.pacer.give_up()
+        return self.pacer.extend(now_us)
+
     def record_leader(self, node: NodeId, now_us: Micros) -> None:
-        self._leader = node
+        if not self._setup.operations:
+            self.pacer.record_service(now_us)
         if self._deposed not in (None, node):
-            self._deposed = None
-            self._release_us = now_us + self._sample_us(_OVERLAP_MS)
+            self._end_hold(now_us, is_failover=self._leader is not None)
+        self._leader = node
+
+    def _end_hold(self, now_us: Micros, *, is_failover: bool) -> None:
+        assert self.pacer.held_us is not None
+        if is_failover:
+            self.pacer.record_failover(now_us - self.pacer.held_us, now_us)
+            self._possible_leaders = list(self._setup.nodes)
+        elif not self._possible_leaders:  # the system has no leader, or replaces it quickly
+            self.pacer.give_up()
+        self._deposed = self.pacer.held_us = None
+        self._release_us = now_us + self._sample_us(_OVERLAP_MS)
 
     def record_write(self, node: NodeId, now_us: Micros) -> None:
         self._write_count += 1
+        self.pacer.record_service(now_us)
+        # An isolated primary may go on acknowledging writes. A sole client, however, stands for the whole cluster.
+        if self._leader is None and self.pacer.held_us is not None and (node != self._deposed or self._has_one_client):
+            outage_us = now_us - self.pacer.held_us
+            if outage_us >= _IN_FLIGHT_US:
+                self._end_hold(now_us, is_failover=outage_us >= SLOW_US)
         if self._setup.strike_kinds and now_us >= self._rest_until_us:
             self._writes_left -= 1
             if not self._writes_left:
                 self._begin_round(node, now_us)
 
+    def _choose_deposed(self, responder: NodeId, now_us: Micros) -> NodeId | None:
+        """Return the server to hold until a failover, or None for another kind of strike."""
+        pacer = self.pacer
+        if not self._has_successors or not (self._leader or pacer.wants_failover):
+            return None
+        # The first failover shows how long the run must be. If nothing can show one, its hold only ends the run.
+        is_observable = bool(self._leader or self._setup.operations)
+        if not is_observable and now_us < self._setup.duration_us // 2:
+            return None
+        is_urgent = pacer.wants_failover and not pacer.failovers_us
+        if not is_urgent and not self._rng.chance(_FAILOVER_CHANCE):
+            return None
+        if self._leader:
+            return self.find_leader() or self._leader
+        node = responder if responder in self._possible_leaders else self._possible_leaders[0]
+        self._possible_leaders.remove(node)
+        return node
+
     def _begin_round(self, responder: NodeId, now_us: Micros) -> None:
         rng = self._rng
         kind = rng.choice(self._setup.strike_kinds)
-        awaits_failover = self._leader is not None and len(self._voters) > 1 and rng.chance(_FAILOVER_CHANCE)
-        self._deposed = self._leader if awaits_failover else None
+        self._deposed = self._choose_deposed(responder, now_us)
+        awaits_failover = self._deposed is not None
+        self.pacer.held_us = now_us if awaits_failover else None
         self._release_us = None
         if awaits_failover:
             # Not the node's name, because another node can lead once shrinking has removed an earlier fault.
-            commands = [f"{'isolate' if kind == 'partition' else kind} leader"]
-            length_us = min(self._failover_max_ms * MS, self._setup.duration_us - now_us + MS)
+            target = "leader" if self._leader else self._deposed
+            commands = [f"{'isolate' if kind == 'partition' else kind} {target}"]
+            length_us = min(self._failover_max_us, self.pacer.limit_hold_us(now_us))
         elif kind == "partition":
             commands = self._nemesis.next_fault(self._leader or responder)
             length_us = self._sample_us(_LONG_MS)
         else:
             targets = [responder, rng.choice(self._setup.nodes), *(["all"] if kind == "power" else [])]
             commands = [f"{kind} {rng.choice(targets)}"]
-            needs_long_ones = len(self._setup.nodes) > 1 and not self._voters
+            needs_long_ones = len(self._setup.nodes) > 1 and not (self._voters or self._leader)
             length_us = self._sample_us(_LONG_MS if needs_long_ones and rng.chance(_FAILOVER_CHANCE) else _QUICK_MS)
         self._now_us = now_us
         delay_us = rng.choice(_DELAYS_US)
         for command in commands:
             self._schedule(delay_us, f"{command} for {length_us // MS}ms", is_exclusive=awaits_failover)
         self._writes_left = rng.choice(_ROUND_WRITES)
-        self._rest_until_us = now_us + delay_us + length_us + self._sample_us(self._rest_ms)
+        self._strike_end_us = now_us + delay_us + length_us
+        self._rest_until_us = self._strike_end_us + self._sample_us(self._rest_ms)

@@ -1,0 +1,68 @@
+"""Guesses why a run of servers proved nothing, and names the next step."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from cluster.core.types import SECOND
+from cluster.external.lab.checkers import SUCCESSES_MIN
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.servers.engine import ServerEngine
+from cluster.external.sim.servers.pacing import Pacer
+from cluster.telemetry.history_line import HistoryLine
+
+_READ_LOGS = "read the servers' logs (--log-dir)"
+
+
+def suggest_next_step(
+    outcome: ProgramOutcome,
+    engine: ServerEngine,
+    pacer: Pacer,
+    failures: Mapping[str, HistoryLine],
+    *,
+    had_leader: bool,
+) -> str:
+    """Return the hint for a vacuous run. `failures` has the last result of each operation type that never succeeded."""
+    setup = outcome.setup
+    if "unsupported" in outcome.warnings:
+        return "the adapter lacks an operation; add it, or choose another --workload"
+    if "exception" in outcome.notes and failures:
+        return f"the logged exception probably fails the requests; {_READ_LOGS}"
+    if "adapter exit" in outcome.warnings and failures:
+        return "the adapter exits; make it respond with an error when a request fails"
+    if failures and pacer.served_us is None:
+        return _explain_no_write(outcome, engine, lacks_leader=pacer.has_roles and not had_leader)
+    if outcome.downtime_us:
+        return f"the service was still down at the end; {_READ_LOGS}, or raise `ready_timeout` to wait longer"
+    # With so few requests, even a healthy service can miss the minimum or an operation type.
+    if setup.options.workload and len(outcome.started) < 2 * SUCCESSES_MIN:
+        return "the clients sent too few requests; raise --rate or --for"
+    if failures:
+        optional = "; without cas, respond with error 10" if "cas" in failures else ""
+        return f"other operations work, so check how the client sends {min(failures)}{optional}"
+    if setup.options.workload and outcome.succeeded < SUCCESSES_MIN:
+        return "the faults probably left the service too little time; raise --for, or choose fewer --faults"
+    return (
+        _explain_silence(outcome, engine)
+        or "the run may be too short for its faults to have an effect; raise --for, or choose other --faults"
+    )
+
+
+def _explain_no_write(outcome: ProgramOutcome, engine: ServerEngine, *, lacks_leader: bool) -> str:
+    if not outcome.setup.service_timeout_us:
+        return (
+            f"the servers may need over {outcome.ended_us / SECOND:g} s to accept writes; "
+            "raise --for, or omit it and --script, so that the run waits for them"
+        )
+    if silence := _explain_silence(outcome, engine):
+        return silence
+    if lacks_leader:
+        return f"no server became the leader; {_READ_LOGS}, or raise `ready_timeout` to wait longer"
+    if not engine.cluster.workload.gateway.responders:
+        return "no request got a response; check the client's port, and that an adapter sets in_reply_to and flushes"
+    return f"every write failed even before the first fault; check the client's port and requests, and {_READ_LOGS}"
+
+
+def _explain_silence(outcome: ProgramOutcome, engine: ServerEngine) -> str:
+    is_silent = len(outcome.setup.nodes) > 1 and not engine.count_traffic().node_messages
+    return "the servers never exchanged data; check the peer addresses in their commands" if is_silent else ""
