@@ -148,7 +148,7 @@ class PointStriker:
 
     def _visit(self, node: NodeId, previous: FileOperation | None, operation: FileOperation) -> bool:
         """Return whether a server stops before `operation`."""
-        place = (node, _generalize(str(previous or "")), _generalize(str(operation)))
+        place = (node, generalize_names(str(previous or "")), generalize_names(str(operation)))
         visits = self._visits[place]
         visits.count += 1  # what a server does at its first start is not new at the next one
         if self._began_us is None:
@@ -217,7 +217,7 @@ class PointStriker:
 
 
 @lru_cache(maxsize=1_024)
-def _generalize(operation: str) -> str:
+def generalize_names(operation: str) -> str:
     return _VARYING.sub("*", operation)
 
 
@@ -225,7 +225,7 @@ def describe_point(previous: FileOperation | None, operation: FileOperation) -> 
     """Return, for example, "between truncating `state` and writing it"."""
     if previous is None:
         return f"before {_describe_operation(operation)}"
-    known = previous.paths[0] if len(previous.paths) == 1 else ""
+    known = operation.paths[0] if previous.paths == operation.paths[:1] else ""
     again = " again" if str(previous) == str(operation) else ""
     return f"between {_describe_operation(previous)} and {_describe_operation(operation, known)}{again}"
 
