@@ -137,8 +137,10 @@ def _cite_states(trace: RunTrace, evidence: Evidence, proof: StateViolated, step
         else:
             claims += list_stderr(trace, evidence.stderr, proof.node, Period(turn.step, turn.step))
     for fact in proof.facts:
-        reported = find_state_turn(trace, fact.node, fact.at_us, step, delay_max_us)
-        fact_step = min(step, find_step(trace, fact.at_us)) if reported is None else reported.step
+        # A double vote is dated at the step that cleared the first vote, so the second one comes later.
+        last_step = max(step, find_step(trace, fact.at_us + 1)) if fact.at_us > proof.at_us else step
+        reported = find_state_turn(trace, fact.node, fact.at_us, last_step, delay_max_us)
+        fact_step = min(last_step, find_step(trace, fact.at_us)) if reported is None else reported.step
         claims.append(StateCited(fact_step, mask_controls(fact.node), mask_controls(fact.text), fact.at_us))
     return claims
 

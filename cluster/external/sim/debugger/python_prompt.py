@@ -22,11 +22,11 @@ _RED_ZONE_BYTES: Final = 128  # a function may keep data this far below the stac
 _REGISTERS: Final = ("$rax", "$rdi", "$rsi", "$rdx", "$r8", "$r9", "$r10", "$rsp")  # those that a call may change
 
 
-def run_pdb(gdb: Gdb, converse: Callable[[str], str]) -> Iterator[None]:
+def run_pdb(gdb: Gdb, converse: Callable[[str], str], *, is_at_log_line: bool) -> Iterator[None]:
     """Start pdb once the selected frame's system call returns. `converse` maps pdb's output to the next command."""
     yield from _run_to(gdb, *gdb.read_numbers("$pc", "$rsp"))
     source = Path(SHIMS_DIR, "server_pdb.py").read_text(encoding="utf-8")
-    source += f"start({_PROMPT_FD}, {_COMMAND_BYTES_MAX})"
+    source += f"start({_PROMPT_FD}, {_COMMAND_BYTES_MAX}, {is_at_log_line})"
     yield from _execute(gdb, f"exec({source!r}, {{}})\0".encode())
     gdb.run(f"break *emulate_write if $edi == {_PROMPT_FD}")
     while True:

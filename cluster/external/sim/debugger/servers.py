@@ -42,6 +42,7 @@ _NO_PDB: Final = "pdb cannot stop in your Python code at this step, so this is g
 _FRAMES_SEARCHED: Final = 60
 _FRAMES_SHOWN: Final = 8
 _FRAME: Final = re.compile(r"(?m)^#(\d+) .*?(?: at (/.*):\d+)?$")
+_STATE_FUNCTION: Final = re.compile(r"(?i)\bfaultline_?state(<| \()")  # from the examples
 # One step can hold many state lines. The first of these words in a violated check's name gives the field at fault.
 _FIELD_BY_WORD: Final = {"commit": "commit", "vote": "voted_for", "term": "term", "election": "role"}
 _STEPPING: Final = re.compile(r"(n|next|s|step|fin|finish|u|until|advance)( |$)")
@@ -66,7 +67,8 @@ class ServerDebugger(NativeDebugger):
         self._repeats = sum(text.startswith(self._sought or "") for text in texts) if stop.log_line is not None else 1
         field = next((field for word, field in _FIELD_BY_WORD.items() if word in stop.check_name), "")
         changes = [change for change in map(find_state_change, turns) if change and field in change.changes]
-        self._old_values = {field: changes[0].before.value(field)} if changes else {}
+        self._changed_field = field if changes and field in changes[0].before.fields else ""
+        self._old_value: object = None  # as the program wrote it, which the trace does not keep
 
     @property
     def _search_us(self) -> Micros:
@@ -89,6 +91,12 @@ class ServerDebugger(NativeDebugger):
 
     def respond(self, node: NodeId, now_us: Micros, report: Report) -> str:
         return ""  # the server has only waited for gdb to attach
+
+    def record_log(self, node: NodeId, lines: Sequence[str]) -> None:
+        if node == self._stop.node and not self._pid:
+            for text in filter(None, map(find_update, lines)):
+                with suppress(InvalidState):
+                    self._old_value = parse_update(text).get(self._changed_field, self._old_value)
 
     def _attach(self, inbox: Sequence[bytes]) -> None:
         # The first process can be a wrapper's shell, so begin with the last.
@@ -151,7 +159,7 @@ class ServerDebugger(NativeDebugger):
         self._delete_breakpoints(gdb)
         self._sources = []  # so that the system call's frame is selected
         self._select_frame(gdb)
-        self._pdb = run_pdb(gdb, self._converse_with_pdb)
+        self._pdb = run_pdb(gdb, self._converse_with_pdb, is_at_log_line=bool(lines))
         next(self._pdb)
         gdb.send("continue")
 
@@ -182,14 +190,15 @@ class ServerDebugger(NativeDebugger):
             update = parse_update(find_update(line) or "")
         except InvalidState:
             return False
-        is_same = any(str(update.get(name, old)).lower() == str(old).lower() for name, old in self._old_values.items())
+        is_same = self._changed_field and update.get(self._changed_field, self._old_value) == self._old_value
         return self._match_count > 0 or not is_same
 
     def _select_frame(self, gdb: Gdb) -> list[str]:
         """Select the user's innermost frame, or without sources, the system call's. Describe it and its callers."""
         frames = list(_FRAME.finditer(gdb.run(f"backtrace {_FRAMES_SEARCHED}")))
         callers = (int(frame[1]) + 1 for frame in frames if "<signal handler called>" in frame[0])
-        number = next((int(frame[1]) for frame in frames if frame[2] in self._sources), next(callers, 0))
+        own = (int(frame[1]) for frame in frames if frame[2] in self._sources and not _STATE_FUNCTION.search(frame[0]))
+        number = next(own, next(callers, 0))
         self._is_in_runtime = True
         return [gdb.run(f"frame {number}").rstrip(), *(frame[0] for frame in frames[number + 1 :][:_FRAMES_SHOWN])]
 

@@ -162,6 +162,9 @@ class SourceDebugger:
     def attend(self) -> None:
         pass
 
+    def record_log(self, node: NodeId, lines: Sequence[str]) -> None:
+        pass
+
     def release(self, pid: int) -> None:
         pass
 

@@ -121,6 +121,9 @@ class NodeDebugger(Protocol):
     def begin_turn(self, node: str, now_us: Micros, pid: int, lines: Sequence[bytes]) -> None:
         """Prepare for the turn in which an idle node receives `lines`."""
 
+    def record_log(self, node: str, lines: Sequence[str]) -> None:
+        """Take the lines that a server has logged in a turn."""
+
     def attend(self) -> None:
         """Talk to the user, if the inspected node has stopped."""
 

@@ -206,6 +206,8 @@ class Programs:
         program.due_us = None if turn.wake is None else program.clock.find_time(turn.wake + -turn.wake % _TIMER_TICK_US)
         program.host.send(turn.lines)
         program.on_turn(turn)
+        if self.debugger is not None:
+            self.debugger.record_log(program.name, turn.stderr)
         program.log_tail += (mask_passwords(line, self._passwords) for line in turn.stderr[-_LOG_TAIL_LINES:])
         self._on_turn(program.name, turn)
 

@@ -11,6 +11,7 @@ import pytest
 
 from tests.programs import needs
 from tui.cli import run
+from tui.cli.own.examples import copy_examples
 
 SOURCE = r"""
 #include <stdio.h>
@@ -18,7 +19,8 @@ SOURCE = r"""
 #include <unistd.h>
 
 void announce(int round) { fputs("recovering\n", stderr); }
-void report(int term) { fprintf(stderr, "faultline-state {\"term\": %d}\n", term); }
+void faultline_state(int term) { fprintf(stderr, "faultline-state {\"term\": %d}\n", term); }
+void report(int term) { faultline_state(term); }
 void give_up(int reason) { fputs("out of luck\n", stderr); abort(); }
 
 int main(void) {
@@ -53,6 +55,16 @@ time.sleep(0.1)
 udp.sendto(b"ping", ("127.0.0.1", int(peer)))
 received = udp.recv(9)
 count()
+"""
+FORGOTTEN_VOTE = """
+from faultline_state import faultline_state
+first, second = sys.argv[2].split(",")
+def report(vote, pause_s):
+    faultline_state(sys.argv[1], "follower", 1, vote); time.sleep(pause_s)
+report(first, 0.5)
+faultline_state(sys.argv[1], "follower", 1, first)
+report(-1, 0.5)
+report(second, 0)
 """
 PYTHON_SERVERS = """
 [server.db]
@@ -99,7 +111,9 @@ def debug_python(tmp_path, monkeypatch, capsys):
 @needs("native", "gdb")
 @pytest.mark.parametrize("start", ["count()", "threading.Thread(target=count).start()"], ids=["main", "thread"])
 def test_pdb_steps_through_a_python_server(debug_python, start):
-    out = debug_python(PYTHON_SOURCE.replace("START", start), "pdb;p term * 11;run;next;next;print(term * 11);continue")
+    out = debug_python(
+        PYTHON_SOURCE.replace("START", start), "pdb;p term * 11;run;next;next;next;print(term * 11);continue"
+    )
     assert re.findall(r"(?m)^\d\d$", out) == ["44", "66"]
     assert "already running" in out
     assert "the rerun ended without reaching another breakpoint" in out
@@ -116,3 +130,13 @@ def test_gdb_opens_if_pdb_cannot_start(debug_python):
 def test_pdb_stops_after_a_blocking_receive(debug_python):
     out = debug_python(PYTHON_SOURCE.replace("START", EXCHANGE), "to 0;to udp;pdb;p received.upper();quit")
     assert "b'PING'" in out
+
+
+@needs("native", "gdb")
+def test_pdb_stops_in_the_caller_that_cleared_a_vote(debug_python, tmp_path):
+    copy_examples(tmp_path)
+    out = debug_python(PYTHON_SOURCE.replace("START", FORGOTTEN_VOTE), "why;pdb;p vote * 77;quit")
+    steps = [int(step) for step in re.findall(r"(?m)^ *(\d+) +db\d +(?:votes for|clears its vote)", out)]
+    assert steps[0] < steps[1] < steps[2]
+    assert "-> report(-1, 0.5)" in out
+    assert "\n-77\n" in out
