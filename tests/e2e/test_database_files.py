@@ -217,6 +217,7 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
 def test_every_example_server_file_runs_in_ci():
     tests = {
         "consul.toml": test_gossip_server_files.test_consul_replaces_and_fails_an_isolated_leader_until_it_is_healed,
+        "election.toml": test_guides.test_guide_runs_from_top_to_bottom,
         "etcd.toml": test_real_server_files.test_overlapping_partitions_both_block_traffic,
         "patroni.toml": test_patroni_loses_writes_only_with_asynchronous_replication,
         "postgres.toml": test_postgres_keeps_acknowledged_writes_through_a_stop_and_a_crash,
