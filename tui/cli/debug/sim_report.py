@@ -50,6 +50,8 @@ def format_sweep_report(report: SweepReport, *, has_injected_bug: bool = False) 
     exercised = msgspec.structs.asdict(totals.counters)
     done = ", ".join(format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
     verdict = "FAIL" if report.verdict.kind is Verdict.VIOLATION else report.verdict.kind.upper()
+    if totals.interrupted and report.verdict.kind is Verdict.PASS:
+        verdict = "INTERRUPTED"
     lines = [
         f"{verdict}: {format_count(totals.seed_count, 'seed')}, {totals.steps:,} steps",
         f"{round(totals.virtual_us / SECOND, 3):,} simulated seconds in {round(totals.wall_s, 3)} s",
