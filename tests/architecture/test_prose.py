@@ -46,6 +46,7 @@ ALLOWED = {
         "cluster/external/lab/crash_logs.py",
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
         "cluster/external/protocol/stderr_errors.py",
+        "cluster/external/servers/exceptions.py",
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/redis_client.py",
         "cluster/external/sim/runtimes/native/hangs.py",

@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from cluster.external.lab.options import PYTHON_NAME, add_interpreter, advise_on_typescript
-from cluster.external.protocol.stderr_errors import ERROR_LINE
+from cluster.external.protocol.stderr_errors import ERROR_LINE, LastError
 
 # These match a fatal JSON log record and its message fields. The record is not parsed as JSON, because a long stack
 # trace at its end may have been truncated.
@@ -22,8 +22,7 @@ SEARCHED_LINES_MAX = 200
 _SHUTDOWN_LINES_MAX = 10  # a server survives most errors that it logs, so only one just before its exit is quoted
 _TAIL_BYTES = 256 * 1024
 _LINE_CHARS_MAX = 16 * 1024
-# A frame of a Python traceback, or the heading of a Node.js error
-_LOCATION = re.compile(r'(?:  File "(?!<|.*/faultline_shim/)|file://|(?=/))(.+?)(?:", line |:)(\d+)(?:, in .*)?')
+_NODE_HEADING = re.compile(r"(?:file://|(?=/))(.+?):(\d+)")  # the only location of a syntax error in Node.js
 _VERSION_TIMEOUT_S = 10
 
 
@@ -42,6 +41,14 @@ def find_error(lines: Sequence[str]) -> str:
         if _LOGGED_ERROR.search(line) and (message := _extract_message(line)):
             return message
     return lines[-1].strip() if lines else ""
+
+
+def trace_error(lines: Sequence[str]) -> LastError:
+    """Return the stack trace of the error that `find_error` returns. It is empty if that error has none."""
+    error = LastError()
+    for line in lines[-SEARCHED_LINES_MAX:]:
+        error.feed(line)
+    return error if error.message in find_error(lines) else LastError()
 
 
 def _extract_message(line: str) -> str:
@@ -64,8 +71,12 @@ def explain_startup_error(lines: Sequence[str], command: Sequence[str]) -> str:
 
     A program that fails at startup often needs a newer interpreter.
     """
-    locations = (f"{found[1]}, line {found[2]}" for found in map(_LOCATION.fullmatch, reversed(lines)) if found)
-    location = next(locations, "").removeprefix(os.getcwd() + os.sep)
+    headings = (f"{found[1]}, line {found[2]}" for found in map(_NODE_HEADING.fullmatch, reversed(lines)) if found)
+    location = next(headings, "")
+    error = trace_error(lines)
+    if error.frame and error.location and not (location and error.frame.is_library):
+        location = f"{error.frame.path}, line {error.frame.line}"
+    location = location.removeprefix(os.getcwd() + os.sep)
     version = next((line for line in lines if line.startswith("Node.js v")), "")
     interpreter = add_interpreter(list(command))[0]
     if location and PYTHON_NAME.fullmatch(os.path.basename(interpreter)):

@@ -20,7 +20,7 @@ from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.checkers import UserNodeCheckers
-from cluster.external.lab.crash_logs import explain_startup_error, find_error, read_last_lines
+from cluster.external.lab.crash_logs import explain_startup_error, find_error, read_last_lines, trace_error
 from cluster.external.lab.disk_faults import DiskExits
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
 from cluster.external.lab.live_actions import LiveActions
@@ -271,7 +271,7 @@ class UserNodeLab(Lab):
         await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
-            notes = [*filter(None, [response.text]), *self._disk_exits.list_notes(), *self._describe_omissions()]
+            notes = [*response.text.splitlines(), *self._disk_exits.list_notes(), *self._describe_omissions()]
             await self.checkers.finish([*notes, *self.target.notes])
             if self.phase == traffic.PHASE_FINISHING:
                 self._enter_phase(traffic.PHASE_FINISHED)
@@ -407,6 +407,8 @@ class UserNodeLab(Lab):
         program = self.target.programs[exit.process]
         log = f"(see {self.launcher.log_path(exit.process)})"
         advice = _advise_after_exit(program, exit)
+        if cause and (program.is_setup_step or self.phase != traffic.PHASE_STARTING):
+            cause += trace_error(self._read_last_stderr(exit)).location
         if program.is_setup_step:
             self._fail(f"the setup step {program.name} {status}{cause} {log}")
         elif self.phase == traffic.PHASE_STARTING:

@@ -1,9 +1,10 @@
-"""Recognizes error messages in a program's stderr."""
+"""Recognizes error messages in a program's stderr, and finds the user's line in their stack traces."""
 
 from __future__ import annotations
 
+import os
 import re
-from typing import Final
+from typing import Final, NamedTuple
 
 # Matches the first line of an error message in Python, Go, Rust, JavaScript, Java, C# and Ruby, but not the lines of a
 # stack trace. It also matches Go's errors for command-line flags, which the usage text would otherwise hide.
@@ -14,34 +15,112 @@ ERROR_LINE: Final = re.compile(
       | \S.*\(\w+Error\)$)""",
     re.IGNORECASE | re.VERBOSE,
 )
-_PYTHON_FRAME = re.compile(r'  File "(?:.*/)?(.+)", line (\d+)')
+_RECOVERED_PANIC = re.compile(r"panic serving \S+: (.*)")  # Go's HTTP server logs it, and continues
 _EXCEPTION = re.compile(r"[\w.<>]+(?:: |$)")  # any class name, such as queue.Empty
 _GROUP_MARGIN = re.compile(r"^ +\| ")  # before the tracebacks of an exception group
+
+# Each pattern captures a file and a line. Python prints the innermost frame last, and then the message. The others
+# start with the message and the innermost frame.
+_PYTHON_FRAME = re.compile(r'  File "(.+)", line (\d+)')
+_RUST_PANIC = re.compile(r"thread .* panicked at (?:'.*', )?(.+\.rs):(\d+):\d+:?$")
+_FRAMES = (
+    re.compile(r"\t(.+\.go):(\d+)"),
+    re.compile(r"\s+at [^(]*\((?:file://)?(.+?):(\d+)(?::\d+)?\)"),  # the JVM and Node.js
+    re.compile(r"\s+at (?:async )?(?:file://)?(.+?):(\d+):\d+"),  # Rust and Node.js
+)
+# Standard libraries, and the folders of package managers. A JVM frame has no folder, so common packages are listed.
+_LIBRARY_FRAME = re.compile(
+    r"""/lib(?:64)?/python[\d.]+t?/ | -packages/ | /faultline_shim/ | File\ "<(?!string>)
+      | (?:^\t|/(?:go|go-?1[^/]*|golang|libexec|x64)/src/)
+        (?:bufio|bytes|container|context|encoding|fmt|internal|io|log|math|net|os|reflect|runtime|slices|sort|strings
+          |sync|time)/
+      | @v\d | /vendor/ | /rustc[/-] | \blibrary/(?:std|core|alloc)/ | cargo/(?:registry|git)/
+      | /node_modules/ | [( ]node:
+      | \bat\ (?:javax?|jdk|sun|com\.(?:sun|google|fasterxml)|kotlinx?|scala|clojure|io\.(?:netty|grpc)
+          |org\.(?:apache\.commons|eclipse|rocksdb|springframework))\.""",
+    re.VERBOSE,
+)
+_TRACE_GAP_LINES_MAX = 8  # a trace has a few lines without a location; a later frame belongs to something else
 _LINE_CHARS_MAX = 1_000
 _TEXT_CHARS_MAX = 200
+
+
+class Frame(NamedTuple):
+    path: str
+    line: int
+    is_library: bool
+
+    def __str__(self) -> str:
+        return f"{os.path.basename(self.path)}, line {self.line}"
+
+
+def _read_frame(found: re.Match[str]) -> Frame:
+    return Frame(found[1], int(found[2]), is_library=bool(_LIBRARY_FRAME.search(found[0])))
+
+
+def _choose_frame(inner: Frame | None, outer: Frame | None) -> Frame | None:
+    return min(filter(None, (inner, outer)), key=lambda frame: frame.is_library, default=None)
 
 
 class LastError:
     """Follows the stderr of one process, whose thread or task can die without ending it.
 
     Attributes:
-        text: The last error message, or "". A Python exception takes precedence over a logged error.
+        message: The last error message, or "". A Python exception takes precedence over a logged error.
     """
 
     def __init__(self) -> None:
-        self.text = ""
-        self._location = ""  # of the last frame, while a traceback is being printed
+        self.message = ""
+        self._frame: Frame | None = None
+        self._wrapper_frame: Frame | None = None  # Java omits the frames that a cause shares with its wrapper
+        self._python_frame: Frame | None = None  # while a traceback is being printed
         self._has_traceback = False
+        self._trace_lines_left = 0
 
-    def feed(self, line: str) -> None:
+    @property
+    def frame(self) -> Frame | None:
+        """The error's innermost frame in the user's code, or else in a library. None without a stack trace."""
+        return _choose_frame(self._frame, self._wrapper_frame)
+
+    @property
+    def location(self) -> str:
+        """A suffix such as " (node.py, line 3)", unless the message has the location."""
+        frame = self.frame
+        return f" ({frame})" if frame and f"{frame.path}:{frame.line}:" not in self.message else ""
+
+    @property
+    def text(self) -> str:
+        return self.message + self.location
+
+    def feed(self, line: str) -> bool:
+        """Read a line, and return whether it is part of the last error."""
         line = _GROUP_MARGIN.sub("", line[:_LINE_CHARS_MAX])
-        if frame := _PYTHON_FRAME.match(line):
-            self._location = f"{frame[1]}, line {frame[2]}"
-        elif self._location and _EXCEPTION.match(line):
-            self.text = f"{line[:_TEXT_CHARS_MAX]} ({self._location})"
-            self._location = ""
+        if found := _PYTHON_FRAME.match(line):
+            self._python_frame = _choose_frame(_read_frame(found), self._python_frame)
+            return False
+        if self._python_frame and _EXCEPTION.match(line):
+            self._begin(line, self._python_frame)
+            self._python_frame = None
             self._has_traceback = True
-        elif self.text.endswith(":"):  # Rust prints the message on the next line
-            self.text += f" {line[:_TEXT_CHARS_MAX].rstrip(':')}"
+        elif self._trace_lines_left and (found := next(filter(None, (each.match(line) for each in _FRAMES)), None)):
+            self._frame = _choose_frame(self._frame, _read_frame(found))
+            self._trace_lines_left = _TRACE_GAP_LINES_MAX
+        elif self.message.endswith(":"):  # Rust prints the message on the next line
+            self.message += f" {line[:_TEXT_CHARS_MAX].rstrip(':')}"
+        elif found := _RUST_PANIC.match(line):
+            self._begin(line, _read_frame(found))
+        elif found := _RECOVERED_PANIC.search(line):
+            self._begin(f"panic: {found[1]}")
         elif not self._has_traceback and ERROR_LINE.match(line):
-            self.text = line[:_TEXT_CHARS_MAX]
+            self._begin(line)
+        else:
+            is_other_stack = self._frame is not None and line.startswith("goroutine ")
+            self._trace_lines_left = 0 if is_other_stack else max(0, self._trace_lines_left - 1)
+            return False
+        return True
+
+    def _begin(self, line: str, frame: Frame | None = None) -> None:
+        self._wrapper_frame = self.frame if line.startswith("Caused by: ") else None
+        self.message = line.removeprefix("Caused by: ")[:_TEXT_CHARS_MAX]
+        self._frame = frame
+        self._trace_lines_left = _TRACE_GAP_LINES_MAX
