@@ -34,8 +34,10 @@ class SimulatedActions(ActionRunner):
         exits = asyncio.Queue[NodeExited]()
         name = action_process_name(server.name)
         target = self._fleet.find_program(server.node)
-        mounts = {"/proc": await self._copy_proc(target)} if target else {}
-        program = self._programs.start(name, command, build_environment(server.env), exits.put_nowait, settings=mounts)
+        host: dict[str, object] = {"uptime": self._programs.find_uptime_ns(server.node)}
+        if target:
+            host["/proc"] = await self._copy_proc(target)
+        program = self._programs.start(name, command, build_environment(server.env), exits.put_nowait, settings=host)
         if target:
             program.host.on_signal = lambda pid, number: target.host.inbox.append(b"!signal %d %d" % (number, pid))
         program.on_turn = self._write_back
@@ -59,7 +61,6 @@ class SimulatedActions(ActionRunner):
             target.host.inbox.append(b"!list processes")
             await self._sleep(MS)
         files = {name: text.encode() for name, text in HOST_FILES.items()}
-        files["proc/uptime"] = b"86400.00 0.00\n"
         for pid, contents in target.host.process_files.items():
             files |= {f"proc/{pid}/{name}": content for name, content in contents.items()}
         directory = self._root / f"{target.name}-action"

@@ -95,9 +95,9 @@ class ServerFleet:
 
     @property
     def are_ready(self) -> bool:
-        return not self._waiting and all(
-            each.is_ready or not (each.program or each.initializer) for each in self._members.values()
-        )
+        if self._waiting or not self._programs.have_started:
+            return False
+        return all(each.is_ready or not (each.program or each.initializer) for each in self._members.values())
 
     @property
     def next_due_us(self) -> Micros | None:
@@ -197,6 +197,7 @@ class ServerFleet:
             disk=self.machines[node] if self.machines[node].disk or self.machines[node].stops_between else None,
             settings=member.conditions,
         )
+        self._programs.stagger(member.program)
         member.program.on_turn = partial(self._follow_turn, member)
         member.log_tail = member.program.log_tail
         member.awaits_restart = False
@@ -355,6 +356,7 @@ class ServerFleet:
 
     def lose_power(self, fault: model.Power) -> None:
         for node in fault.targets:
+            self._programs.reboot(node, self._members[node].clock)
             # The fault's length is not yet known, and shrinking moves it only by whole seconds.
             self._log_disk(node, describe_lost_changes(self.machines[node].lose_power(self._clock.lab_us % SECOND)))
             if not self._members[node].has_written:

@@ -13,9 +13,10 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.external.sim.disk.machine import Machine
 from cluster.external.sim.runtimes.native.launch import ServerRuntime
+from cluster.external.sim.runtimes.native.settings import choose_uptime_ns
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeDebugger, NodeExited, Turn
 from cluster.external.sim.servers.host import Host
@@ -33,10 +34,12 @@ _TIMER_TICK_US: Final = MS  # timers fire together, as in a kernel without high-
 _LOG_TAIL_LINES: Final = 200
 # From a fast SSD to a cloud volume. An early acknowledgement shows only if the sync takes longer than the response.
 _SYNC_TIMES_US: Final = (1 * MS, 2 * MS, 5 * MS, 10 * MS)
+_BOOT_TIMES_NS: Final = (30 * 10**9, 90 * 10**9)  # from the kernel's start to a server's
+_START_GAPS_US: Final = (2 * MS, 6 * MS)  # about as when a script starts one server after another
 
 
 class MachineClock:
-    """A machine's monotonic clock, which `drift` makes faster or slower than virtual time."""
+    """The time that has passed on a machine, which `drift` makes faster or slower than virtual time."""
 
     def __init__(self) -> None:
         self.rate = 1.0
@@ -60,7 +63,7 @@ class Program:
     """A running program. `name` is its node, unless it is an adapter or a probe."""
 
     name: str
-    launch: Callable[[], NodeProcess]
+    launch: Callable[..., NodeProcess]
     host: Host
     ports: range
     clock: MachineClock
@@ -70,6 +73,7 @@ class Program:
     due_us: Micros | None = 0
     process: NodeProcess | None = None  # from its first turn, so that two programs never run at once
     is_paused: bool = False
+    held_packets: list[bytes] | None = None  # see `stagger`
 
 
 class Programs:
@@ -94,7 +98,10 @@ class Programs:
             "run_ahead": HOP_US * NANOS_PER_US,
             "has_direct_loopback": 1,  # etcd passes each request to itself, which would take four more turns
             "logs_stdout": 1,
+            "batch_time_max": SECOND * NANOS_PER_US,  # a server reads the clock without a trap
         }
+        self._uptimes_ns: dict[str, int] = {}
+        self._last_start_us: Micros = -1
         self.start_count = 0
         self.debugger: NodeDebugger | None = None
 
@@ -121,7 +128,8 @@ class Programs:
         ports = self._sandbox.free_ports.pop(0)
         if self.debugger is not None and server:
             settings = {**settings, "holds_first_write": 1}
-        overrides = {**self._settings, "first_port": ports.start, "port_count": len(ports), **settings}
+        own_settings = {"first_port": ports.start, "port_count": len(ports), "uptime": self.find_uptime_ns(machine)}
+        overrides = {**self._settings, **own_settings, **settings}
         launch = partial(
             NodeProcess,
             ServerRuntime(command, command[0], cwd=cwd, overrides=overrides, inherited=environment),
@@ -131,7 +139,6 @@ class Programs:
             skipped_stalls=[stall for stall in self._setup.skipped_stalls if stall.node == name],
             data_dir=str(self._sandbox.root / name) if server else "",
             machine=disk,
-            now_us=clock.read(self._clock.lab_us),
             busy_limit_s=_BUSY_LIMIT_S,
             debugger=self.debugger,
             label=server.name if server else name,
@@ -140,6 +147,28 @@ class Programs:
         self._running.append(Program(name=name, launch=launch, host=host, ports=ports, clock=clock, on_exit=on_exit))
         self.start_count += 1
         return self._running[-1]
+
+    def stagger(self, program: Program) -> None:
+        """Delay a new server's first turn if another is starting, because many seed their timeouts with the time.
+
+        An offset between the wall clocks would instead be a skew that no fault explains. The packets of these servers
+        are held until the last has started, so that the delay causes no refused connection.
+        """
+        if self._last_start_us < self._clock.lab_us:
+            self._last_start_us = self._clock.lab_us
+        else:
+            self._last_start_us += SeededRng(self._setup.seed, "start", program.name).between(*_START_GAPS_US)
+        program.due_us = self._last_start_us
+        program.held_packets = []
+
+    def find_uptime_ns(self, machine: str) -> int:
+        """Return the difference between a machine's monotonic clock and its `MachineClock`."""
+        return self._uptimes_ns.get(machine) or choose_uptime_ns(self._setup.seed, machine)
+
+    def reboot(self, machine: str, clock: MachineClock) -> None:
+        """Restart the monotonic clock that a machine's next programs read."""
+        boot_ns = SeededRng(self._setup.seed, "boot", machine, self._clock.lab_us).between(*_BOOT_TIMES_NS)
+        self._uptimes_ns[machine] = boot_ns - clock.read(self._clock.lab_us) * NANOS_PER_US
 
     def kill(self, program: Program) -> None:
         """End a program without calling its `on_exit`."""
@@ -172,6 +201,10 @@ class Programs:
             self.kill(program)
 
     @property
+    def have_started(self) -> bool:
+        return self._clock.lab_us >= self._last_start_us
+
+    @property
     def next_due_us(self) -> Micros | None:
         earliest_us = None
         for program in self._running:
@@ -193,7 +226,7 @@ class Programs:
                 now_us = self._clock.lab_us
                 turn = program.process.tick(program.clock.read(now_us), program.host.take_inbox(), now_us)
             else:
-                program.process = program.launch()
+                program.process = program.launch(now_us=program.clock.read(self._clock.lab_us))
                 turn = program.process.start(self._clock.lab_us)
         except NodeExited as exited:
             self._handle_output(program, exited.turn)
@@ -204,7 +237,14 @@ class Programs:
 
     def _handle_output(self, program: Program, turn: Turn) -> None:
         program.due_us = None if turn.wake is None else program.clock.find_time(turn.wake + -turn.wake % _TIMER_TICK_US)
-        program.host.send(turn.lines)
+        if program.held_packets is None:
+            program.host.send(turn.lines)
+        elif self._clock.lab_us < self._last_start_us:
+            program.held_packets += turn.lines
+            program.due_us = min(program.due_us or self._last_start_us, self._last_start_us)
+        else:
+            program.host.send(program.held_packets + turn.lines)
+            program.held_packets = None
         program.on_turn(turn)
         if self.debugger is not None:
             self.debugger.record_log(program.name, turn.stderr)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.external.lab.options import user_python_path
+from cluster.sim.rng import SeededRng
 
 RUNTIME_VERSION: Final = 2
 RUNTIME_FILE: Final = "faultline-runtime"
@@ -27,16 +28,18 @@ _IDS: Final = range(5_000_000, 100_000_000)
 _STALL_PERCENT: Final = 5  # like the other stall and sync values, the same as in the Python shim
 _US: Final = 1_000  # the runtime counts nanoseconds
 _MS: Final = 1_000_000
+_DAY: Final = 86_400_000 * _MS
 _TIMING: Final = {
-    "uptime": 86_400_000 * _MS,  # programs subtract durations from the monotonic clock
     "clock_read": 1 * _US,  # a frozen clock would produce false duplicate IDs
     "stall_max": 5 * _MS,
     "stalls_max": 2,  # between two waits of a thread, so that a long computation does not look like a pause
     "sync_min": 0,  # if set, every sync takes from this to `sync_max`, and covers only the writes before its start
     "sync_max": 2 * _MS,
     # A thread that reads the clock this often without waiting is in a busy loop, and sleeps for a growing time.
-    "busy_polls": 1_000,
+    "busy_polls": 800,  # together with the shortest sleep, they fit in one tick of a server's timers
     "empty_poll_weight": 10,  # a yield or a poll that finds nothing is a surer sign
+    # The sleeps do not grow until clock reads have taken this long. Each read by a message node costs a real trap.
+    "batch_time_max": 250 * _MS,
     "busy_sleep_min": 100 * _US,
     "busy_sleep_max": 25 * _MS,
     # After this many shorter waits in a row, each lasts `short_wait`. The loop would exceed a run's limit on turns.
@@ -95,6 +98,7 @@ def build_launch(
     `overrides` replace settings and add mounts. `inherited` replaces the variables of this process.
     """
     seed = int(variables.get("FAULTLINE_SEED", 0))
+    epoch_ns = int(variables.get("FAULTLINE_EPOCH_NS", 0))
     data_dir = variables.get("FAULTLINE_DATA") and os.path.realpath(variables["FAULTLINE_DATA"])
     simulated_data_dir = f"/faultline-{node}" if data_dir else ""
     values = {
@@ -108,7 +112,8 @@ def build_launch(
         "disk_mode": ("", "report", "wait").index(variables.get("FAULTLINE_DISK", "")),
         "stall_percent": _STALL_PERCENT * int(variables.get("FAULTLINE_STALL_THREADS", 0)),
         "start": int(variables.get("FAULTLINE_NOW", 0)) * _US,
-        "epoch": variables.get("FAULTLINE_EPOCH_NS", 0),
+        "epoch": epoch_ns,
+        "uptime": choose_uptime_ns(epoch_ns, node),  # unlike the node's seed, its epoch survives a restart
         "hostname": node,
         **({"data_dir": data_dir, simulated_data_dir: data_dir} if data_dir else {}),
         **_list_mounts(build.directory),
@@ -123,6 +128,11 @@ def build_launch(
 def choose_pid(seed: int) -> int:
     """Return the simulated ID of a node's first process."""
     return _IDS[seed % len(_IDS)]
+
+
+def choose_uptime_ns(seed: int, machine: str) -> int:
+    """Return a machine's monotonic time at virtual time 0. Java, for one, seeds its random numbers with that clock."""
+    return SeededRng(seed, "uptime", machine).between(_DAY, 2 * _DAY)
 
 
 def _list_mounts(directory: Path) -> dict[str, object]:

@@ -214,7 +214,7 @@ def test_server_sees_a_fixed_account_and_its_own_children(run):
         time.sleep(2)
         subprocess.Popen(['sleep', '99'])
         [child] = psutil.Process().children()
-        print(pwd.getpwuid(os.getuid()).pw_name, *child.cmdline(), round(time.time() - child.create_time()))
+        print(pwd.getpwuid(os.getuid()).pw_name, *child.cmdline(), int(time.time() - child.create_time()))
         time.sleep(1e6)
     """
     assert run(python_table("server.a", code))[1] == [(2, "nobody sleep 99 0")]
