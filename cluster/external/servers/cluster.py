@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Collection, Container, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -17,11 +17,13 @@ from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.loop import TICK_US
+from cluster.external.servers.exceptions import LoggedExceptions
 from cluster.external.servers.link_sampler import LinkSampler
-from cluster.external.servers.monitor import ServerMonitor
+from cluster.external.servers.monitor import ServerMonitor, explain_ports
 from cluster.external.servers.roles import ShardRoles
 from cluster.external.servers.workload import ServerWorkload
 from cluster.external.states.node_states import NodeStates
+from cluster.server_file.model import Server
 from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
@@ -42,12 +44,15 @@ class ServerCluster:
         invariants: Sequence[CustomInvariant] = (),
         on_response: Callable[[], None] = lambda: None,
         explain_network: Callable[[], str] = str,
+        list_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
     ) -> None:
         self._spec = spec
         self._clock = clock
         self._outbox = outbox
         self._tasks = tasks
         self._explain_network = explain_network
+        self._list_ports = list_ports
+        self.exceptions = LoggedExceptions(spec.servers)
         self._links = LinkSampler()
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         groups = {server.node: server.group for server in spec.servers}
@@ -60,9 +65,18 @@ class ServerCluster:
             spec, self.roles, clock, outbox, tasks, create_rng, on_response, create_generator
         )
         self.monitors = {
-            server.node: ServerMonitor(server, spec.options, clock, outbox, self.roles, explain_network)
+            server.node: ServerMonitor(
+                server, spec.options, clock, outbox, self.roles, partial(self._explain_start, server)
+            )
             for server in spec.servers
         }
+
+    def _explain_start(self, server: Server) -> str:
+        exception = self.exceptions.describe_server(server.name)
+        # A server that has been ready before knows its ports, and has just not opened them all.
+        ports = () if self.monitors[server.node].has_been_ready else self._list_ports(server.node)
+        network = self._explain_network() or explain_ports(server, ports)
+        return f"{network}; {exception}" if exception else network
 
     def monitor(self, node: NodeId, epoch: int, pid: int, on_ready: Callable[[], None] = lambda: None) -> None:
         """Probe a server's new process, until `forget` is called."""

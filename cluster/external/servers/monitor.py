@@ -8,7 +8,7 @@ the run, it checks that the server still works.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final
 
@@ -40,7 +40,7 @@ class ServerMonitor:
     """Monitors one server across its restarts.
 
     It sends readiness and problems to the supervisor through `outbox`, and passes each probed role to `roles`.
-    `explain_network` returns a suffix for the message that the server is not ready.
+    `explain_start` returns a suffix for the message that the server is not ready.
     """
 
     def __init__(
@@ -50,15 +50,15 @@ class ServerMonitor:
         clock: LiveClock,
         outbox: Outbox,
         roles: ShardRoles,
-        explain_network: Callable[[], str],
+        explain_start: Callable[[], str],
     ) -> None:
         self._server = server
         self._options = options
         self._clock = clock
         self._outbox = outbox
         self._roles = roles
-        self._explain_network = explain_network
-        self._has_been_ready = False
+        self._explain_start = explain_start
+        self.has_been_ready = False
         self._is_starting = False
         self._is_start_overdue = False
         self._slow_probes: set[str] = set()  # those with a pattern that has timed out
@@ -78,7 +78,7 @@ class ServerMonitor:
         self._is_starting = self._is_start_overdue = False
         if not self._server.is_attached and not await self.check_listeners(pid):
             return
-        self._has_been_ready = True
+        self.has_been_ready = True
         on_ready()
         self._outbox.emit(NodeReady(self._server.node, self._clock.machine_us, epoch, pid, 0, 0))
         async with asyncio.TaskGroup() as tasks:
@@ -186,14 +186,14 @@ class ServerMonitor:
         deadline_us = self._clock.lab_us + timeout_us
         interval_s = _READY_INTERVAL_S
         # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
-        while reason := await self._explain_unready(prefers_role=self._has_been_ready):
+        while reason := await self._explain_unready(prefers_role=self.has_been_ready):
             self._clock.update()
             if self._clock.lab_us >= deadline_us and not self._is_start_overdue:
                 self._is_start_overdue = True
                 address = f" at {self._server.address}" if self._server.is_attached else ""
                 text = f"{self._server.name}{address} not ready after {timeout_us / SECOND:g} s: {reason}"
-                text += self._explain_network()
-                severity = ProblemKind.WARNING if self._has_been_ready else ProblemKind.FATAL
+                text += self._explain_start()
+                severity = ProblemKind.WARNING if self.has_been_ready else ProblemKind.FATAL
                 self._outbox.report_problem(self._server.node, "ready", text, severity)
             await asyncio.sleep(interval_s)
             interval_s = min(1.2 * interval_s, ROLE_INTERVAL_S)  # frequent probes would delay a slow start
@@ -252,6 +252,22 @@ class ServerMonitor:
                 if freezes == self._clock.freezes:
                     members.mark_unresponsive()
             await asyncio.sleep(_MEMBERS_COMMAND_INTERVAL_S if probe.command else ROLE_INTERVAL_S)
+
+
+def explain_ports(server: Server, listening: Collection[int]) -> str:
+    """Return a suffix for a server that listens on other TCP ports than the one that its ready probe tries, or ""."""
+    probe = server.ready
+    if not listening or probe is None or not probe.url or probe.port in listening:
+        return ""
+    ports = sorted(listening)
+    text = f"; it listens on port {', '.join(map(str, ports))} instead of {probe.port}"
+    if not server.ports:
+        return f"{text}; correct `ready` in the server file"
+    placeholders = " and ".join(f"{{{name}}}" for name in server.ports)
+    return (
+        f"{text}. Pass it {placeholders} in `command`. If its port is fixed, remove `ports`, write the number in place "
+        f'of {placeholders}, and set ready.tcp = "{LOOPBACK}:{ports[0]}"'
+    )
 
 
 def list_listeners(group: int) -> list[tuple[str, int]]:

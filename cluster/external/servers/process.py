@@ -32,6 +32,7 @@ from cluster.external.servers.adapter import PipeChannel
 from cluster.external.servers.bypasses import BypassDetector
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.disks import ServerDisk
+from cluster.external.servers.monitor import list_listeners
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
@@ -102,10 +103,11 @@ class ServerRouter:
             invariants=load_invariants(spec.options.invariant_files, spec.nodes),
             on_response=router.wake,
             explain_network=self._explain_network,
+            list_ports=self._list_ports,
         )
         self._workload = self._cluster.workload
         self._disks = {server.node: ServerDisk(server, router) for server in spec.servers}
-        router.stderr_log.on_line = lambda node, line: self._disks[node].record_log_line(line)
+        router.stderr_log.on_line = self._read_log_line
         router.stderr_log.take_state_line = self._take_state_line
         self._adapter_nodes = {control.adapter_process_name(node): node for node in spec.nodes}
         routes = [Route(*route) for route in spec.proxies]
@@ -136,6 +138,12 @@ class ServerRouter:
                     "but on a private network only the ports named in `ports` are reachable"
                 )
         return ""
+
+    def _list_ports(self, node: NodeId) -> set[int]:
+        """Return the TCP ports on which a server listens, unless its ready probe may reach one through a proxy."""
+        pid = self._router.pids.get(node)
+        ports = {port for _, port in list_listeners(pid)} if pid else set()
+        return set() if any(Route(*route).target_port in ports for route in self._spec.proxies) else ports
 
     def _check_undeclared_ports(self) -> None:
         """Warn about a server that has undeclared ports, and that has exchanged nothing with any other server."""
@@ -174,7 +182,8 @@ class ServerRouter:
         await self._cluster.finish(self._router.pids)
         self._router.report_traffic()
         self._outbox.flush_problems(force=True)
-        self._outbox.send(control.Response(request_id, text=errors))
+        notes = filter(None, (self._cluster.exceptions.describe(), errors))
+        self._outbox.send(control.Response(request_id, text="\n".join(" ".join(note.split()) for note in notes)))
         self._router.wake()
 
     def close(self) -> None:
@@ -242,6 +251,10 @@ class ServerRouter:
         self._proxy.set_process_group(process, pipes.pid)
         self._disks[process].connect(pipes.sync_listener)
         self._cluster.monitor(process, pipes.epoch, pipes.pid, self._proxy.open_ready_ports)
+
+    def _read_log_line(self, node: NodeId, line: str) -> None:
+        self._disks[node].record_log_line(line)
+        self._cluster.exceptions.feed(node, line)
 
     def _take_state_line(self, node: NodeId, line: bytes) -> bool:
         self._clock.update()

@@ -27,6 +27,10 @@ def port_of(address: Address) -> int:
     return address & 0xFFFF
 
 
+def is_unix_socket(address: Address) -> bool:
+    return address >> 16 > 0xFFFF_FFFF
+
+
 def list_bindings(destination: Address) -> tuple[Address, ...]:
     """Return the addresses of the sockets that could receive at `destination`, the most specific first."""
     wildcard = _ANY_IPV6 if destination >> 16 == _LOOPBACK_IPV6 else _ANY_IPV4

@@ -19,6 +19,7 @@ from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.external.clients.generator import Generator
+from cluster.external.lab.crash_logs import trace_error
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.cluster import ServerCluster
@@ -94,8 +95,16 @@ class ServerEngine:
             servers=sandbox.servers,
         )
         self.cluster = ServerCluster(
-            spec, loop.clock, self.outbox, self._tasks, create_rng, create_generator, invariants=invariants
+            spec,
+            loop.clock,
+            self.outbox,
+            self._tasks,
+            create_rng,
+            create_generator,
+            invariants=invariants,
+            list_ports=self.network.list_ports,
         )
+        self.cluster.exceptions.explain = self.network.wires.describe_recent_split
         self.states = self.cluster.states
         self._workload = self.cluster.workload
         self._workload.gateway.request_ids = itertools.count(1)  # by which shrinking finds a witness's operations
@@ -153,7 +162,7 @@ class ServerEngine:
 
     def _handle_adapter_exit(self, server: Server, exited: NodeExited) -> None:
         adapter = self._adapters.pop(server.node)
-        text = mask_passwords(str(exited), server.masked)
+        text = mask_passwords(str(exited), server.masked) + trace_error(list(adapter.log_tail)).location
         if not self.is_formed:
             raise EnvironmentFailed(
                 f"an adapter failed during startup: {text}{save_log(adapter.name, adapter.log_tail)}"

@@ -14,7 +14,14 @@ from typing import NamedTuple
 
 from cluster.commands.targets import without_port
 from cluster.external.proxy.links import Link
-from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS, Address, find_source, list_bindings, port_of
+from cluster.external.sim.servers.addresses import (
+    EPHEMERAL_PORTS,
+    Address,
+    find_source,
+    is_unix_socket,
+    list_bindings,
+    port_of,
+)
 from cluster.external.sim.servers.tcp import Endpoint, Receiver
 from cluster.external.sim.servers.wires import Wires
 from cluster.faults.plan import LinkFault
@@ -53,6 +60,14 @@ class Network:
         self._bindings[key].remove(binding)
         if not self._bindings[key] and port_of(binding.address) in EPHEMERAL_PORTS:  # another machine can get it next
             del self._bindings[key]
+
+    def list_ports(self, machine: str) -> set[int]:
+        """Return the TCP ports on which a machine listens."""
+        return {
+            port_of(address)
+            for (owner, address, is_tcp), bindings in self._bindings.items()
+            if owner == machine and is_tcp and bindings and not is_unix_socket(address)
+        }
 
     def _route(self, machine: str, destination: Address, *, is_tcp: bool) -> str:
         """Return the name that faults have for a destination."""

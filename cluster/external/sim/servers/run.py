@@ -94,6 +94,8 @@ class ServerRun(Run):
                 voters = probed or setup.nodes
                 outcome = self._run_phases(replace(self._describe_lab(), voters=voters, servers=sandbox.server_infos))
         notes = outcome.notes | self._nodes.notes
+        if text := engine.cluster.exceptions.describe(includes_fault_symptoms=outcome.verdict is Verdict.VACUOUS):
+            notes["exception"] = text
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
         if outcome.verdict is Verdict.VACUOUS and engine.common_error:
@@ -209,6 +211,8 @@ class ServerRun(Run):
         if node.endswith(action_process_name("")):  # pkill tries many files, and a failed action is reported anyway
             turn = replace(turn, missing=())
         if turn.stderr:
+            for line in turn.stderr:
+                self._engine.cluster.exceptions.feed(node, line)
             turn = replace(
                 turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
