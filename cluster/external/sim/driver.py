@@ -36,7 +36,7 @@ from cluster.external.sim.run.outcome import Output, ProgramOutcome, RunListener
 from cluster.external.sim.runtimes.turns import NodeRefused
 from cluster.external.sim.servers.run import ServerRun
 from cluster.external.sim.setup import ProgramSetup
-from cluster.processes.limits import describe_full_disk
+from cluster.processes.limits import describe_full_disk, describe_limit_error
 from cluster.server_file.passwords import mask_sentence
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event
@@ -98,4 +98,10 @@ def run_program(
             raise UsageError(mask_sentence(str(error), passwords)) from None
         except (UsageError, EnvironmentFailed) as error:  # it may quote a value or a state
             error.args = tuple(mask_sentence(each, passwords) if isinstance(each, str) else each for each in error.args)
+            raise
+        except OSError as error:
+            reason = describe_limit_error(error) or mask_sentence(str(error), passwords)
+            raise EnvironmentFailed(f"the simulator failed in seed {setup.seed}: {reason}") from error
+        except Exception as error:
+            error.add_note(f"The simulator failed in seed {setup.seed}.")
             raise

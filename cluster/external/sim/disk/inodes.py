@@ -7,7 +7,7 @@ import stat
 import sys
 import tempfile
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -51,6 +51,7 @@ class Inode:
     size: int = 0
     copy: Pieces = field(default_factory=dict)  # of the contents, from which a removed file is restored
     attributes: dict[str, bytes] = field(default_factory=dict)  # the extended ones, for the same purpose
+    record: bytes = b""  # from the `FileTable`, likewise
     writes: deque[Write] = field(default_factory=deque)
     entries: dict[str, Inode] = field(default_factory=dict)
     durable_entries: dict[str, Inode] = field(default_factory=dict)
@@ -127,6 +128,14 @@ def revert_data(inode: Inode, path: Path, keep_chance: float, create_rng: Create
             inode.set_copy(file.readall())
     inode.writes.clear()
     return lost
+
+
+def overwrite(path: Path, pieces: Iterable[tuple[int, bytes]]) -> None:
+    """Write data at offsets in a file, without changing its size."""
+    status = path.lstat()
+    with _editing(path, status), path.open("r+b", buffering=0) as file:
+        for offset, data in pieces:
+            os.pwrite(file.fileno(), data[: max(0, status.st_size - offset)], offset)
 
 
 def list_displaced(tree: dict[Names, Inode], other: dict[Names, Inode]) -> list[Names]:

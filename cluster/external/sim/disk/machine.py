@@ -7,13 +7,14 @@ Invariant: a random choice depends on the time of its step, not on earlier steps
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.protocol.outbox import Clock
+from cluster.external.sim.disk.failed_syncs import FAILED_SYNC_MARK, SyncResult
+from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.disk.model import Disk, FileOperation, OutsideFile
 from cluster.external.sim.disk.native import NativeDisk
 from cluster.external.sim.setup import FileChange, ProgramSetup
@@ -71,9 +72,12 @@ class Machine:
         self._sent_count = 0
         self._point_count = 0
         self._is_rare_step = False
+        self.file_table = FileTable.of_servers(data_dir.parent) if self._is_server else FileTable.of_node(data_dir)
         self.disk: Disk | None = None
-        if can_lose_power:
-            self.disk = NativeDisk(data_dir) if is_native else Disk(data_dir, follows_moves=setup.simulates_directories)
+        if can_lose_power and is_native:
+            self.disk = NativeDisk(data_dir, self.file_table)
+        elif can_lose_power:
+            self.disk = Disk(data_dir, follows_moves=setup.simulates_directories)
         self.aim: CrashAim | None = None
         self.stops_between: Callable[[FileOperation | None, FileOperation], bool] | None = None
         self._previous: FileOperation | None = None
@@ -85,13 +89,13 @@ class Machine:
         """Make the files of a stopped server durable, and follow them from now on by the lenient rules for servers."""
         if self.disk is not None:
             pinned_paths = self.disk.pinned_paths
-            self.disk = NativeDisk(self._data_dir, is_lenient=True)
+            self.disk = NativeDisk(self._data_dir, self.file_table, is_lenient=True)
             self.disk.pinned_paths = pinned_paths
 
     def write_back(self) -> None:
         """Make all changes so far durable, as the kernel may at any time."""
         if isinstance(self.disk, NativeDisk):
-            self.disk.write_back(sys.maxsize)
+            self.disk.keep_all()
 
     def end_process(self) -> None:
         self._previous = None
@@ -155,9 +159,9 @@ class Machine:
             times = {now_us, *(change.at_us for change in self.disk.list_unsynced())}
             self._first_numbers = {at_us: self._first_numbers[at_us] for at_us in times}
 
-    def complete_sync(self, thread: int) -> None:
+    def complete_sync(self, thread: int, result: SyncResult) -> None:
         if isinstance(self.disk, NativeDisk):
-            self.disk.complete_sync(thread)
+            self.disk.complete_sync(thread, result)
 
     def record_outside(self, file: OutsideFile | None) -> None:
         if self.disk is not None and file is not None:
@@ -175,6 +179,11 @@ class Machine:
             # A server has many old ones that do not matter, such as its lock files.
             texts = dict.fromkeys(change.text for change in (reversed(lost) if self._is_server else lost))
             self.add_detail(f"lost {format_count(len(lost), 'unsynced change')}: {list_first(texts)}")
+        if any(change.text.endswith(FAILED_SYNC_MARK) for change in lost):
+            self.add_detail(
+                "lost data whose fsync had failed, although a later fsync succeeded: Linux does not retry the write, "
+                "so a server must write that data again, or exit"
+            )
         return lost
 
     def _create_rng(self, change: FileChange) -> SeededRng:

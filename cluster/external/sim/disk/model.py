@@ -123,7 +123,7 @@ class Disk:
         if operation.call != "fsync":
             for path in operation.paths:
                 self._scan_path(Path(path).parts, None)
-        if operation.call in ("remove", "rmdir", "rename"):
+        if operation.call in ("remove", "rename"):
             last = Path(operation.paths[-1]).parts
             if top := self._find(last):
                 for names, inode in top.walk(last):
@@ -365,9 +365,11 @@ class Disk:
         self.can_tear = False
         self._revert_names()
         for names, inode in self._root.walk():
-            if inode.writes:
-                lost += revert_data(inode, self._data_dir.joinpath(*names), keep_chance, create_rng)
+            lost += self._revert_file(inode, names, keep_chance, create_rng)
         return sorted(dict.fromkeys(lost), key=lambda change: change.number)
+
+    def _revert_file(self, inode: Inode, names: Names, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
+        return revert_data(inode, self._data_dir.joinpath(*names), keep_chance, create_rng) if inode.writes else []
 
     def _scan_before_power_loss(self) -> None:
         self._scan_path((), None)
@@ -379,8 +381,10 @@ class Disk:
         self._rearrange(old, dict(self._root.walk()))
 
     def _rearrange(self, old: dict[Names, Inode], new: dict[Names, Inode]) -> None:
-        for names in list_displaced(old, new):
-            self._save_metadata(old[names], self._data_dir.joinpath(*names))
+        renamed = {new[names] for names in list_displaced(new, old)}
+        for names, inode in old.items():
+            if inode in renamed:
+                self._save_metadata(inode, self._data_dir.joinpath(*names))
         rearrange(self._data_dir, old, new)
 
 

@@ -15,12 +15,15 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import sys
 from collections import OrderedDict, deque
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.core.types import SECOND, Micros
+from cluster.external.sim.disk.failed_syncs import FailedPages, SyncResult
+from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.disk.inodes import (
     SECTOR_BYTES,
     CreateRng,
@@ -30,6 +33,7 @@ from cluster.external.sim.disk.inodes import (
     Write,
     compare_sectors,
     count_bytes,
+    list_displaced,
 )
 from cluster.external.sim.disk.model import Disk, Entry, FileOperation, Target
 from cluster.external.sim.setup import FileChange
@@ -54,10 +58,12 @@ class _Sync(NamedTuple):
 class NativeDisk(Disk):
     """A disk on which the present contents of the data directory are durable."""
 
-    def __init__(self, data_dir: Path, *, is_lenient: bool = False) -> None:
+    def __init__(self, data_dir: Path, file_table: FileTable, *, is_lenient: bool = False) -> None:
         super().__init__(data_dir)
         self._root = _read_tree(str(data_dir))
         self._is_lenient = self._orders_relinks = is_lenient
+        self._file_table = file_table
+        self._failed: dict[Inode, FailedPages] = {}
         self._syncs: dict[int, _Sync] = {}  # by thread
         self._unsynced: OrderedDict[FileChange, tuple[deque[Write], int]] = OrderedDict()  # its file's log, its cost
         self._unsynced_bytes = 0
@@ -114,6 +120,10 @@ class NativeDisk(Disk):
         if inode.status.st_size != inode.size:
             self._pin(names)
 
+    def _save_metadata(self, inode: Inode, path: Path) -> None:
+        super()._save_metadata(inode, path)
+        inode.record = self._file_table.read(inode.status)
+
     # ---- writes -----------------------------------------------------------------------------------------------------
 
     def _begin_write(self, call: str, target: Target) -> None:
@@ -131,6 +141,8 @@ class NativeDisk(Disk):
     def _finish_write(self, inode: Inode, target: Target, change: FileChange) -> None:
         data, size = _read_sectors(self._to_path(self._names), target)
         old, self._old = self._old, {}
+        if failed := self._failed.get(inode):
+            failed.record_rewrite(target.offset, inode.size if size < inode.size else target.offset + target.length)
         if old is None:
             self._sync_writes(inode.writes, change.number)
             inode.size = size
@@ -183,9 +195,15 @@ class NativeDisk(Disk):
             entries += [entry for each in self._relinks for entry in each.targets if is_total or entry[0] is inode]
         self._syncs[operation.target.thread] = _Sync(change.number, None if is_total else inode or self._root, entries)
 
-    def complete_sync(self, thread: int) -> None:
-        """Make durable the changes from before the start of a thread's latest sync."""
+    def complete_sync(self, thread: int, result: SyncResult) -> None:
+        """Make durable the changes from before the start of a thread's latest sync, unless it has failed."""
         number, inode, entries = self._syncs.pop(thread)
+        if result.errno:
+            if inode and inode.writes:
+                self._failed.setdefault(inode, FailedPages()).record_failure(inode.writes, number, result)
+            return
+        if inode in self._failed:
+            self._failed[inode].record_success(result)
         self._persist(entries, before=number)
         for writes in [inode.writes] if inode else [writes for writes, _ in self._unsynced.values()]:
             self._sync_writes(writes, number)
@@ -210,11 +228,16 @@ class NativeDisk(Disk):
             self._sync_writes(writes, change.number)
             self._forget(change)  # pinning or keeping may have emptied the log
 
+    def keep_all(self) -> None:
+        self.write_back(sys.maxsize)
+        self._failed.clear()
+
     def list_unsynced(self) -> list[FileChange]:
         return [*self._unsynced, *(each.change for each in self._relinks)]
 
     def lose_power(self, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
         lost = super().lose_power(keep_chance, create_rng)
+        self._failed.clear()
         self._unsynced.clear()
         self._unsynced_bytes = 0
         return lost
@@ -224,15 +247,23 @@ class NativeDisk(Disk):
         moved = {inode for each in self._relinks for top in each.targets.values() if top for inode in top.list_tree()}
         parents = {directory for each in self._relinks for directory, _ in each.targets}
         for names, inode in list(self._root.walk()):
-            if inode.writes or inode in moved:
+            if inode.writes or inode in moved or inode in self._failed:
                 self._scan_path(names, None)
             if inode in parents or (inode in moved and inode.file_type == stat.S_IFDIR):
                 with suppress(OSError):
                     for name in sorted(inode.entries.keys() ^ os.listdir(self._to_path(names))):
                         self._scan_path((*names, name), None)
 
-    def _revert_names(self) -> None:
-        super()._revert_names()
+    def _revert_file(self, inode: Inode, names: Names, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
+        lost = super()._revert_file(inode, names, keep_chance, create_rng)
+        if inode in self._failed and not inode.is_pinned:
+            lost += self._failed.pop(inode).revert(self._data_dir.joinpath(*names))
+        return lost
+
+    def _rearrange(self, old: dict[Names, Inode], new: dict[Names, Inode]) -> None:
+        super()._rearrange(old, new)
+        for names in list_displaced(new, old):
+            self._file_table.write(self._data_dir.joinpath(*names), new[names].record)
         _drop_copies(self._root)
 
 

@@ -13,8 +13,7 @@ from typing import ClassVar, Final, Literal
 import msgspec
 
 from cluster.external.lab.options import PYTHON_NAME, user_python_path
-from cluster.external.sim.disk.file_times import stamp
-from cluster.external.sim.disk.model import FILE_BYTES_MAX, FileOperation
+from cluster.external.sim.disk.model import FILE_BYTES_MAX
 from cluster.external.sim.runtimes.children import ForkServer
 from cluster.processes.exits import describe_exit, signal_name
 
@@ -43,6 +42,7 @@ class Runtime(msgspec.Struct, frozen=True):
     is_built: ClassVar[bool] = False  # `program` is the output of a compiler, so it changes with `version`
     has_network: ClassVar[bool] = False
     reports_exit: ClassVar[bool] = False  # so an exit without a report is the runtime's own failure
+    keeps_file_times: ClassVar[bool] = False  # otherwise, the simulator stamps the changed files
     reports_byte_ranges: ClassVar[bool] = False  # of each write, as `NativeDisk` needs
     buffers_stderr: ClassVar[bool] = False  # until a turn ends, or the stack is requested
     start_cost: ClassVar[int] = 500  # in turns, for the budgets of shrinking and experiments
@@ -93,10 +93,6 @@ class Runtime(msgspec.Struct, frozen=True):
     def is_dependency(self, path: str) -> bool:
         """Return whether a repro should record a file that the program has loaded."""
         return True
-
-    def stamp_files(self, data_dir: str, operations: Sequence[FileOperation], now_ns: int) -> None:
-        """Give virtual times to the files of a killed node. `operations` are those of its unfinished turn."""
-        stamp(data_dir, now_ns)
 
     @staticmethod
     def advise_on_refusal(feature: str) -> str:

@@ -156,7 +156,8 @@ class NodeProcess:
                 self._status = self.pipes.child.kill()
                 if self._runtime.has_network:  # a restarted server must not find the locks of its old children
                     self.pipes.await_hangup(self._busy_limit_s)
-                self._runtime.stamp_files(self._data_dir, self._reader.turn.operations, self._wall_clock_ns)
+                if not self._runtime.keeps_file_times:
+                    stamp(self._data_dir, self._wall_clock_ns)
             finally:
                 self.pipes.close()
 
@@ -203,7 +204,7 @@ class NodeProcess:
                 advice = advise_on_typescript(self._runtime.command) or advice  # tsx itself needs a subprocess
             raise self._refuse(f"{self._label} uses {report.feature}, which cannot be simulated{advice}")
         turn = self._reader.turn
-        if turn.operations:
+        if turn.operations and not self._runtime.keeps_file_times:
             stamp_changes(self._data_dir, turn.operations, self._wall_clock_ns)
         self.pipes.transfer(0)  # stderr was written before the report, and one read empties a pipe
         # One thread may have died. A server, though, often logs that it does without something.

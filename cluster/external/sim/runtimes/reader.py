@@ -69,7 +69,7 @@ class TurnReader:
                 self.turn.imports += filter(self._runtime.is_dependency, map(os.fsdecode, report.paths))
             elif report.type == "watch":
                 self.turn.watched = Watched(report.values, report.errors)
-            elif report.type in ("outside", "finished", "synced", "disk_effect"):
+            elif report.type in ("outside", "temporary", "finished", "synced", "disk_effect"):
                 self._record_disk_report(report)
             elif report.type == "file" and self._machine is None:
                 self.turn.operations.append(_decode_operation(report))
@@ -101,12 +101,14 @@ class TurnReader:
     def _record_disk_report(self, report: Report) -> None:
         if report.type == "disk_effect":
             self.turn.disk_effects[report.text] = None
+        elif report.type == "temporary":
+            self.turn.temporary_files += tuple(path.decode(errors="replace") for path in report.paths)
         elif self._machine is None:
             return
         elif report.type == "outside":
             self._machine.record_outside(report.file)
         elif report.type == "synced":
-            self._machine.complete_sync(report.number)
+            self._machine.complete_sync(report.number, report.result)
         elif self.turn.operations:
             self._machine.finish_operation(self.turn.operations[-1])
 

@@ -9,6 +9,7 @@ import msgspec
 
 from cluster.core.errors import FaultlineError
 from cluster.core.types import Micros
+from cluster.external.sim.disk.failed_syncs import SyncResult
 from cluster.external.sim.disk.model import FileOperation, OutsideFile, Target
 from cluster.external.sim.setup import Stall
 
@@ -39,6 +40,7 @@ class Turn(msgspec.Struct):
     skipped_breakpoint: str = ""  # the location of the process's first one
     missing: dict[str, None] = {}  # the optional system calls and the /proc files that the native runtime does not have
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
+    temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
     had_input: bool = False
 
 
@@ -84,6 +86,7 @@ class Report(msgspec.Struct):
         "synced",
         "disk_effect",
         "outside",
+        "temporary",
         "import",
         "watch",
         "breakpoint",
@@ -102,6 +105,7 @@ class Report(msgspec.Struct):
     paths: tuple[bytes, ...] = ()
     file: OutsideFile | None = None
     target: Target = Target()
+    result: SyncResult = SyncResult()
     interrupted: bool = False
     values: str = ""
     errors: dict[str, str] = {}

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import shutil
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from cluster.commands import model
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.lab.actions import ActionLab, ActionRunner
 from cluster.external.lab.target import action_process_name
+from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.runtimes.native.settings import HOST_FILES, choose_pid
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.engine import ServerEngine
@@ -35,12 +37,13 @@ class SimulatedActions(ActionRunner):
         name = action_process_name(server.name)
         target = self._fleet.find_program(server.node)
         host: dict[str, object] = {"uptime": self._programs.find_uptime_ns(server.node)}
+        host |= {"data_dir": self._root, "disk_mode": 1}  # report the changes to the files of all servers
         if target:
             host["/proc"] = await self._copy_proc(target)
         program = self._programs.start(name, command, build_environment(server.env), exits.put_nowait, settings=host)
         if target:
             program.host.on_signal = lambda pid, number: target.host.inbox.append(b"!signal %d %d" % (number, pid))
-        program.on_turn = self._write_back
+        program.on_turn = partial(self._write_back, server.node, set())
         try:
             async with asyncio.timeout(timeout_us / SECOND):
                 status = (await exits.get()).status
@@ -68,12 +71,15 @@ class SimulatedActions(ActionRunner):
         for name, content in files.items():
             (directory / name).parent.mkdir(parents=True, exist_ok=True)
             (directory / name).write_bytes(content)
+        FileTable.of_servers(self._root).clear_tree(directory)
         return directory / "proc"
 
-    def _write_back(self, _turn: Turn) -> None:
-        # The command may have edited any server's files. Reverting an earlier write would then mix both versions.
-        for machine in self._fleet.machines.values():
-            machine.write_back()
+    def _write_back(self, own: NodeId, edited: set[NodeId], turn: Turn) -> None:
+        """Sync the disks that a command has edited, where reverting an earlier write would mix both versions."""
+        for operation in turn.operations:
+            edited.update([own] if operation.call == "sync" else (path.split("/")[0] for path in operation.paths))
+        for node in edited & self._fleet.machines.keys():
+            self._fleet.machines[node].write_back()
 
     async def _hold_down(self, node: NodeId, reason: str) -> None:
         self._fleet.hold_down(node, reason)

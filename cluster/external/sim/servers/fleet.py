@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -31,6 +32,8 @@ from cluster.supervisor.fleet import STOP_GRACE_S
 from cluster.telemetry.events import Event, ProcessChanged
 
 _DISK_EXIT_US: Final[Micros] = 10 * SECOND  # as in real time, a disk error does not explain a later exit
+# Servers also reopen locks, PID files and unpacked code, but can do without them.
+_DISPOSABLE_FILE: Final = re.compile(r"(?i)((?<![a-z])(lock|lck|pid)(file)?|\.(so[.\d]*|jar|class|pyc|dll))$")
 _BUG_SIGNALS: Final = (signal.SIGSEGV, signal.SIGBUS, signal.SIGILL, signal.SIGFPE)  # no server chooses to end so
 
 
@@ -61,6 +64,7 @@ class _Member:
     initializer: Program | None = None
     missing: Counter[str] = field(default_factory=Counter)  # one that it has survived before explains no exit
     has_written: bool = False
+    has_lost_power: bool = False
     excused_until_us: Micros = 0
 
 
@@ -137,6 +141,7 @@ class ServerFleet:
     def _initialize(self, member: _Member) -> None:
         member.has_been_ready = False
         create_files(self._engine.sandbox.root / member.server.node, member.server.files)
+        self.machines[member.server.node].file_table.clear_tree(self._engine.sandbox.root / member.server.node)
         self._prepare_cwd(member.server)
         if member.server.init:
             self._run_once(member, member.server.init, self._finish_init)
@@ -221,6 +226,10 @@ class ServerFleet:
 
     def _follow_turn(self, member: _Member, turn: Turn) -> None:
         member.has_written |= bool(turn.operations)
+        for path in turn.temporary_files:
+            if member.has_lost_power and not _DISPOSABLE_FILE.search(path):
+                text = f"{member.server.name} reopened {path} after a power loss; that file's durability was not tested"
+                self.notes.setdefault("temporary data", f"{text}, because power loses data only in {{data}}")
         for feature in turn.missing:
             member.missing[feature] += 1
         for mode in turn.disk_effects:
@@ -359,6 +368,7 @@ class ServerFleet:
             self._programs.reboot(node, self._members[node].clock)
             # The fault's length is not yet known, and shrinking moves it only by whole seconds.
             self._log_disk(node, describe_lost_changes(self.machines[node].lose_power(self._clock.lab_us % SECOND)))
+            self._members[node].has_lost_power = True
             if not self._members[node].has_written:
                 name = self._members[node].server.name
                 self.notes.setdefault(

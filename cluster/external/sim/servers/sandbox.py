@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.external.lab.target import describe_server
+from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
 from cluster.processes.environment import server_environment
 from cluster.server_file.host import with_search_path
@@ -59,6 +60,7 @@ class Sandbox:
         self._data_mounts = {allocation.data_dir: root / node for node, allocation in allocations.items()}
         self.settings = {
             "hostname": _HOSTNAME,
+            "file_table": FileTable.of_servers(root).path,
             "user_id": _USER_ID,
             "real_start": root.stat().st_mtime_ns,  # so that no program sees the real time of another's file
             **self._data_mounts,

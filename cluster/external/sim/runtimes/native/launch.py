@@ -6,8 +6,6 @@ import signal
 from collections.abc import Mapping, Sequence
 
 from cluster.external.lab.crash_logs import find_error
-from cluster.external.sim.disk.file_times import stamp_changes
-from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.runtimes.base import USE_OWN, Runtime
 from cluster.external.sim.runtimes.children import list_tree
 from cluster.external.sim.runtimes.native.build import find_build
@@ -26,6 +24,7 @@ class NativeRuntime(Runtime, frozen=True):
     shim_version = RUNTIME_VERSION
     debugger = "gdb"
     reports_exit = True
+    keeps_file_times = True
     reports_byte_ranges = True
     buffers_stderr = True
     stack_request = (signal.SIGUSR1, HANG_MARK)
@@ -36,9 +35,6 @@ class NativeRuntime(Runtime, frozen=True):
 
     def is_dependency(self, path: str) -> bool:
         return is_program_code(path)
-
-    def stamp_files(self, data_dir: str, operations: Sequence[FileOperation], now_ns: int) -> None:
-        stamp_changes(data_dir, operations, now_ns)  # the next start stamps any other file
 
     @staticmethod
     def advise_on_refusal(feature: str) -> str:

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.external.lab.options import user_python_path
+from cluster.external.sim.disk.file_table import FileTable
 from cluster.sim.rng import SeededRng
 
 RUNTIME_VERSION: Final = 2
@@ -115,6 +116,7 @@ def build_launch(
         "epoch": epoch_ns,
         "uptime": choose_uptime_ns(epoch_ns, node),  # unlike the node's seed, its epoch survives a restart
         "hostname": node,
+        "file_table": FileTable.of_node(Path(data_dir)).path if data_dir else "",
         **({"data_dir": data_dir, simulated_data_dir: data_dir} if data_dir else {}),
         **_list_mounts(build.directory),
         **overrides,

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from cluster.external.sim.disk.failed_syncs import SyncResult
+from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.disk.model import Disk, FileOperation, Target
 from cluster.external.sim.disk.native import NativeDisk
 from cluster.external.sim.setup import FileChange
@@ -14,7 +16,11 @@ from cluster.sim.rng import SeededRng
 
 pytestmark = pytest.mark.exhaustive
 
-DISKS = {"shim": Disk, "native": NativeDisk, "server": lambda folder: NativeDisk(folder, is_lenient=True)}
+DISKS = {
+    "shim": Disk,
+    "native": lambda folder: NativeDisk(folder, FileTable.of_node(folder)),
+    "server": lambda folder: NativeDisk(folder, FileTable.of_node(folder), is_lenient=True),
+}
 CALLS = ["rename"] * 5 + ["mkdir", "create", "write", "remove"] * 2 + ["link", "truncate", "fsync", "swap"]
 
 
@@ -64,7 +70,7 @@ class Program:
             self.perform(call, *paths)
         self.disk.finish(operation, FileChange("n0", self.number))
         if call == "fsync" and isinstance(self.disk, NativeDisk):
-            self.disk.complete_sync(0)
+            self.disk.complete_sync(0, SyncResult())
         self.trees.append(read_names())
 
     def perform(self, call, path, other=None):

@@ -279,3 +279,78 @@ def test_status_does_not_depend_on_the_host_or_on_the_disk_model(tmp_path):
         output = followed.run(*lines)
         assert output == reported.run(*lines)
     assert output[:3] == ["(2, 1, 1, 77, 77, 4096)", "[4, 6, 8]", "[10000, 24]"]
+
+
+@pytest.mark.parametrize("folder", [".", "../outside"])
+def test_times_change_after_the_same_calls_as_on_the_kernel(node, tmp_path, folder):
+    calls = (
+        "None; write(fd, b'new'); write(fd, b''); pread(fd, 1, 0); fsync(fd); ftruncate(fd, 9); truncate('l', 8); "
+        "create('f'); create('f', O_TRUNC); posix_fallocate(fd, 0, 9); create('d/b'); rename('d/b', 'b'); "
+        "link('b', 'd/b'); remove('b'); mkdir('d/e/'); rmdir('d/e'); utime('l', (1, 2)); utime(fd); "
+        "utime('l', follow_symlinks=False); libc.futimens(fd, (c_long * 4)(1, 0, 0, (1 << 30) - 2)); "
+        "(view := c_void_p(libc.mmap(None, 3, 3, 1, fd, 0))); memmove(view, b'x', 1), libc.msync(view, 3, 4); None"
+    )
+    times = "[lstat(name).st_mtime_ns for name in 'fdl.']"
+    lines = [
+        f"makedirs((top := '{folder}/' + str(getpid())) + '/d'), chdir(top), (fd := create('f')), symlink('f', 'l')",
+        *(  # the sleep outlasts a tick of the kernel's clock
+            f"[old := {times}, sleep(0.02), {call}] and list(map(int.__eq__, old, {times}))"
+            for call in calls.split("; ")
+        ),
+    ]
+    with node.running():
+        assert node.run(*lines) == run_on_kernel(tmp_path / "real", lines)
+
+
+@pytest.mark.parametrize("path", ["a", "../outside"])
+def test_file_has_the_time_of_its_machine_at_the_write(node, path):
+    with node.running(skew=-60 * 10**9):
+        node.run(f"write(create('{path}'), b'x')", "sleep(5)")
+        assert node.run(f"round(time_ns() / 1e9 - stat('{path}').st_mtime)") == ["5"]
+
+
+def test_inode_numbers_and_times_survive_a_restart_and_undone_removals(node):
+    status = "[lstat(name).st_ino for name in ('a', 'd', 'd/b', 'l')], stat('d/b').st_mtime_ns"
+    with node.running():
+        before = node.run("mkdir('d'), close(create('d/b')), symlink('a', 'l'), sync(), sleep(1)", status)[1:]
+    with node.running():
+        assert node.run(status) == before
+        node.run("remove('d/b'), remove('l'), rename('d', 'e'), create('c'), rename('c', 'a')")
+    node.lose_power()
+    with node.running():
+        assert node.run(status) == before
+
+
+def test_preallocated_space_lasts_until_a_truncation(node):
+    with node.running():
+        node.run("libc.fallocate(fd, 1, 0, 16384)")
+    with node.running(disk_is_full=1):
+        assert node.run("ftruncate(fd, 9)", "pwrite(fd, b'x', 9000)", "fstat(fd).st_blocks") == ["None", "1", "32"]
+        assert node.run("pwrite(fd, b'x', 16384)", "ftruncate(fd, 9) or pwrite(fd, b'x', 9000)") == ["ENOSPC"] * 2
+
+
+WRITTEN, DROPPED = b"x" * 5000, b"old" + bytes(4997)
+AFTER_FAILED_SYNC = {
+    "None": b"old",
+    "fsync(fd)": DROPPED,
+    "close(fd), fsync(create('a'))": DROPPED,
+    "fsync(fd), sleep(60), remove('a')": DROPPED,
+    "fsync(fd); fsync(fd)": DROPPED,
+    "write(fd, b'y'), fsync(fd)": DROPPED[:4096] + WRITTEN[4096:] + b"y",
+    "pwrite(fd, b'x' * 5000, 0), fsync(fd)": WRITTEN,
+    "ftruncate(fd, 0), ftruncate(fd, 3), fsync(fd)": bytes(3),
+    "fsync(create('a'))": WRITTEN,
+    "None; fsync(fd)": WRITTEN,
+}
+
+
+@pytest.mark.parametrize("script", AFTER_FAILED_SYNC)
+def test_retry_of_a_failed_sync_saves_only_rewritten_pages(node, script):
+    first, _, after_restart = script.partition("; ")
+    with node.running(disk_fails=1, **TIMED):
+        assert node.run("write(fd, b'x' * 5000)", "fsync(fd)", "fsync(fd)") == ["5000", "EIO", "EIO"]
+        assert node.run("!disk_fails 0", "pread(fd, 3, 0)", first)[0] == "b'xxx'"
+    if after_restart:
+        with node.running():
+            node.run(after_restart)
+    assert node.lose_power() == {"a": AFTER_FAILED_SYNC[script]}
