@@ -51,6 +51,7 @@ def report_internal_error(error: BaseException) -> int:
         return print_error("out of memory", ENVIRONMENT)
     frames = traceback.extract_tb(error.__traceback__)
     location = f" at {os.path.basename(frames[-1].filename)}:{frames[-1].lineno}" if frames else ""
+    location += "".join(f" {' '.join(note.split())}" for note in vars(error).pop("__notes__", ()))  # such as the seed
     summary = " ".join(traceback.format_exception_only(error)[-1].split())[:_SUMMARY_CHARS_MAX]
     return print_error(f"internal error{location}: {summary} ({TRACEBACK_HINT})", ENVIRONMENT)
 

@@ -103,5 +103,5 @@ def run_program(
             reason = describe_limit_error(error) or mask_sentence(str(error), passwords)
             raise EnvironmentFailed(f"the simulator failed in seed {setup.seed}: {reason}") from error
         except Exception as error:
-            error.add_note(f"The simulator failed in seed {setup.seed}.")
+            error.add_note(f"in seed {setup.seed}")
             raise

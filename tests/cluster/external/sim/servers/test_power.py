@@ -8,6 +8,7 @@ from cluster.core.errors import EnvironmentFailed
 from tests.cluster.external.sim.servers.rig import python_table
 from tests.cluster.external.sim.servers.test_fleet import WAIT, run  # noqa: F401
 from tests.programs import needs
+from tui.cli.exits import report_internal_error
 
 # ruff: noqa: F811
 pytestmark = [needs("native"), pytest.mark.exhaustive]
@@ -66,10 +67,13 @@ def test_note_names_only_temporary_data_that_recovery_can_read(run, code, is_not
 
 
 @pytest.mark.parametrize(("error", "raised"), [(OSError(errno.EIO, "bad"), EnvironmentFailed), (KeyError(), KeyError)])
-def test_internal_failure_names_its_seed(run, monkeypatch, error, raised):
+def test_internal_failure_names_its_seed(run, monkeypatch, capsys, error, raised):
     def fail(*_):
         raise error
 
     monkeypatch.setattr("cluster.external.sim.disk.model.rearrange", fail)
-    with pytest.raises(raised, match="simulator failed in seed 0"):
+    with pytest.raises(raised, match="in seed 0") as caught:
         run(python_table("server.a", WAIT), "at 1 power a for 1s")
+    if raised is KeyError:
+        report_internal_error(caught.value)
+        assert "in seed 0: KeyError" in capsys.readouterr().err
