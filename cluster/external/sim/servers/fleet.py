@@ -13,7 +13,7 @@ from typing import Final
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.crash_logs import explain_startup_error
+from cluster.external.lab.crash_logs import explain_startup_error, trace_error
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
 from cluster.external.sim.disk.machine import Machine, list_first
@@ -257,6 +257,10 @@ class ServerFleet:
         if self.is_starting:
             raise self._describe_failed_start("a server failed during startup", member, exited)
         text = mask_passwords(str(exited), member.server.masked)
+        if (error := trace_error(list(member.log_tail))).message in text:
+            text += error.location
+        text += self._engine.network.wires.describe_recent_split(member.server.node)
+        self._engine.cluster.exceptions.forget_quoted(member.server.name, text)
         reason = "exited"
         if -exited.status in _BUG_SIGNALS:
             member.excused_until_us = 0
