@@ -23,7 +23,7 @@ from cluster.external.servers.monitor import ServerMonitor, explain_ports
 from cluster.external.servers.roles import ShardRoles
 from cluster.external.servers.workload import ServerWorkload
 from cluster.external.states.node_states import NodeStates
-from cluster.server_file.model import Server
+from cluster.server_file.model import Probe, Server
 from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
@@ -45,6 +45,7 @@ class ServerCluster:
         on_response: Callable[[], None] = lambda: None,
         explain_network: Callable[[], str] = str,
         list_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
+        list_udp_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
     ) -> None:
         self._spec = spec
         self._clock = clock
@@ -52,6 +53,7 @@ class ServerCluster:
         self._tasks = tasks
         self._explain_network = explain_network
         self._list_ports = list_ports
+        self._list_udp_ports = list_udp_ports
         self.exceptions = LoggedExceptions(spec.servers)
         self._links = LinkSampler()
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
@@ -66,10 +68,24 @@ class ServerCluster:
         )
         self.monitors = {
             server.node: ServerMonitor(
-                server, spec.options, clock, outbox, self.roles, partial(self._explain_start, server)
+                server,
+                spec.options,
+                clock,
+                outbox,
+                self.roles,
+                partial(self._explain_start, server),
+                partial(self._is_ready_over_udp, server),
             )
             for server in spec.servers
         }
+
+    def _is_ready_over_udp(self, server: Server) -> bool:
+        """Return whether a server with only state lines has opened its port for UDP, which no TCP probe can show."""
+        probe = Probe(url=f"tcp://{server.address}")
+        if server.ready != probe or server.client or server.role or server.members:
+            return False
+        has_state = bool(self.states.tracker.read_reported(server.node).fields)
+        return has_state and probe.port in self._list_udp_ports(server.node)
 
     def _explain_start(self, server: Server) -> str:
         exception = self.exceptions.describe_server(server.name)

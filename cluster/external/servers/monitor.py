@@ -23,7 +23,8 @@ from cluster.external.servers import probes
 from cluster.external.servers.matching import PatternTimeout
 from cluster.external.servers.members import MemberTracker, explain_no_opinions
 from cluster.external.servers.roles import ShardRoles
-from cluster.runtime.platform.socket_owners import access_descriptors
+from cluster.runtime.platform.socket_owners import access_descriptors, list_listening_ports
+from cluster.runtime.platform.system import IS_LINUX
 from cluster.server_file.addresses import LOOPBACK, format_address, is_loopback
 from cluster.server_file.model import MembersProbe, Probe, Server
 from cluster.server_file.passwords import mask_passwords
@@ -51,6 +52,7 @@ class ServerMonitor:
         outbox: Outbox,
         roles: ShardRoles,
         explain_start: Callable[[], str],
+        is_ready_over_udp: Callable[[], bool] = lambda: False,
     ) -> None:
         self._server = server
         self._options = options
@@ -58,6 +60,7 @@ class ServerMonitor:
         self._outbox = outbox
         self._roles = roles
         self._explain_start = explain_start
+        self._is_ready_over_udp = is_ready_over_udp
         self.has_been_ready = False
         self._is_starting = False
         self._is_start_overdue = False
@@ -210,7 +213,7 @@ class ServerMonitor:
                 with self._report_slow_pattern("ready"):
                     await probes.check_ready(server.ready, server.env)
         except probes.ProbeFailed as error:
-            return error.describe(server.masked)
+            return "" if self._is_ready_over_udp() else error.describe(server.masked)
         return ""
 
     async def _probe_role(self, probe: Probe) -> None:
@@ -268,6 +271,14 @@ def explain_ports(server: Server, listening: Collection[int]) -> str:
         f"{text}. Pass it {placeholders} in `command`. If its port is fixed, remove `ports`, write the number in place "
         f'of {placeholders}, and set ready.tcp = "{LOOPBACK}:{ports[0]}"'
     )
+
+
+def list_udp_ports(pid: int) -> set[int]:
+    if IS_LINUX:  # psutil cannot see a private network
+        return list_listening_ports(pid, "udp")
+    with suppress(psutil.Error):
+        return {each.laddr.port for each in psutil.Process(pid).net_connections("udp") if each.laddr}
+    return set()
 
 
 def list_listeners(group: int) -> list[tuple[str, int]]:

@@ -32,7 +32,7 @@ from cluster.external.servers.adapter import PipeChannel
 from cluster.external.servers.bypasses import BypassDetector
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.disks import ServerDisk
-from cluster.external.servers.monitor import list_listeners
+from cluster.external.servers.monitor import list_listeners, list_udp_ports
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
@@ -104,6 +104,7 @@ class ServerRouter:
             on_response=router.wake,
             explain_network=self._explain_network,
             list_ports=self._list_ports,
+            list_udp_ports=lambda node: list_udp_ports(router.pids[node]) if node in router.pids else (),
         )
         self._workload = self._cluster.workload
         self._disks = {server.node: ServerDisk(server, router) for server in spec.servers}

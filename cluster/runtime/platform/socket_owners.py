@@ -21,6 +21,7 @@ _NETLINK_SOCK_DIAG: Final = 4
 _SOCK_DIAG_BY_FAMILY: Final = 20
 _NLM_F_REQUEST: Final = 1
 _ALL_TCP_STATES: Final = 0xFFFF_FFFF
+_UNCONNECTED_STATE: Final = "07"
 _LISTEN_STATE: Final = "0A"
 _NO_COOKIE: Final = 0xFFFF_FFFF_FFFF_FFFF
 _DIAG_REQUEST: Final = "=IHH8x BB2xI 36s4xQ"  # nlmsghdr, inet_diag_req_v2 and its inet_diag_sockid
@@ -80,13 +81,13 @@ def _query_socket(local: TcpAddress, remote: TcpAddress, lookup: socket.socket |
     return SocketIdentity(uid, inode) if message_type == _SOCK_DIAG_BY_FAMILY else None
 
 
-def list_listening_ports(pid: int) -> set[int]:
-    """Return the TCP ports on which any process listens in the network of `pid`. psutil sees only this network."""
+def list_listening_ports(pid: int, protocol: str = "tcp") -> set[int]:
+    """Return the ports on which any process listens in the network of `pid`. psutil sees only this network."""
     ports = set()
-    for table in ("tcp", "tcp6"):
+    for table in (protocol, f"{protocol}6"):
         with suppress(OSError), open(f"/proc/{pid}/net/{table}", encoding="ascii") as rows:
             for _, local, _, state, *_ in map(str.split, rows):
-                if state == _LISTEN_STATE:
+                if state == (_LISTEN_STATE if protocol == "tcp" else _UNCONNECTED_STATE):
                     ports.add(int(local.rpartition(":")[2], 16))
     return ports
 

@@ -103,6 +103,7 @@ class ServerEngine:
             create_generator,
             invariants=invariants,
             list_ports=self.network.list_ports,
+            list_udp_ports=partial(self.network.list_ports, protocol="udp"),
         )
         self.cluster.exceptions.explain = self.network.wires.describe_recent_split
         self.states = self.cluster.states

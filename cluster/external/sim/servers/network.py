@@ -61,12 +61,12 @@ class Network:
         if not self._bindings[key] and port_of(binding.address) in EPHEMERAL_PORTS:  # another machine can get it next
             del self._bindings[key]
 
-    def list_ports(self, machine: str) -> set[int]:
-        """Return the TCP ports on which a machine listens."""
+    def list_ports(self, machine: str, protocol: str = "tcp") -> set[int]:
+        """Return the ports on which a machine listens."""
         return {
             port_of(address)
             for (owner, address, is_tcp), bindings in self._bindings.items()
-            if owner == machine and is_tcp and bindings and not is_unix_socket(address)
+            if owner == machine and is_tcp == (protocol == "tcp") and bindings and not is_unix_socket(address)
         }
 
     def _route(self, machine: str, destination: Address, *, is_tcp: bool) -> str:
