@@ -318,10 +318,12 @@ class StateTracker:
         has_grown = after.log and before.log and after.log.last_index > before.log.last_index
         # Only a message can make a follower vote or append an entry.
         vote = after.fields.get("voted_for")
-        is_for_peer = vote != process.node and (vote in self._nodes or read_role(after.fields) == Role.FOLLOWER)
+        role = read_role(after.fields)
+        # A server's vote for itself can have a name that is not matched yet.
+        is_for_peer = vote != process.node and (role not in _ELECTED_ROLES if role else vote in self._nodes)
         caused_by_input = {
             "voted_for": vote not in (None, process.vote) and is_for_peer,
-            "log": has_grown and read_role(after.fields) != Role.LEADER,
+            "log": has_grown and role != Role.LEADER,
         }
         for name, has_changed in caused_by_input.items():
             if has_changed and name not in self.watched:
