@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -266,6 +267,18 @@ async def test_startup_error_names_the_server_the_cause_and_the_log(labs, defect
     assert (traffic.phase, traffic.is_usage_error, lab.view.clean) == (PHASE_FAILED, False, True)
     assert cause in traffic.failure
     assert str(Path(lab.view.lab.log_dir, log)) in traffic.failure
+
+
+@pytest.mark.exhaustive
+async def test_startup_error_names_the_opened_port_and_the_logged_exception(labs):
+    code = (
+        "import socket, threading; listener = socket.create_server(('127.0.0.1', 0)); "
+        "threading.Thread(target=lambda: dict()[listener.getsockname()[1]]).start(); listener.accept()"
+    )
+    text = describe_server(program=[sys.executable, "-Sc", code])
+    lab = await start_text(labs, text, ready_timeout_us=4 * SECOND)
+    await lab.over()
+    assert re.search(r"listens on port (\d+) instead.*db logged KeyError: \1 ", lab.view.traffic.failure)
 
 
 @pytest.mark.parametrize("is_allowed", [False, pytest.param(True, marks=exhaustive)])
