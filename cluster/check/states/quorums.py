@@ -91,7 +91,7 @@ class ElectionRestriction(Monitor):
     def _on_step(self, step: Step) -> Violation | None:
         voter = step.after
         self._record_commits(step)
-        if voter.vote not in step.cluster or voter.vote == voter.node or step.before_restart:
+        if voter.vote is None or voter.vote not in step.cluster or voter.vote == voter.node or step.before_restart:
             return None
         # In a later step, the log may have grown since the vote.
         if voter.vote_us != voter.at_us or (voter.term, voter.vote) == (step.before.term, step.before.vote):

@@ -277,7 +277,8 @@ def list_udp_ports(pid: int) -> set[int]:
     if IS_LINUX:  # psutil cannot see a private network
         return list_listening_ports(pid, "udp")
     with suppress(psutil.Error):
-        return {each.laddr.port for each in psutil.Process(pid).net_connections("udp") if each.laddr}
+        addresses = (each.laddr for each in psutil.Process(pid).net_connections("udp"))
+        return {address.port for address in filter(None, addresses)}  # an unbound socket has none
     return set()
 
 

@@ -96,6 +96,9 @@ class ServerRun(Run):
         notes = outcome.notes | self._nodes.notes
         if text := engine.cluster.exceptions.describe(includes_fault_symptoms=outcome.verdict is Verdict.VACUOUS):
             notes["exception"] = text
+        has_probes = any(server.client or server.role or server.members for server in file.servers)
+        if not has_probes and not engine.states.is_active:
+            notes["no state"] = "no state line arrived; if the servers print any, use stderr or flush each line"
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
         if outcome.verdict is Verdict.VACUOUS and engine.common_error:
