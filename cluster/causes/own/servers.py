@@ -67,6 +67,15 @@ def locate_witness(trace: RunTrace, rows: Sequence[str], step: int) -> tuple[lis
     return claims, Period(min(located, default=0), max(located, default=step))
 
 
+def locate_outage(trace: RunTrace, step: int) -> tuple[list[Claim], Period]:
+    """Cite the last acknowledged write, and each server's last failed read. Also return their period."""
+    history = _list_history(trace)
+    writes = [turn for turn, line in history if line.kind == "ok" and line.is_write]
+    reads = {line.node: turn for turn, line in history if line.kind == "fail" and line.is_final}
+    turns = [*writes[-1:], *reads.values()]
+    return [build_turn_claim(trace, turn) for turn in turns], Period(turns[0].step if turns else 0, step)
+
+
 def locate_lost_write(trace: RunTrace, step: int) -> tuple[list[Claim], Period]:
     """Cite the first lost write, or else the first that any read missed, and those reads. Also return their period."""
     slots: dict[str, list[tuple[Turn, HistoryLine]]] = {}  # each slot's only write, and the reads after it

@@ -43,7 +43,7 @@ from cluster.causes.own.exchanges import (
     record_of,
 )
 from cluster.causes.own.rendering import find_leadership_change
-from cluster.causes.own.servers import cite_log, locate_lost_write, locate_witness, select_notes
+from cluster.causes.own.servers import cite_log, locate_lost_write, locate_outage, locate_witness, select_notes
 from cluster.causes.own.states import find_state_turn
 from cluster.causes.own.witness import explain_witness
 from cluster.causes.trace import RunTrace
@@ -58,6 +58,7 @@ from cluster.text.plaintext import mask_controls
 _LIN_KV_CHECK: Final = "linearizable"  # the checks of all other workloads are named after their workload
 _ELECTION_SAFETY_CHECK: Final = "election safety"
 _DURABILITY_CHECK: Final = "acked"
+_RECOVERY_CHECK: Final = "recovery"
 _REPORT_DELAY_MAX_US: Final = 200 * MS
 _CLAIMS_PER_LIST_MAX: Final = 6
 _CAUSE_STDERR_LINES_LISTED: Final = 2
@@ -86,6 +87,9 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
             claims, period = explain_witness(trace, evidence, violation.step)
     elif violation.invariant == _DURABILITY_CHECK:
         claims, period = locate_lost_write(trace, step)
+    elif violation.invariant == _RECOVERY_CHECK:
+        claims, period = locate_outage(trace, step)
+        claims += _list_last_actions(trace, evidence, node, step)
     elif violation.invariant == _ELECTION_SAFETY_CHECK:
         claims = list(_explain_two_leaders(trace, evidence, node, step))
     elif node:

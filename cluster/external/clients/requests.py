@@ -89,6 +89,7 @@ class Clients:
         unsolicited: For each node, the number of its responses that matched no request.
         silent_since_us: For each node that has produced no output since a request, when the earliest such request
             was sent. The caller removes the entry when the node produces output.
+        last_reads: The last successful read of each operation type, with its client.
         written_us, unwritten_since_us: The fields of `NodeTraffic` with these names, for each node.
     """
 
@@ -112,6 +113,7 @@ class Clients:
         self.silent_since_us: dict[NodeId, Micros] = {}
         self.written_us: dict[NodeId, Micros] = {}
         self.unwritten_since_us: dict[NodeId, Micros] = {}
+        self.last_reads: dict[str, tuple[Client, Operation]] = {}
         self.late = 0
         self.timeouts = 0
 
@@ -298,6 +300,8 @@ class Clients:
         self._record_history_line(request, outcome, value if outcome == "ok" else request.operation.value, error)
         if outcome == "fail":
             self._workload.handle_failure(request.operation)
+        elif outcome == "ok" and request.operation.is_read:
+            self.last_reads[request.operation.f] = (request.client, request.operation)
         if request.on_done is not None:
             if outcome == "info":
                 request.client.process = self._next_process_number()

@@ -52,6 +52,7 @@ from cluster.text.phrases import join_words
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
 NO_CRASHES: Final = "no crashes"  # violated if a server crashes
+RECOVERY: Final = "recovery"  # violated if simulated servers never serve their acknowledged data again
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
 STRICT: Final = "strict"  # only with `--strict`; violated by any warning
@@ -62,6 +63,7 @@ _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.VIOLATION: PROTOCOL,
     ProblemKind.TWO_LEADERS: ELECTION_SAFETY,
     ProblemKind.CRASH: NO_CRASHES,
+    ProblemKind.DEAD: RECOVERY,
 }
 _SHARD_ADVICE = "; if each leads its own shard, set role.shard in the server file"
 _LATENCIES_MAX = 2_000_000
@@ -273,7 +275,8 @@ class UserNodeCheckers(Checkers):
         return result
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
-        warnings = [*self.idle_faults.describe(), *self.recovery.describe(), *result.warnings]
+        unrecovered = [] if RECOVERY in self._violations else self.recovery.describe()
+        warnings = [*self.idle_faults.describe(), *unrecovered, *result.warnings]
         guesses = self._missed_clients.describe()
         if self._options.is_strict:  # a warning would fail the run
             notes = [*guesses, *notes]

@@ -197,6 +197,7 @@ class ProblemKind(StrEnum):
     ADAPTER_FATAL = "adapter-fatal"  # the run cannot start, because a server's adapter failed
     MISCONFIGURED = "misconfigured"  # ends the run with a usage error
     CRASH = "crash"  # fails the `no crashes` check of servers
+    DEAD = "dead"  # fails the `recovery` check of simulated servers
     BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
 
 

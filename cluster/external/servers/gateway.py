@@ -97,7 +97,7 @@ class Gateway:
         self._first_errors: dict[str, str] = {}
         self._adapters: dict[NodeId, Adapter] = {}
         self._adapter_started_us: dict[NodeId, Micros] = {}  # of those that have not acknowledged `init`
-        self._ready_servers: set[NodeId] = set()
+        self.ready_servers: set[NodeId] = set()
         self._requests: dict[str, asyncio.Task[None]] = {}  # of the built-in clients, by client name
         self.clients = Clients(workload, self, clock, outbox, allows_extra_fields=True)
         self.clients.describe_error = self._describe_error
@@ -114,9 +114,9 @@ class Gateway:
     def set_server_ready(self, node: NodeId, is_ready: bool) -> None:
         """Record whether a server is ready. A server with an adapter gets requests only when both are ready."""
         if is_ready:
-            self._ready_servers.add(node)
+            self.ready_servers.add(node)
         else:
-            self._ready_servers.discard(node)
+            self.ready_servers.discard(node)
         if node in self._built_in:
             self._built_in[node].close()
         self._update_ready(node)
@@ -174,7 +174,7 @@ class Gateway:
     def _update_ready(self, node: NodeId) -> None:
         # `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
         has_client = node in self._built_in or (node in self._adapters and self._adapters[node].is_ready)
-        if has_client and node in self._ready_servers:
+        if has_client and node in self.ready_servers:
             self.clients.ready.add(node)
         else:
             self.clients.ready.discard(node)

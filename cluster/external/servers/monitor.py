@@ -59,6 +59,7 @@ class ServerMonitor:
         self._clock = clock
         self._outbox = outbox
         self._roles = roles
+        self.interval_s = ROLE_INTERVAL_S  # between role probes, and at most between ready probes
         self._explain_start = explain_start
         self._is_ready_over_udp = is_ready_over_udp
         self.has_been_ready = False
@@ -89,7 +90,7 @@ class ServerMonitor:
                 tasks.create_task(self._watch_members(self._server.members))
             while self._server.role is not None:
                 await self._probe_role(self._server.role)
-                await asyncio.sleep(ROLE_INTERVAL_S)
+                await asyncio.sleep(self.interval_s)
 
     async def check_listeners(self, pid: int) -> bool:
         """Return whether the server listens only on loopback. If it does not, report a usage error.
@@ -199,7 +200,7 @@ class ServerMonitor:
                 severity = ProblemKind.WARNING if self.has_been_ready else ProblemKind.FATAL
                 self._outbox.report_problem(self._server.node, "ready", text, severity)
             await asyncio.sleep(interval_s)
-            interval_s = min(1.2 * interval_s, ROLE_INTERVAL_S)  # frequent probes would delay a slow start
+            interval_s = min(1.2 * interval_s, self.interval_s)  # frequent probes would delay a slow start
 
     async def _explain_unready(self, *, prefers_role: bool) -> str:
         """Probe the server once. Return why it is not ready, or ""."""

@@ -125,6 +125,7 @@ class ServerWorkload:
         With leader-only servers, the final reads also wait until each shard has exactly one leader.
         """
         self._generator.set_rate(0)
+        self.is_finished = False
         self._finish_deadline_us = self._clock.lab_us + SINGLE_LEADER_TIMEOUT_US
 
     def run_operation(self, request_id: int, command: model.Put | model.Get) -> None:

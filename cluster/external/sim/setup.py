@@ -116,6 +116,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
             in the repros of older releases.
         simulates_directories: Whether the seed decides the order of listings, and a power loss follows files that
             were moved between directories or into the data directory. It is also off in older repros.
+        checks_recovery: Whether servers fail if they never serve their data again. It is also off in older repros.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
@@ -134,6 +135,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     stalls_threads: bool = False
     simulates_disk: bool = False
     simulates_directories: bool = False
+    checks_recovery: bool = False
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()
     faults: tuple[str, ...] = ()

@@ -83,7 +83,8 @@ _PROGRAM_OPTIONS = {
     "latency": "Mean latency of messages. The default unit is ms.  "
     "[default: 0 to 100ms, or to 10ms for servers, chosen by each seed]",
     "latency_dist": "Latency distribution.  [default: constant with --latency; otherwise chosen by each seed]",
-    "for_us": "Virtual time before the final reads and checks.  [default: 20s, or until 3s after the script ends]",
+    "for_us": "Virtual time before the final reads and checks.  "
+    "[default: 20s, longer for slow servers, or until 3s after the script ends]",
     **dict.fromkeys(("clients", "topology", "availability", "consistency", "key_count"), ""),
     **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "ordered", "strict", "param"), ""),
     "init_timeout": "Virtual time for a server to become ready.  [default: as in FILE.toml, or 30s]",

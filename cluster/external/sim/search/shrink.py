@@ -32,6 +32,7 @@ from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.lab.checkers import RECOVERY
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.messages.loops import LOOP
 from cluster.external.sim.run.launcher import Launcher
@@ -89,6 +90,9 @@ def shrink(
         search.try_changes(operations=failing.started[-1:], faults=())
     elif kind[0] == UNKNOWN:
         _keep_first(search)
+    elif kind[0] == RECOVERY:  # the budget allows few such long runs, and the faults matter most
+        _keep_cited(search)
+        _remove_faults(search)
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
         search.repeat(_simplify_conditions, _remove_fault_kinds, _remove_faults, _remove_points)
     else:

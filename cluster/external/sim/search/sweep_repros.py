@@ -8,6 +8,7 @@ from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
+from cluster.external.lab.checkers import RECOVERY
 from cluster.external.sim.driver import record_into
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro
@@ -104,6 +105,8 @@ class SweepRepros:
         def count_rerun(number: int, runs_max: int) -> None:
             totals.detail = f"rerun {number}/{runs_max}"
 
+        if group.finding.check == RECOVERY:
+            effort *= 4  # the wait for a recovery makes each run several times as long as usual
         if group.finding.code != VACUOUS:  # any run becomes vacuous when its operations are removed
             totals.begin(f"shrinking seed {seed}")
             search = shrink(launcher, group.smallest, group.kind, keep, effort)

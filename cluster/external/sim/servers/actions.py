@@ -91,6 +91,15 @@ class SimulatedActions(ActionRunner):
         self._fleet.wipe(node)
         self._fleet.extra_args[node] = extra_args
 
+    def may_have_done_harm(self, command: model.Action) -> bool:
+        """Return whether an action may have left a lasting change. Without an `undo`, nothing says that it has not."""
+        [node] = command.targets
+        actions = self._servers[node].actions
+        is_reversible = actions[command.name].undo or any(each.undo == command.name for each in actions.values())
+        return (
+            not is_reversible or node in self._states or node in self._tasks or actions[command.name].effect == "damage"
+        )
+
     def wipe(self, wipe: model.Wipe, issuer: str) -> str:
         for node in wipe.targets:
             self._fleet.wipe(node)

@@ -59,7 +59,9 @@ class ServerEngine:
     Attributes:
         effective_faults: The IDs of the faults, other than partitions, that have had an effect.
         is_formed: Whether the workload can start. Call `await_cluster` first.
+        is_dead: Set it if the whole cluster has failed to recover, to skip the warnings about each server.
         unconfirmed_finish_request: As in the engine for message nodes.
+        exited_adapters: The servers whose adapter has exited, since `renew_client` if that was called.
         common_error: Describes the error that the workload received most often, once it has finished.
     """
 
@@ -111,8 +113,9 @@ class ServerEngine:
         self._workload.gateway.request_ids = itertools.count(1)  # by which shrinking finds a witness's operations
         self._running: set[NodeId] = set()
         self._adapters: dict[NodeId, Program] = {}
-        self._finish_request: int | None = None
+        self.exited_adapters: set[NodeId] = set()
         self.is_formed = False
+        self.is_dead = False
         self.unconfirmed_finish_request: int | None = None
         self.common_error = ""
 
@@ -161,9 +164,19 @@ class ServerEngine:
         )
         self._workload.gateway.connect_adapter(node, partial(_AdapterChannel, self._adapters[node]))
 
+    def renew_client(self, server: Server) -> None:
+        """Replace a server's adapter or connections, and send it requests even if it is not ready."""
+        if adapter := self._adapters.pop(server.node, None):
+            self._workload.gateway.disconnect_adapter(server.node)
+            self.programs.kill(adapter)
+        self.exited_adapters.discard(server.node)
+        self._workload.gateway.set_server_ready(server.node, True)
+        self.start_adapter(server)
+
     def _handle_adapter_exit(self, server: Server, exited: NodeExited) -> None:
         adapter = self._adapters.pop(server.node)
         text = mask_passwords(str(exited), server.masked) + trace_error(list(adapter.log_tail)).location
+        self.exited_adapters.add(server.node)
         if not self.is_formed:
             raise EnvironmentFailed(
                 f"an adapter failed during startup: {text}{save_log(adapter.name, adapter.log_tail)}"
@@ -181,9 +194,8 @@ class ServerEngine:
         command = parse(request.text, USER_NODE_LAB)
         if isinstance(command, model.Put | model.Get):
             self._workload.run_operation(request.request_id, command)
-        else:  # the only other one is `finish`
-            self._finish_request = request.request_id
-            self._workload.request_final_reads()
+        else:  # the only other one is `finish`, which follows the final reads
+            self.observe(self._finish(request.request_id))
 
     @property
     def next_due_us(self) -> Micros | None:
@@ -199,13 +211,10 @@ class ServerEngine:
     def tick(self) -> None:
         self._workload.check_deadlines()
         self.outbox.flush_problems()
-        if self._finish_request is not None and self._workload.is_finished:
-            self.observe(self._finish(self._finish_request))
-            self._finish_request = None
 
     async def _finish(self, request_id: int) -> None:
         self.common_error = self._workload.gateway.describe_errors()
-        await self.cluster.finish(self._running)
+        await self.cluster.finish(() if self.is_dead else self._running)
         self.unconfirmed_finish_request = request_id
 
     def confirm_finish(self) -> None:

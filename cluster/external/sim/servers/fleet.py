@@ -123,6 +123,9 @@ class ServerFleet:
     def has_been_ready(self, node: NodeId) -> bool:
         return self._members[node].has_been_ready
 
+    def has_survived_disk_error(self, node: NodeId) -> bool:
+        return bool(self._members[node].excused_until_us)
+
     def save_log(self, node: NodeId) -> str:
         return save_log(self._members[node].server.name, self._members[node].log_tail)
 

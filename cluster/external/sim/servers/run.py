@@ -10,9 +10,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.check.states.fields import to_raft_role
+from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.external.lab.actions import ActionLab
+from cluster.external.lab.checkers import RECOVERY
 from cluster.external.lab.target import action_process_name
 from cluster.external.protocol import control
 from cluster.external.sim.run.commands import CommandRunner
@@ -25,6 +28,7 @@ from cluster.external.sim.servers.crash_points import PointStriker
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
+from cluster.external.sim.servers.recovery import WAIT_MAX_US, RecoveryProbe, choose_wait_us
 from cluster.external.sim.servers.sandbox import Sandbox
 from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.external.sim.servers.vacuity import suggest_next_step
@@ -54,6 +58,7 @@ class ServerRun(Run):
         assert file is not None
         self._leaders: set[NodeId] = set()  # those from before the workload; each shard has one
         self._has_changed_leader = False
+        self._has_wiped = False
         self._stated_roles: dict[NodeId, tuple[str, int]] = {}  # with their terms, the most recently changed last
         probed = tuple(server.node for server in file.servers if server.role)
         self._events.listen(self._follow_leader)
@@ -90,7 +95,8 @@ class ServerRun(Run):
                     self._commands.faults,
                     engine.observe,
                 )
-                self._commands.actions = SimulatedActions(parts, self._nodes, engine)
+                self._commands.actions = self._actions = SimulatedActions(parts, self._nodes, engine)
+                self._recovery = RecoveryProbe(engine)
                 voters = probed or setup.nodes
                 outcome = self._run_phases(replace(self._describe_lab(), voters=voters, servers=sandbox.server_infos))
         notes = outcome.notes | self._nodes.notes
@@ -116,6 +122,10 @@ class ServerRun(Run):
             imports=tuple(path for path in outcome.imports if not path.startswith(f"{sandbox.root}/")),
             has_changed_leader=self._has_changed_leader if pacer.has_roles and len(voters) > 1 else None,
         )
+        if engine.is_dead:
+            return self._add_recovery_witness(outcome)
+        if self._recovery.hint:
+            return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
         if outcome.verdict is not Verdict.VACUOUS:
             return outcome
         failures = self._checkers.successes.last_failures
@@ -156,7 +166,59 @@ class ServerRun(Run):
             self._run_until(
                 self._engine.observe(self._commands.actions.finish(self._setup.options.init_timeout_us)).done
             )
+        self._healed_us = self.clock.lab_us
         super()._await_recovery()
+
+    def _run_final_reads(self) -> None:
+        self._read_all_data()
+        if self._setup.checks_recovery:
+            self._check_recovery()
+        super()._run_final_reads()
+
+    def _read_all_data(self) -> None:
+        workload = self._engine.cluster.workload
+        workload.request_final_reads()
+        self._run_until(lambda: workload.is_finished)
+
+    def _check_recovery(self) -> None:
+        probe = self._recovery
+        read = probe.choose_read()
+        if read is None:
+            return
+        ready_timeout_us = self._setup.options.init_timeout_us
+        wait_us = choose_wait_us(ready_timeout_us, self._commands.injected, self._ended_us)
+        if excuse := self._excuse_outage(wait_us):
+            probe.hint = f"even a correct cluster may stay down after {excuse}; read its logs (--log-dir)"
+            return
+        self._run_until(self._engine.observe(probe.run(read, self._healed_us + wait_us, ready_timeout_us)).done)
+        if probe.has_recovered:
+            self._read_all_data()
+        elif probe.errors:
+            self._engine.is_dead = True
+            node, error = next(iter(probe.errors.items()))
+            waited_s = (self.clock.lab_us - self._healed_us) // SECOND
+            since = "all faults" if self._commands.injected else "the workload"
+            text = f"no server could read acknowledged data {waited_s} s after {since} had ended: {error}"
+            self._handle_problem(control.Problem(node, control.ProblemKind.DEAD, text))
+
+    def _excuse_outage(self, wait_us: Micros) -> str:
+        """Name an event after which a correct cluster may need an operator, or return ""."""
+        for line in self._commands.injected:
+            if isinstance(line.command, model.Action) and self._actions.may_have_done_harm(line.command):
+                return f"the action {line.command.name}"
+        if self._has_wiped:
+            return "a wipe"
+        if not all(map(self._nodes.find_program, self._setup.nodes)):  # a crash has its own check
+            return "a server's exit"
+        if any(map(self._nodes.has_survived_disk_error, self._setup.nodes)):  # refusing is as safe as exiting
+            return "a disk error without a restart"
+        return "so long a fault, skew or `ready_timeout`" if wait_us > WAIT_MAX_US else ""
+
+    def _add_recovery_witness(self, outcome: ProgramOutcome) -> ProgramOutcome:
+        witness = tuple(self._recovery.list_witness())
+        findings = (replace(each, witness=witness) if each.check == RECOVERY else each for each in outcome.findings)
+        cited = outcome.cited or self._invocations.select(set(self._recovery.cited.values()))
+        return replace(outcome, findings=tuple(findings), cited=cited)
 
     def _tick_engine(self) -> None:
         self._engine.tick()
@@ -167,6 +229,7 @@ class ServerRun(Run):
 
     def _follow_wipes(self, event: Event) -> None:
         if isinstance(event, FaultBegan) and event.kind == "wipe":
+            self._has_wiped = True
             self._engine.cluster.states.raft.forget_disks(event)
 
     def _follow_leader(self, event: Event) -> None:
@@ -187,7 +250,7 @@ class ServerRun(Run):
 
     def _read_role(self, node: NodeId) -> tuple[str, int]:
         fields = self._engine.states.tracker.read_reported(node).fields
-        return fields.get("role", ""), fields.get("term", 0)
+        return to_raft_role(fields.get("role", "")), fields.get("term", 0)
 
     def _find_leader(self) -> NodeId | None:
         """Return the running leader with the highest term, by the role probes or else the state lines."""
@@ -205,6 +268,7 @@ class ServerRun(Run):
 
     def _record_line(self, line: HistoryLine) -> None:
         super()._record_line(line)
+        self._recovery.feed(line)
         if line.kind == "ok" and line.is_write and self._events.view.traffic.phase == traffic.PHASE_RUNNING:
             self._commands.striker.record_write(line.node, self._elapsed_us)
 

@@ -1,0 +1,145 @@
+"""`RecoveryProbe`: decides whether a cluster is *dead*: no server serves its acknowledged data, long after all faults.
+
+The probe runs only if the final reads have failed. It repeats one read on every server, outside the history. That read
+has worked before or names an acknowledged key, so it is valid in any run, including a shrunk one. If it succeeds, the
+recovery was only slow. Otherwise a second attempt rules out the test's own parts: it uses new adapters and connections,
+and ignores the ready and role probes.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from cluster.commands import model
+from cluster.commands.script import ScriptLine
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.lab.recovery import RECOVERY_MAX_US
+from cluster.external.sim.servers.engine import ServerEngine
+from cluster.external.workloads.base import Client, Operation
+from cluster.external.workloads.lin_kv import build_read, parse_key_or_value
+from cluster.telemetry.history_line import INVALID_RESPONSE, HistoryLine
+
+WAIT_MAX_US: Final[Micros] = 3_600 * SECOND
+_READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can each take as long as the first start
+_INTERVAL_S: Final = 2
+_INIT_S: Final = 0.1  # enough for most adapters, whose first read then precedes any idle timeout
+_SECOND_ATTEMPT_MIN_US: Final[Micros] = 10 * SECOND  # for a few requests, each of which may time out
+
+
+def choose_wait_us(ready_timeout_us: Micros, faults: Sequence[ScriptLine], ended_us: Micros) -> Micros:
+    """Return how long a correct cluster may take to recover from faults that were all healed by `ended_us`."""
+    extra_us = 0
+    for line in faults:
+        command = line.command
+        if not isinstance(command, model.Fault):
+            continue
+        # With exponential backoff, as in TCP, the next retry can take as long as the fault lasted.
+        delay_us = min(command.for_us or ended_us, ended_us - line.at_us)
+        # A lease or timestamp from a wrong clock stays valid until the right clock has caught up.
+        if isinstance(command, model.Skew):
+            delay_us += abs(command.skew_us)
+        elif isinstance(command, model.Drift):
+            delay_us = round(delay_us * max(1, command.factor))
+        extra_us = max(extra_us, delay_us)
+    return max(RECOVERY_MAX_US, _READY_TIMEOUTS * ready_timeout_us) + extra_us
+
+
+class RecoveryProbe:
+    """Call `feed` with each line of the history, and `run` after the final reads.
+
+    Attributes:
+        has_recovered: Whether the first attempt succeeded, so that the final reads should be repeated.
+        errors: The last error of each server, if the cluster is dead.
+        hint: Why a cluster that did not recover is not known to be dead.
+        cited: The request IDs of the first successful read and write, which are often all that a repro needs.
+    """
+
+    def __init__(self, engine: ServerEngine) -> None:
+        self._engine = engine
+        self._clock = engine.loop.clock
+        self._clients = engine.cluster.workload.gateway.clients
+        self._servers = [server for server in engine.sandbox.servers if server.client]
+        self._written: dict[str, None] = {}  # the keys, in order; only lin-kv has others than ""
+        self._final_successes: set[str] = set()
+        self._final_failures: dict[str, str] = {}  # the operation type, by key
+        self._requests: dict[int, int] = {}  # the latest ID, by client process
+        self._last_write: HistoryLine | None = None
+        self._unready: set[NodeId] = set()
+        self.cited: dict[bool, int] = {}  # by whether it is the write
+        self.has_recovered = False
+        self.errors: dict[NodeId, str] = {}
+        self.hint = ""
+
+    def feed(self, line: HistoryLine) -> None:
+        if line.kind == "invoke" or line.f == "assign":  # `assign` sends no request
+            self._requests[line.process] = line.message_id
+        elif line.kind == "ok":
+            self.cited.setdefault(line.is_write, self._requests[line.process])
+            if line.is_write:
+                self._written[line.key] = None
+                self._last_write = line
+            elif line.is_final:
+                self._final_successes.add(line.key)
+        elif line.is_final and not line.is_write:
+            self._final_failures[line.key] = line.f
+
+    def choose_read(self) -> tuple[Client, Operation] | None:
+        """Return a valid read of acknowledged data that the final reads have missed, or None."""
+        unread = [key for key in (*self._final_failures, *self._written) if key not in self._final_successes]
+        key = next((key for key in unread if key in self._written), None)
+        failed_type = next((self._final_failures[each] for each in unread if each in self._final_failures), "")
+        if key is None or failed_type not in self._clients.last_reads:
+            return None
+        client, operation = self._clients.last_reads[failed_type]
+        return client, build_read(parse_key_or_value(key)) if key else operation
+
+    async def run(self, read: tuple[Client, Operation], deadline_us: Micros, ready_timeout_us: Micros) -> None:
+        for monitor in self._engine.cluster.monitors.values():  # their commands would be most of the wait's cost
+            monitor.interval_s = _INTERVAL_S
+        if not await self._read_until(read, deadline_us, is_routed=True):
+            self.has_recovered = True
+            return
+        engine = self._engine
+        nodes = {server.node for server in self._servers}
+        ready = nodes & engine.cluster.workload.gateway.ready_servers
+        self._unready = nodes - ready
+        for server in self._servers:
+            engine.renew_client(server)
+        await asyncio.sleep(_INIT_S)
+        deadline_us = self._clock.lab_us + max(ready_timeout_us, _SECOND_ATTEMPT_MIN_US)
+        errors = await self._read_until(read, deadline_us, is_routed=False)
+        # An adapter may need its server in order to start, so it is suspect only if that server is ready.
+        has_broken_adapter = ready - self._clients.ready or ready & engine.exited_adapters
+        if not errors:  # the final reads are not repeated, because an adapter may have held state
+            self.hint = "a new client could read; check that the adapter reconnects, and the ready and role probes"
+        elif has_broken_adapter or INVALID_RESPONSE in errors.values():
+            self.hint = "the adapter broke, so the service may be up; make it acknowledge init and respond with errors"
+        else:
+            self.errors = errors
+
+    def list_witness(self) -> Iterator[str]:
+        assert self._last_write is not None
+        yield f"{self._last_write.node} acknowledged the last write at {self._last_write.at_us / SECOND:.3f} s"
+        for node, error in self.errors.items():
+            state = "never became ready again" if node in self._unready else "is ready"
+            yield f"{node} {state}; last read: {error}"
+
+    async def _read_until(
+        self, read: tuple[Client, Operation], deadline_us: Micros, *, is_routed: bool
+    ) -> dict[NodeId, str]:
+        """Return {} once a server serves the read, or else each server's error after the deadline."""
+        results = asyncio.Queue[tuple[str, str]]()
+        errors = {}
+        while True:
+            is_last_round = self._clock.lab_us >= deadline_us
+            for server in self._servers:
+                node = self._clients.route(server.node) if is_routed else server.node
+                self._clients.invoke(*read, lambda *result: results.put_nowait(result), is_recorded=False, node=node)
+                outcome, errors[server.node] = await results.get()
+                if outcome == "ok":
+                    return {}
+            if is_last_round:
+                return errors
+            await asyncio.sleep(_INTERVAL_S)

@@ -1,0 +1,108 @@
+"""A cluster that never serves its data again fails. One that is slow or has an excuse does not."""
+
+import sys
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.plan import choose_setup
+from cluster.external.sim.search.shrink import shrink
+from tests.cluster.external.sim.servers.rig import open_sweep
+from tests.cluster.external.sim.servers.test_verdicts import ADAPTER
+from tests.programs import needs
+
+pytestmark = [needs("native"), pytest.mark.exhaustive]
+
+# The adapter holds the data, and `restarted()` shows it whether the server has started twice.
+PRELUDE = "import os\nrestarted = lambda: os.path.exists(sys.argv[1] + '/again')\n"
+FILE = """
+workload = "WORKLOAD"
+ready_timeout = "2s"
+[server.db]
+command = ["sh", "-c", "cd {data}; [ -e once ] && touch again; touch once; exec sleep 9999"]
+client = ["PYTHON", "-S", "{dir}/adapter.py", "{data}"]
+action.erase = { command = ["true"] }
+action.drain = { command = ["true"], undo = "refill" }
+action.refill = { command = ["true"] }
+"""
+CRASH = "at 2 crash db for 100ms"
+DEAD = "restarted() and dict(code=11)"
+SPARE = "[server.spare]\ncommand = ['sleep', '9999']\n"
+
+
+def write_file(folder, override, workload="lin-kv", rest=""):
+    (folder / "adapter.py").write_text(PRELUDE + ADAPTER.replace("OVERRIDE", override))
+    (folder / "db.toml").write_text((FILE + rest).replace("WORKLOAD", workload).replace("PYTHON", sys.executable))
+    return folder / "db.toml"
+
+
+def run(path, *script, **changes):
+    with open_sweep(path, *script, for_s=3, rate=30) as (launcher, plan):
+        return run_program(launcher, replace(choose_setup(plan, 0), **changes))
+
+
+@pytest.mark.parametrize(
+    ("workload", "override", "script"),
+    [
+        ("lin-kv", DEAD, ()),
+        ("g-set", DEAD, ()),
+        ("lin-kv", f"isinstance(key, str) and {DEAD}", ()),
+        ("lin-kv", DEAD, ("at 1 action drain db for 200ms",)),
+    ],
+)
+def test_unreachable_data_fails_the_recovery_check(tmp_path, workload, override, script):
+    outcome = run(write_file(tmp_path, override, workload), *script, CRASH)
+    assert [finding.check for finding in outcome.findings] == ["recovery"]
+
+
+@pytest.mark.parametrize(("down_s", "script"), [(60, ()), (150, ("at 1 skew db +120s for 1s",))])
+def test_slow_recovery_passes(tmp_path, down_s, script):
+    assert run(write_file(tmp_path, f"age < {down_s} and {DEAD}"), *script, CRASH).verdict == "pass"
+
+
+@pytest.mark.parametrize(
+    ("override", "script", "note"),
+    [
+        (DEAD, ("at 1 crash spare", "at 1.5 wipe spare"), "a wipe"),
+        (DEAD, ("at 1 action erase db",), "the action erase"),
+        ("age > 2 and dict(code=11)", (), "the adapter reconnects"),
+        ("restarted() and sys.exit(1)", (), "the adapter broke"),
+    ],
+)
+def test_outage_with_an_excuse_proves_nothing(tmp_path, override, script, note):
+    outcome = run(write_file(tmp_path, override, rest=SPARE), *script, CRASH)
+    assert outcome.verdict == "vacuous"
+    assert note in outcome.notes["recovery"]
+
+
+@pytest.mark.parametrize(
+    ("override", "hint"),
+    [
+        ("f == 'read' and dict(code=10)", "lacks an operation"),
+        ("f == 'read' and dict(code=13)", "how the client sends read"),
+        ("(f != 'read' or restarted()) and dict(code=11)", "raise --for"),
+    ],
+)
+def test_service_that_never_worked_is_not_dead(tmp_path, override, hint):
+    outcome = run(write_file(tmp_path, override), CRASH)
+    assert outcome.verdict == "vacuous"
+    assert hint in outcome.hint
+
+
+def test_one_server_that_serves_the_data_is_enough(tmp_path):
+    rest = SPARE + "client = ['PYTHON', '-S', '{dir}/adapter.py', '{data}']"
+    assert run(write_file(tmp_path, "message['dest'] == 'n1' and dict(code=11)", rest=rest), CRASH).verdict == "pass"
+
+
+def test_older_repro_stays_vacuous(tmp_path):
+    assert run(write_file(tmp_path, DEAD), CRASH, checks_recovery=False).verdict == "vacuous"
+
+
+def test_shrinking_keeps_the_fault_although_reads_of_missing_keys_always_fail(tmp_path):
+    path = write_file(tmp_path, "(restarted() or f == 'read' and key not in data) and dict(code=11)")
+    with open_sweep(path, for_s=3, rate=10, faults="none") as (launcher, plan):
+        failing = run_program(launcher, replace(choose_setup(plan, 0), faults=("at 1 pause db for 10ms", CRASH)))
+        best = shrink(launcher, failing, ("recovery", ""), lambda _: None).best
+    assert best.setup.faults == (CRASH,)
+    assert len(best.started) < 5 < len(failing.started)
