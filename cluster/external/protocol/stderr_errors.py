@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from typing import Final, NamedTuple
 
@@ -51,7 +50,7 @@ class Frame(NamedTuple):
     is_library: bool
 
     def __str__(self) -> str:
-        return f"{os.path.basename(self.path)}, line {self.line}"
+        return f"{self.path.rpartition('/')[2]}, line {self.line}"
 
 
 def _read_frame(found: re.Match[str]) -> Frame:
