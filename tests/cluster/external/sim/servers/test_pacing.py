@@ -6,11 +6,16 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import build_plan, choose_setup
+from cluster.external.sim.repros.repro import ProgramIdentity
+from cluster.external.sim.search.report import build_program_report
+from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import add_servers
 from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.server_file.model import Probe, Server, ServerFile
 from tests.cluster.external.sim.servers.rig import OPTIONS, open_sweep, python_table
+from tests.cluster.external.sim.servers.test_recovery import SPARE, write_file
 from tests.programs import needs
+from tui.cli.debug.sim_program_report import format_program_report
 
 NEVER = 9_999
 # The leader sends heartbeats. After a silence, a server leads the next of the terms that are reserved for it.
@@ -102,3 +107,23 @@ def test_state_lines_alone_lead_to_several_slow_elections_that_replay(tmp_path):
         assert [line.at_us for line in outcome.injected if "5ms for" in line.text] == [30 * SECOND]
         replay = run_program(launcher, outcome.setup)
         assert (replay.trace_hash, replay.injected) == (outcome.trace_hash, outcome.injected)
+
+
+@needs("native")
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("start_s", "rest", "expected"),
+    [
+        (25, SPARE, ["1 seed waited for a slow start", "note       no failover was observed", "verdict    PASS"]),
+        (NEVER, "", ["80 s per seed", "hint     every write failed even before the first fault", " pause\n"]),
+    ],
+)
+def test_report_explains_the_wait_for_the_first_write(tmp_path, start_s, rest, expected):
+    path = write_file(tmp_path, f"age < {start_s} and dict(code=11)", rest=rest)
+    totals = ProgramTotals()
+    with open_sweep(path, for_s=0, faults="pause", rate=10) as (launcher, plan):
+        outcome = run_program(launcher, choose_setup(plan, 1))
+        assert run_program(launcher, outcome.setup).trace_hash == outcome.trace_hash
+    totals.add(outcome)
+    text = format_program_report(build_program_report(ProgramIdentity("db", "", "", "", 0), plan, totals, 1), [], None)
+    assert [each for each in expected if each not in text] == []
