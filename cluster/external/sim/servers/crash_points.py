@@ -29,7 +29,6 @@ from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.protocol.outbox import Clock
-from cluster.external.sim.disk.machine import ROUTINE_CALLS
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.servers.fleet import ServerFleet
@@ -38,20 +37,24 @@ from cluster.external.sim.setup import CrashPoint, ProgramSetup, parse_lines
 from cluster.faults.fault_table import ACTIVE_FAULTS_MAX
 from cluster.sim.rng import SeededRng
 
+_Place = tuple[NodeId, str, str]  # a server and a point
+
 
 class _Aim(NamedTuple):
-    """The chance of a strike at a new point, at any point of a ready server, and at any point of a recovery."""
+    """The chance of a strike at a rare point, at a common point in each second, and in each recovery."""
 
-    new: float
-    ready: float
-    recovering: float
+    rare: float
+    common: float
+    recovery: float
 
 
-# High chances use up a run's few strikes on its first points, so some seeds have low ones, or wait for something new.
-_AIMS: Final = (_Aim(0.3, 0, 0), _Aim(0.2, 0.2, 0.2), _Aim(0.1, 0.1, 0.02), _Aim(0.05, 0, 0.1))
-_AIMING_SHARE: Final = 0.6  # the other seeds spend all their time on failovers
-_STRIKES_PER_ROUND: Final = 2  # one and another in its recovery; more would crowd out the strikes after a write
-_FREQUENT_US: Final[Micros] = SECOND  # a point that comes more often than this attracts no more strikes
+# A high chance never reaches the end of a long sequence, and frequent crashes keep a server from doing anything rare.
+_AIMS: Final = (_Aim(0.6, 0, 0), _Aim(0.4, 0.2, 0.6), _Aim(0.4, 0.1, 0.2), _Aim(0.2, 0, 0.6))
+_AIMING_SHARE: Final = 0.6  # the other seeds of a cluster spend all their time on failovers
+_RARE_VISITS_MAX: Final = 6  # a compaction comes about this often in a run, and a commit far more often
+# Most bugs destroy the old data before the new data is in place. Other rare points get only a share of the chance.
+_DESTRUCTIVE_CALLS: Final = ("truncate", "rename", "remove")
+_HARMLESS_SHARE: Final = 0.25
 _DOWN_MS: Final = (20, 300)  # the files matter, not the outage
 _ALL_CHANCE: Final = 0.25  # for a power loss to reach the peers too, which could otherwise repair the damage
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a shrunk run
@@ -59,6 +62,8 @@ _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a sh
 _EXCLUSIVE_VERBS: Final = ("partition", "isolate", "pause", "crash", "power", "stop", "action")
 # The parts of a name that differ between files of one kind: numbers, hashes and the random letters of temporary files
 _VARYING: Final = re.compile(r"(?<=tmp)\w+|(?<![^\W_])[^\W_]*(\d|[a-z][A-Z]|[A-Z]{2}[a-z])[^\W_]*")
+# Servers such as PostgreSQL deliberately leave an empty lock file to the operator. That failure would hide all others.
+_FILLING_LOCK_FILE: Final = re.compile(r"(create|write) .*\.(pid|lock)")
 _GERUNDS: Final = {"fsync": "syncing", "mkdir": "creating", "symlink": "creating", "mmap": "mapping"}
 
 
@@ -73,7 +78,7 @@ class _Visits:
 
 @dataclass
 class _Crash:
-    """A fault that waits for its point. `passes` counts how often the server has come by since the fault's time."""
+    """A fault that waits for its point. `passes` counts the visits to that point since the fault's time."""
 
     line: ScriptLine
     point: CrashPoint
@@ -99,14 +104,16 @@ class PointStriker:
         self._log_disk = log_disk
         self._rng = SeededRng(setup.seed, "points")
         self._kinds = [kind for kind in setup.strike_kinds if kind in ("crash", "power")]
-        self._aim = self._rng.choice(_AIMS) if self._kinds and self._rng.chance(_AIMING_SHARE) else None
+        is_aiming = self._rng.chance(_AIMING_SHARE) or len(setup.nodes) == 1
+        self._aim = self._rng.choice(_AIMS) if self._kinds and is_aiming else None
         lines = parse_lines(setup, setup.faults)
         self._planned = [_Crash(line, point) for point in setup.crash_points for line in lines if point.holds(line)]
         self._waiting = list(self._planned)
         self._chosen: list[_Crash] = []
-        self._chosen_rounds: list[int] = []
+        self._used_slots: set[tuple[int, str]] = set()
         self._struck: _Crash | None = None
-        self._visits = defaultdict[tuple[NodeId, str, str], _Visits](_Visits)
+        self._visits = defaultdict[_Place, _Visits](_Visits)
+        self._startup_places = defaultdict[NodeId, set[_Place]](set)
         self._began_us: Micros | None = None
         for node in setup.nodes if self._aim else [crash.point.node for crash in self._planned]:
             fleet.machines[node].stops_between = partial(self._visit, node)
@@ -150,7 +157,9 @@ class PointStriker:
         """Return whether a server stops before `operation`."""
         place = (node, generalize_names(str(previous or "")), generalize_names(str(operation)))
         visits = self._visits[place]
-        visits.count += 1  # what a server does at its first start is not new at the next one
+        visits.count += 1
+        if not self._fleet.is_ready(node):
+            self._startup_places[node].add(place)
         if self._began_us is None:
             return False
         if self._fleet.has_been_ready(node) and len(self._commands.faults.table.active()) < ACTIVE_FAULTS_MAX:
@@ -162,7 +171,7 @@ class PointStriker:
             self._struck.detail = f"stopped {phase}{describe_point(previous, operation)}"
         return self._struck is not None
 
-    def _take_waiting(self, place: tuple[NodeId, str, str]) -> _Crash | None:
+    def _take_waiting(self, place: _Place) -> _Crash | None:
         for crash in self._waiting:
             point = crash.point
             if (point.node, point.after, point.before) == place and point.at_us <= self._now_us:
@@ -172,10 +181,16 @@ class PointStriker:
                     return crash
         return None
 
-    def _choose(self, place: tuple[NodeId, str, str], visits: _Visits) -> _Crash | None:
+    def _choose(self, place: _Place, visits: _Visits) -> _Crash | None:
         node, after, before = place
-        if not self._rng.chance(self._find_chance(place, visits)) or not self._may_strike(node):
+        if self._aim is None or _FILLING_LOCK_FILE.fullmatch(after):
             return None
+        category, chance = self._classify(place, visits, self._aim)
+        # Allow one of each category between two ordinary strikes, so that no category crowds out the others.
+        slot = (self._commands.striker.strike_count, category)
+        if slot in self._used_slots or not self._rng.chance(chance) or not self._may_strike(node):
+            return None
+        self._used_slots.add(slot)
         now_us = self._now_us
         point = CrashPoint(
             at_us=now_us - min((now_us - visits.last_us) // 2, _LEAD_MAX_US),
@@ -189,28 +204,26 @@ class PointStriker:
         target = "all" if kind == "power" and self._rng.chance(_ALL_CHANCE) else node
         [line] = parse_lines(self._setup, [f"at {point.at_us / SECOND:.6f} {kind} {target} for {point.for_us // MS}ms"])
         self._commands.striker.rest_after(now_us + point.for_us)
-        self._chosen_rounds.append(self._commands.striker.strike_count)
         self._chosen.append(_Crash(line, point))
         return self._chosen[-1]
 
-    def _find_chance(self, place: tuple[NodeId, str, str], visits: _Visits) -> float:
-        if self._aim is None:
-            return 0
-        node, *operations = place
-        # Thousands of writes to a log must not outweigh the second rename of a snapshot.
-        is_routine = all(each.startswith(ROUTINE_CALLS) for each in operations)
-        novelty = 1 / (visits.count**2 if is_routine else visits.count)
-        # The count lets a strike land inside a burst, in which no time passes.
-        rarity = max(min(1, (self._now_us - visits.last_us) / _FREQUENT_US), 1 / visits.count)
-        usual = self._aim.ready if self._fleet.is_ready(node) else self._aim.recovering
-        return max(self._aim.new * novelty, usual * rarity)
+    def _classify(self, place: _Place, visits: _Visits, aim: _Aim) -> tuple[str, float]:
+        """Return the category of this visit to a point, and the chance of a strike."""
+        node, after, _ = place
+        is_ready = self._fleet.is_ready(node)
+        # In a recovery, only what the server has never done is rare, such as installing a snapshot.
+        if visits.count <= (_RARE_VISITS_MAX if is_ready else 1):
+            return "rare", aim.rare * (1 if after.startswith(_DESTRUCTIVE_CALLS) else _HARMLESS_SHARE)
+        # A thousand visits in a second count about as one. The count lets a strike land where no time passes.
+        weight = max(min(1, (self._now_us - visits.last_us) / SECOND), 1 / visits.count)
+        if is_ready:
+            return "common", aim.common * weight
+        return "recovery", aim.recovery * weight / len(self._startup_places[node])
 
     def _may_strike(self, node: NodeId) -> bool:
-        striker = self._commands.striker
         verbs = {display_command(fault.command.verb) for fault in self._commands.faults.table.active()}
         return (
-            striker.allows_other_strike
-            and self._chosen_rounds.count(striker.strike_count) < _STRIKES_PER_ROUND
+            self._commands.striker.allows_other_strike
             and verbs.isdisjoint(_EXCLUSIVE_VERBS)
             and all(self._fleet.is_ready(other) for other in self._setup.nodes if other != node)
         )

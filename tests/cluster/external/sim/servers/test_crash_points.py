@@ -70,6 +70,14 @@ def test_correct_server_passes_and_each_outcome_replays(tmp_path):
     assert len(points) > 3
 
 
+def test_no_strike_leaves_an_empty_pid_file(tmp_path):
+    recover = "test ! -e a.pid || test -s a.pid || exit 1; rm -f a.pid; echo 1 > a.pid"
+    with open_store(tmp_path, recover=recover, save=recover) as (launcher, plan):
+        outcomes = [run_program(launcher, choose_setup(plan, seed)) for seed in range(12)]
+    assert {each.verdict for each in outcomes} == {"pass"}
+    assert "create a.pid" in {point.before for each in outcomes for point in each.setup.crash_points}
+
+
 def test_point_can_be_the_third_of_its_kind_in_one_turn(tmp_path):
     with open_store(tmp_path, recover="test ! -e log || exit $(tail -n 1 log)") as (launcher, plan):
         outcome = run_program(launcher, aim_at(plan, replace(POINT, after="write log", before="write log", skips=3)))
