@@ -249,6 +249,9 @@ class Run(ABC):
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
         for feature in turn.missing:
             self._notes.setdefault(feature, f"{node} tried {feature}, which the simulated host does not have")
+        if turn.busy_thread:
+            text = f"{node}'s {turn.busy_thread} looped without waiting at {now_us / SECOND:.3f} s, and was preempted"
+            self._notes.setdefault("spin", text)
         if turn.skipped_breakpoint:
             text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
             self._notes.setdefault(BREAKPOINT_NOTE, text)

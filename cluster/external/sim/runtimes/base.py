@@ -6,7 +6,7 @@ import os
 import re
 import signal
 import zlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import ClassVar, Final, Literal
 
@@ -21,6 +21,8 @@ SHIMS_DIR: Final = Path(__file__).with_name("shims")
 USE_OWN: Final = "run it in real time with faultline own"
 USE_NATIVE: Final = f"try --runtime native on x86-64 Linux, or {USE_OWN}"
 NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
+
+StackRequest = Callable[[signal.Signals, bytes, int], bytes]  # see `PipedProcess.request_stack`
 
 
 class Runtime(msgspec.Struct, frozen=True):
@@ -107,7 +109,7 @@ class Runtime(msgspec.Struct, frozen=True):
         errors = [index for index, line in enumerate(stderr) if re.match(r"[\w.]*Error\b|panic: |fatal error: ", line)]
         return describe_exit(status, tuple(stderr[: errors[-1] + 1] if errors else stderr)).description
 
-    def parse_stack(self, stderr: bytes, pid: int) -> tuple[str, ...]:
+    def parse_stack(self, stderr: bytes, pid: int, request: StackRequest) -> tuple[str, ...]:
         """Return the frames of the user's code, from the response to `stack_request`."""
         # Python lists every thread. All but the hung one are parked by the shim.
         threads = re.split(r"(?m)^(?:Current t|T)hread 0x.*$", stderr.decode(errors="replace"))

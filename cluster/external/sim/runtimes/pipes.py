@@ -110,10 +110,10 @@ class PipedProcess:
         hangup.register(self._stdout, select.POLLHUP)
         hangup.poll(timeout_s * 1e3)
 
-    def request_stack(self, request: signal.Signals, mark: bytes) -> bytes:
+    def request_stack(self, request: signal.Signals, mark: bytes, pid: int) -> bytes:
         """Send a signal, and return stderr once it contains `mark` and has stopped growing."""
         with suppress(ProcessLookupError):
-            os.kill(self.child.pid, request)
+            os.kill(pid, request)
         with suppress(KeyError):  # a node that floods stdout now blocks on it
             self._poll.unregister(self._stdout)
         # Python writes a stack one character at a time, so it can take thousands of reads.

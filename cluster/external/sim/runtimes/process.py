@@ -267,9 +267,10 @@ class NodeProcess:
         error = NodeHung(message, self._node, turn)
         if self._runtime.stack_request:
             request, mark = self._runtime.stack_request
-            error.stack = self._runtime.parse_stack(self.pipes.request_stack(request, mark), self.pid)
+            response = self.pipes.request_stack(request, mark, self.pid)
             if self._runtime.buffers_stderr:
                 turn.stderr += (line for line in self._take_turn().stderr if mark.decode() not in line)
+            error.stack = self._runtime.parse_stack(response, self.pid, self.pipes.request_stack)
         if watch := re.search(r'File "<watch (.+?)>"', "".join(error.stack)):
             return self._refuse(f"--watch {watch[1]} did not return within {self._busy_limit_s:g} s on {self._label}")
         self.close()

@@ -61,6 +61,8 @@ class TurnReader:
             elif report.type == "stall":
                 location = report.location or f"{report.call}() in thread {report.thread.decode(errors='replace')!r}"
                 self.turn.stalls.append(Stall(self._node, now_us, report.number, location))
+            elif report.type == "spin":
+                self.turn.busy_thread = _name_thread(report)
             elif report.type == "missing":
                 self._record_missing(report)
             elif report.type == "breakpoint":
@@ -128,6 +130,12 @@ def _decode_report(line: bytes) -> Report | None:
         return _decode_body(envelope.body) if envelope.dest == "clock" else None
     except UNDECODABLE as error:
         raise InvalidReport(error) from None
+
+
+def _name_thread(report: Report) -> str:
+    """Include the order of creation, because most threads just inherit the program's name."""
+    name = report.thread.decode(errors="replace")
+    return f"thread {report.number + 1} ({name!r})" if report.number else f"main thread ({name!r})"
 
 
 def _name_unsimulated(report: Report) -> str:

@@ -42,6 +42,7 @@ class Turn(msgspec.Struct):
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
     had_input: bool = False
+    busy_thread: str = ""  # one that was preempted because it loops without waiting
 
 
 class NodeError(FaultlineError):
@@ -80,6 +81,7 @@ class Report(msgspec.Struct):
         "refused",
         "unsimulated",
         "stall",
+        "spin",
         "file",
         "done",
         "finished",

@@ -6,7 +6,7 @@ import signal
 from collections.abc import Mapping, Sequence
 
 from cluster.external.lab.crash_logs import find_error
-from cluster.external.sim.runtimes.base import USE_OWN, Runtime
+from cluster.external.sim.runtimes.base import USE_OWN, Runtime, StackRequest
 from cluster.external.sim.runtimes.children import list_tree
 from cluster.external.sim.runtimes.native.build import find_build
 from cluster.external.sim.runtimes.native.hangs import HANG_MARK, describe_stack
@@ -45,8 +45,8 @@ class NativeRuntime(Runtime, frozen=True):
             return f"was killed by {describe_exit(status, (find_error(stderr),)).description}"
         return super().describe_exit(status, [find_error(stderr)])
 
-    def parse_stack(self, stderr: bytes, pid: int) -> tuple[str, ...]:
-        return describe_stack(stderr, [process.pid for process in list_tree(pid)])
+    def parse_stack(self, stderr: bytes, pid: int, request: StackRequest) -> tuple[str, ...]:
+        return describe_stack(stderr, [process.pid for process in list_tree(pid)], request)
 
 
 class ServerRuntime(NativeRuntime, frozen=True):

@@ -47,6 +47,7 @@ _TIMING: Final = {
     "short_waits_max": 100,
     "short_wait": 1 * _MS,
     "turn_calls_max": 25_000,  # so many calls take `busy_sleep_max`, about as on a real kernel
+    "preemption_calls": 500,  # that a preemption counts as, so that time passes while busy threads wake each other
 }
 
 # All that a program finds in /proc and /sys, apart from `_OWN_PROC_FILES`
@@ -160,6 +161,7 @@ def _build_environment(build: Build, inherited: Mapping[str, str] | None) -> dic
     }
     environment["GOMAXPROCS"] = "1"  # with more, Go's garbage collector can spin without a system call
     environment["PYTHONDONTWRITEBYTECODE"] = "1"  # a later run would find the cache, and so differ
+    environment["PYTHONFAULTHANDLER"] = "1"  # see hangs.py
     # AddressSanitizer's leak check needs ptrace, and by default it rejects a preloaded library.
     environment["ASAN_OPTIONS"] = f"detect_leaks=0:verify_asan_link_order=0:{environment.get('ASAN_OPTIONS', '')}"
     if not build.traps_cpuid:
