@@ -24,6 +24,7 @@ class Launcher(NamedTuple):
     debugger: NodeDebugger | None = None
     servers: ServerFile | None = None  # the file to run instead of `runtime.command`
     is_in_sweep: bool = False  # see `CustomInvariant`
+    turns_before_hang: int | None = None  # in an earlier run of the same setup
 
     @property
     def kind(self) -> TargetKind:

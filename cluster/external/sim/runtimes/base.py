@@ -49,6 +49,8 @@ class Runtime(msgspec.Struct, frozen=True):
     buffers_stderr: ClassVar[bool] = False  # until a turn ends, or the stack is requested
     start_cost: ClassVar[int] = 500  # in turns, for the budgets of shrinking and experiments
     code_options: ClassVar[tuple[str, ...]] = ()  # the interpreter's options that take the place of a main file
+    hang_causes: ClassVar[str] = "it loops without waiting, or blocks in a call that is not simulated"
+    shrinks_hangs: ClassVar[bool] = True
     # The signal that makes a hung node print its stack, and a part of the response
     stack_request: ClassVar[tuple[signal.Signals, bytes] | None] = (signal.SIGINT, b"KEYBOARD_INTERRUPT")
     untested_fsync_note: ClassVar[str] = ""  # set if a power loss can lose nothing

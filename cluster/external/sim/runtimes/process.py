@@ -86,6 +86,7 @@ class NodeProcess:
         self._node = node
         self._now_us = now_us
         self._busy_limit_s = busy_limit_s
+        self.expects_hang = False  # an earlier run has already waited for this turn in vain
         self._has_started = False
         self._started_us: Micros = 0
         self._status: int | None = None
@@ -193,7 +194,7 @@ class NodeProcess:
                 raise self._describe_hang(f"wrote more than {_TURN_BYTES_MAX >> 20} MiB without becoming idle")
             if self._debugger is not None and self._debugger.is_inspected:
                 self._debugger.attend()
-            elif busy.measure_s(was_held=report is not None) > self._busy_limit_s:
+            elif busy.measure_s(was_held=report is not None) > (0 if self.expects_hang else self._busy_limit_s):
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
         raise self._describe_native_exit(None) if self._runtime.reports_exit else self._describe_exit()
 
@@ -263,7 +264,7 @@ class NodeProcess:
             reason = "only Python, Node.js and Go source code have a shim"
             return self._refuse(f"{name} does not speak tick/idle, and {reason}; {USE_NATIVE}")
         turn = self._take_turn()
-        message = f"{self._label} {problem}: it loops without waiting, or blocks in a call that is not simulated"
+        message = f"{self._label} {problem}: {self._runtime.hang_causes}"
         error = NodeHung(message, self._node, turn)
         if self._runtime.stack_request:
             request, mark = self._runtime.stack_request

@@ -53,9 +53,10 @@ def find_divergence(
     fresh = launcher._replace(is_fresh=True)
     setup = outcome.setup
     first: list[Output] = []
-    repeated = run_program(fresh, setup, listener, first)
     if outcome.find((UNKNOWN, HANG)):  # real time decides this, so a slow node may hang in only one of the runs
+        run_program(fresh._replace(turns_before_hang=outcome.turns), setup, listener)
         return None
+    repeated = run_program(fresh, setup, listener, first)
     if hang := repeated.find((UNKNOWN, HANG)):
         raise EnvironmentFailed(format_hang(setup.seed, hang))
     is_same = repeated.trace_hash == outcome.trace_hash

@@ -94,6 +94,9 @@ class SweepRepros:
         totals = self._totals
         launcher = self._program.launcher
         seed = group.smallest.setup.seed
+        if group.first.find((UNKNOWN, HANG)) and not launcher.runtime.shrinks_hangs:
+            group.smallest = group.first  # its file is ready
+            return
 
         def keep(best: ProgramOutcome) -> None:
             group.smallest = best

@@ -103,6 +103,7 @@ class Programs:
         self._uptimes_ns: dict[str, int] = {}
         self._last_start_us: Micros = -1
         self.start_count = 0
+        self.expects_hang = False  # in the next turn
         self.debugger: NodeDebugger | None = None
 
     def start(
@@ -224,9 +225,11 @@ class Programs:
         try:
             if program.process is not None:
                 now_us = self._clock.lab_us
+                program.process.expects_hang = self.expects_hang
                 turn = program.process.tick(program.clock.read(now_us), program.host.take_inbox(), now_us)
             else:
                 program.process = program.launch(now_us=program.clock.read(self._clock.lab_us))
+                program.process.expects_hang = self.expects_hang
                 turn = program.process.start(self._clock.lab_us)
         except NodeExited as exited:
             self._handle_output(program, exited.turn)

@@ -284,6 +284,7 @@ class ServerRun(Run):
                 turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
         super()._record_turn(node, turn)
+        self._engine.programs.expects_hang = self._turns == self._launcher.turns_before_hang
         # A crash point can lie between two state lines. That half of a step matters only if it has sent packets.
         if is_server and states.is_active and (turn.lines or not self._nodes.machines[node].is_struck):
             if turn.lines:

@@ -104,7 +104,7 @@ def test_panic_is_a_violation(sim, counter):
 
 
 @needs("gdb")
-def test_spin_loop_is_a_hang_with_its_line(counter, tmp_path):
+def test_counting_loop_is_a_hang_with_its_line(counter, tmp_path):
     runtime = resolve_native(["sh", "-c", 'cat | "$0" spin', counter])
     with NodeProcess(runtime, "n0", 0, data_dir=str(tmp_path), busy_limit_s=1) as process:
         process.start()

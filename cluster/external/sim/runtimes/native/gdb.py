@@ -31,6 +31,7 @@ _SETUP: Final = (
     "handle SIGSYS SIGSEGV SIGUSR1 SIGPIPE nostop noprint pass",  # the runtime's traps
 )
 _COMMAND_TIMEOUT_S: Final = 120.0  # reading the symbols of a large program takes many seconds
+_NEXT_STEP_S: Final = 0.02
 _LIBRARY_SOURCE: Final = re.compile(r"^/usr/(?!src/)|^/rustc/|/\.cargo/|/\.rustup/|/pkg/mod/|/vendor/|/third_party/")
 _SOURCE_BYTES_MAX: Final = 200_000  # a larger file is generated, or a copied library such as json.hpp
 _ELF_RELOCATABLE: Final = 3  # ET_DYN
@@ -114,6 +115,14 @@ class Gdb:
 
     def receive(self, timeout_s: float) -> str | None:
         """Return the output up to the next prompt, or None if gdb is still busy. Raise `EOFError` if it has quit."""
+        text = self._read_to_prompt(timeout_s)
+        # The runtime single-steps a spinning thread. `handle SIGTRAP pass` would also pass on gdb's own traps.
+        while text is not None and "Program received signal SIGTRAP" in text:
+            self.send("signal SIGTRAP")
+            text = self._read_to_prompt(max(timeout_s, _NEXT_STEP_S))
+        return text
+
+    def _read_to_prompt(self, timeout_s: float) -> str | None:
         assert self._process.popen.stdout is not None
         poll = select.poll()
         poll.register(self._process.popen.stdout, select.POLLIN)

@@ -58,8 +58,9 @@ fn main() -> io::Result<()> {
                 *known = usize::max(*known, total);
             }
             "read" => {
+                let mut spins = 0u64;
                 while bug == "spin" {
-                    std::hint::spin_loop();
+                    spins = std::hint::black_box(spins + 1);
                 }
                 assert!(bug != "panic", "planted");
                 let value: usize = totals.values().sum();

@@ -102,6 +102,16 @@ def test_program_prints_the_same_as_on_the_kernel(build, tmp_path, family, linki
         assert simulate(tmp_path, program, seed=seed, stall_threads=True) == expected
 
 
+def test_spins_end_as_on_the_kernel_and_repeat_exactly(build, tmp_path):
+    program = build("spins.c")
+    expected = run_on_kernel(tmp_path, program)
+    assert_checks_pass(expected)
+    assert simulate(tmp_path, program) == expected
+    first, again = (simulate(tmp_path, program, "values", seed=1, stall_threads=True) for _ in range(2))
+    assert first == again
+    assert len({line.split()[1] for line in first if line.startswith("phase")}) > 1
+
+
 def test_real_host_is_hidden(build, tmp_path):
     assert_checks_pass(simulate(tmp_path, build("isolation.c")))
 
