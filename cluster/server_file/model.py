@@ -8,7 +8,6 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 
 from __future__ import annotations
 
-import os
 from typing import Final, Literal
 
 import msgspec
@@ -230,7 +229,8 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
 
     def locate(self, program: str) -> str:
         """Return the path of the program of `init` or `command`, or its bare name if it must be found on PATH."""
-        return os.path.join(self.cwd, program.removeprefix("./")) if self.cwd and "/" in program else program
+        is_relative = "/" in program and not program.startswith(("/", "{"))
+        return f"{self.cwd}/{program.removeprefix('./')}" if self.cwd and is_relative else program
 
     @property
     def is_attached(self) -> bool:
