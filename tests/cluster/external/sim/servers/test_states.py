@@ -9,6 +9,7 @@ from cluster.external.sim.plan import choose_setup
 from cluster.external.sim.run.state_options import parse_state_options
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.programs import needs
+from tui.cli.own.examples import copy_examples
 
 pytestmark = needs("native")
 
@@ -82,3 +83,26 @@ def test_invariant_sees_the_servers_states(tmp_path):
     )
     [finding] = run(tmp_path, "prompt", invariants=[str(tmp_path / "rules.py")]).findings
     assert "short" in finding.check
+
+
+def test_correct_election_over_udp_passes_with_only_state_lines(tmp_path):
+    copy_examples(tmp_path)
+    program = tmp_path / "election.py"
+    fixed = program.read_text().replace("self.term, None)", "self.term, self.voted_for)")
+    program.write_text(fixed.replace('"leader"', '"PRIMARY"'))
+    script = ("at 2 power peer1 for 2s", "at 5 isolate peer2 for 2s", "at 8 crash peer3 for 2s")
+    with open_sweep(tmp_path / "election.toml", *script, for_s=11, varies_latency=False) as (launcher, plan):
+        outcome = run_program(launcher, choose_setup(plan, 0))
+    assert (outcome.verdict, outcome.warnings, outcome.has_changed_leader) == ("pass", {}, True)
+    assert {"election safety", "one vote per term"} <= set(outcome.state_checks)
+    assert outcome.state_gaps["log matching"] == "no log field"
+
+
+@pytest.mark.parametrize("flushes", [True, False])
+def test_state_line_on_stdout_is_read_or_its_absence_is_noted(tmp_path, flushes):
+    code = f"""out = open(1, 'w'); print('INFO faultline-state {{"term": 1}}', file=out, flush={flushes})"""
+    (tmp_path / "lab.toml").write_text(python_table("server.kv", f"{code}; time.sleep(99)"))
+    with open_sweep(tmp_path / "lab.toml", for_s=1, faults="none") as (launcher, plan):
+        outcome = run_program(launcher, choose_setup(plan, 0))
+    assert bool(outcome.state_checks) == flushes
+    assert ("no state" in outcome.notes) != flushes
