@@ -112,7 +112,9 @@ class ServerDebugger(NativeDebugger):
         gdb.attach(process.pid)
         gdb.run("set filename-display absolute")
         self._sources = gdb.list_sources()
+        gdb.run("set language c")  # the places are not valid Rust
         responses = "".join(gdb.run(f"break {place}") for place in self._list_places())
+        gdb.run("set language auto")
         self._breakpoints = re.findall(r"Breakpoint (\d+) at", responses)
         gdb.send("continue")
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.cluster.external.sim.servers.test_state_functions import RUST
 from tests.programs import needs
 from tui.cli import run
 from tui.cli.own.examples import copy_examples
@@ -90,6 +91,20 @@ def test_gdb_stops_at_a_state_line_a_crash_and_a_repeated_line_of_the_first_turn
     out = capsys.readouterr().out
     assert re.findall(r"in (\w+ \(\w+=\d\))", out) == ["report (term=4)", "give_up (reason=7)", "announce (round=2)"]
     assert "db logs “out of luck”" in out
+
+
+@needs("native", "gdb", "rustc")
+def test_gdb_stops_in_the_caller_of_the_rust_function(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    copy_examples(tmp_path)
+    Path("db.rs").write_text(RUST)
+    subprocess.run(["rustc", "-g", "db.rs"], check=True)
+    Path("db.toml").write_text('[server.db]\ncommand = ["./db"]\n')
+    assert run(["sim", "db.toml", "--faults", "none", "--for", "3s", "--seeds", "0..0", "--out", "."]) == 1
+    (repro,) = Path().glob("repro-*.json")
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"gdb\nquit")))
+    assert run(["debug", str(repro), "db.toml", "--do", "-"]) == 1
+    assert re.search(r"(?m)^\d+\s+let report = ", capsys.readouterr().out)
 
 
 @pytest.fixture
