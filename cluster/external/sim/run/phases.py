@@ -120,6 +120,7 @@ class Run(ABC):
         self._began_us: Micros = 0
         self._ended_us: Micros = setup.duration_us
         self._are_final_reads_done = False
+        self._spins: dict[NodeId, str] = {}  # an endless one explains a failed start
 
     @abstractmethod
     def run(self, data_dir: Path) -> ProgramOutcome:
@@ -250,8 +251,9 @@ class Run(ABC):
         for feature in turn.missing:
             self._notes.setdefault(feature, f"{node} tried {feature}, which the simulated host does not have")
         if turn.busy_thread:
-            text = f"{node}'s {turn.busy_thread} looped without waiting at {now_us / SECOND:.3f} s, and was preempted"
-            self._notes.setdefault("spin", text)
+            text = f"{turn.busy_thread} looped without waiting at {now_us / SECOND:.3f} s, and was preempted"
+            self._spins[node] = f"its {text}"
+            self._notes.setdefault("spin", f"{node}'s {text}")
         if turn.skipped_breakpoint:
             text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
             self._notes.setdefault(BREAKPOINT_NOTE, text)
@@ -302,7 +304,8 @@ class Run(ABC):
 
     def _handle_problem(self, problem: control.Problem) -> None:
         if problem.kind is control.ProblemKind.FATAL:
-            raise EnvironmentFailed(problem.text + self._nodes.save_log(problem.node))
+            spin = f"; {self._spins[problem.node]}" if problem.node in self._spins else ""
+            raise EnvironmentFailed(problem.text + spin + self._nodes.save_log(problem.node))
         self._problems.setdefault((problem.kind, problem.code), problem.text)
         self._checkers.report_problem(problem)
 

@@ -60,9 +60,11 @@ class SweepRepros:
         if recorded := self._record(outcome):
             for group in groups:
                 self._save(group, recorded, skip_experiments(group.finding))
-                self._notify(
-                    f"saved {group.repro} (not yet shrunk)" if group.repro else f"cannot save {group.write_error}"
-                )
+                remark = " (not yet shrunk)" if self._can_shrink(group) else ""
+                self._notify(f"saved {group.repro}{remark}" if group.repro else f"cannot save {group.write_error}")
+
+    def _can_shrink(self, group: FailureGroup) -> bool:
+        return self._program.launcher.runtime.shrinks_hangs or not group.first.find((UNKNOWN, HANG))
 
     def finish(self, effort: int) -> None:
         """Shrink and explain each group. After an interrupt, only save what has been achieved."""
@@ -94,7 +96,7 @@ class SweepRepros:
         totals = self._totals
         launcher = self._program.launcher
         seed = group.smallest.setup.seed
-        if group.first.find((UNKNOWN, HANG)) and not launcher.runtime.shrinks_hangs:
+        if not self._can_shrink(group):
             group.smallest = group.first  # its file is ready
             return
 

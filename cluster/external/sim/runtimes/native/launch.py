@@ -27,10 +27,7 @@ class NativeRuntime(Runtime, frozen=True):
     keeps_file_times = True
     reports_byte_ranges = True
     buffers_stderr = True
-    hang_causes = (
-        "it loops without waiting, or blocks in a call that is not simulated. "
-        "A loop that counts or allocates cannot be preempted, so add a short sleep to it"
-    )
+    hang_causes = "it blocks, or runs a loop that cannot be preempted and needs a short sleep"
     shrinks_hangs = False  # each attempt would wait for the limit, and then for gdb
     stack_request = (signal.SIGUSR1, HANG_MARK)
     pinning_reasons = "mapped, or changed indirectly"

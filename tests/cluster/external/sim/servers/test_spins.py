@@ -1,19 +1,37 @@
 """Servers that loop without waiting, in several languages."""
 
+import io
 import os
 import subprocess
 
 import pytest
 
+from cluster.core.errors import EnvironmentFailed
 from cluster.external.sim.runtimes.turns import NodeHung
 from tests.cluster.external.sim.servers import test_fleet
 from tests.cluster.external.sim.servers.rig import python_table, run_alone
 from tests.programs import needs
+from tui import cli
 
 pytestmark = [needs("native"), pytest.mark.exhaustive]
 
 run = test_fleet.run
 
+C = r"""
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+volatile int received;
+void receive(int signal) { received = signal; }
+void give_up(int reason) { abort(); }
+int main(void) {
+    signal(SIGALRM, receive);
+    alarm(1);
+    fputs("waiting\n", stderr);
+    while (!received);
+    give_up(received);
+}"""
 GO = """package main
 import "time"
 func main() {
@@ -62,6 +80,40 @@ def test_python_loop_is_preempted_and_noted(run, condition):
     outcome, logs = run(python_table("server.a", code))
     assert logs == [(2, "done")]
     assert outcome.notes["spin"].startswith("n1's main thread ('python")
+
+
+def test_failed_start_names_a_spinning_thread(run):
+    with pytest.raises(EnvironmentFailed, match=r"a not ready after 30 s.*its main thread .* looped without waiting"):
+        run(python_table("server.a", "while True: pass", "ports = ['peer']"))
+
+
+def test_counting_loop_shows_python_frames_and_is_rerun_only_for_its_recording(tmp_path, capsys, short_limit):
+    code = f"""
+        def count(rounds):
+            while True: rounds += 1
+        with open('{tmp_path}/runs', 'a') as runs: runs.write('x')
+        time.sleep(1)
+        count(0)
+    """
+    (tmp_path / "a.toml").write_text(python_table("server.a", code))
+    assert cli.run(["sim", str(tmp_path / "a.toml"), "--faults", "none", "--jobs", "1", "--out", str(tmp_path)]) == 4
+    assert 'File "<string>", line 4 in count' in capsys.readouterr().out
+    assert (tmp_path / "runs").read_text() == "xx"
+    assert list(tmp_path.glob("repro-*.json"))
+
+
+@needs("gdb")
+def test_spin_ends_under_gdb(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "db.c").write_text(C)
+    subprocess.run(["cc", "-g", "db.c", "-o", "db"], check=True)
+    (tmp_path / "db.toml").write_text('[server.db]\ncommand = ["{dir}/db"]\n')
+    assert cli.run(["sim", "db.toml", "--faults", "none", "--for", "3s", "--out", "."]) == 1
+    (repro,) = tmp_path.glob("repro-*.json")
+    script = b"to 0\nto waiting\ngdb\nbreak give_up\ncontinue\nquit"
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(script)))
+    assert cli.run(["debug", str(repro), "db.toml", "--do", "-"]) == 1
+    assert "give_up (reason=14)" in capsys.readouterr().out
 
 
 @needs("go")
