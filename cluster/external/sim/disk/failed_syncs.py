@@ -17,14 +17,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.external.sim.disk.inodes import BLOCK_BYTES, Write, overwrite
 from cluster.external.sim.setup import FileChange
-
-FAILED_SYNC_MARK: Final = " (its fsync failed)"
 
 
 class SyncResult(NamedTuple):
@@ -83,7 +81,7 @@ class FailedPages:
         """Give the retried pages the contents that the disk has, and return the lost changes."""
         pages = [page for page in self._pages.values() if page.is_retried]
         overwrite(path, (piece for page in pages for piece in reversed(page.undo)))
-        return [replace(page.change, text=page.change.text + FAILED_SYNC_MARK) for page in pages]
+        return [replace(page.change, text=f"{page.change.text} (its fsync failed)") for page in pages]
 
 
 def _split_undo(write: Write) -> Iterator[tuple[int, bytes]]:

@@ -12,6 +12,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Self
 
+from cluster.core.errors import UsageError
+
 _RECORD: Final = struct.Struct("QQq32s")  # the real device and inode, its own offset, and the simulated values
 _SLOTS: Final = 1 << 20
 _STRIDE: Final = 40_503
@@ -52,5 +54,5 @@ def _find_record(fd: int, status: os.stat_result) -> tuple[int, bytes]:
         offset = (status.st_ino + attempt * _STRIDE) % _SLOTS * _RECORD.size
         device, inode, _, values = _RECORD.unpack(os.pread(fd, _RECORD.size, offset) or bytes(_RECORD.size))
         if not inode or (device, inode) == (status.st_dev, status.st_ino):
-            break
-    return offset, values
+            return offset, values
+    raise UsageError(f"more than {_SLOTS:,} different files cannot be simulated")

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.protocol.outbox import Clock
-from cluster.external.sim.disk.failed_syncs import FAILED_SYNC_MARK, SyncResult
+from cluster.external.sim.disk.failed_syncs import SyncResult
 from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.disk.model import Disk, FileOperation, OutsideFile
 from cluster.external.sim.disk.native import NativeDisk
@@ -179,7 +179,7 @@ class Machine:
             # A server has many old ones that do not matter, such as its lock files.
             texts = dict.fromkeys(change.text for change in (reversed(lost) if self._is_server else lost))
             self.add_detail(f"lost {format_count(len(lost), 'unsynced change')}: {list_first(texts)}")
-        if any(change.text.endswith(FAILED_SYNC_MARK) for change in lost):
+        if isinstance(self.disk, NativeDisk) and self.disk.has_lost_failed_pages:
             self.add_detail(
                 "lost data whose fsync had failed, although a later fsync succeeded: Linux does not retry the write, "
                 "so a server must write that data again, or exit"

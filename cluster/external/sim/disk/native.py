@@ -64,6 +64,7 @@ class NativeDisk(Disk):
         self._is_lenient = self._orders_relinks = is_lenient
         self._file_table = file_table
         self._failed: dict[Inode, FailedPages] = {}
+        self.has_lost_failed_pages = False  # in the latest power loss
         self._syncs: dict[int, _Sync] = {}  # by thread
         self._unsynced: OrderedDict[FileChange, tuple[deque[Write], int]] = OrderedDict()  # its file's log, its cost
         self._unsynced_bytes = 0
@@ -236,6 +237,7 @@ class NativeDisk(Disk):
         return [*self._unsynced, *(each.change for each in self._relinks)]
 
     def lose_power(self, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
+        self.has_lost_failed_pages = False
         lost = super().lose_power(keep_chance, create_rng)
         self._failed.clear()
         self._unsynced.clear()
@@ -257,7 +259,9 @@ class NativeDisk(Disk):
     def _revert_file(self, inode: Inode, names: Names, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
         lost = super()._revert_file(inode, names, keep_chance, create_rng)
         if inode in self._failed and not inode.is_pinned:
-            lost += self._failed.pop(inode).revert(self._data_dir.joinpath(*names))
+            unwritten = self._failed.pop(inode).revert(self._data_dir.joinpath(*names))
+            self.has_lost_failed_pages |= bool(unwritten)
+            lost += unwritten
         return lost
 
     def _rearrange(self, old: dict[Names, Inode], new: dict[Names, Inode]) -> None:
