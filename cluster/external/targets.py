@@ -37,7 +37,7 @@ class TargetKind:
     node_noun: str
     argument: str  # the same, in a suggested command
     has_messages: bool  # the traffic consists of messages with IDs, and is not a byte stream
-    has_crash_points: bool  # a simulated crash can strike in the middle of a turn
+    has_crash_points: bool  # any random crash can wait for a point inside a turn, not only one with a `CrashPoint`
     may_be_forked: bool  # from a fork server, which can hide nondeterminism
     is_quick: bool  # a simulated run takes about a second, and not up to a minute
     unsupported_conditions: tuple[str, ...]  # of `expect`

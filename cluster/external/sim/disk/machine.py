@@ -24,7 +24,7 @@ from cluster.text.phrases import format_count
 _KEEP_CHANCES: Final = (0.0, 0.5, 0.5, 0.9)  # for each unsynced change
 _TEAR_CHANCE: Final = 0.75
 _RARE_STEP_CHANCE: Final = 0.2
-ROUTINE_CALLS: Final = ("write", "fsync", "sql")
+_ROUTINE_CALLS: Final = ("write", "fsync", "sql")
 _NAMES_MAX: Final = 3
 _PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
 
@@ -122,7 +122,7 @@ class Machine:
                 return count
         self._sent_count = sent_count
         if operation is not None:
-            self._is_rare_step |= operation.call not in ROUTINE_CALLS
+            self._is_rare_step |= operation.call not in _ROUTINE_CALLS
             self._try_strike(self.aim.file, sent_count, f"before '{operation}'")
         elif self._point_count:
             self._try_strike(self.aim.send, sent_count, "at the end of the step")

@@ -79,6 +79,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         warnings, notes: The first text of each kind, by a code for that kind.
         lost_changes: The file operations that a power loss discarded or tore.
         crash_details: Where each crash inside a step struck, and what each power loss discarded.
+        fault_points: Where each fault with a `CrashPoint` struck, in words, by the fault's ID.
         imports: The paths of the files that the nodes imported, apart from the standard library.
         downtime_us: See `RecoveryCheck.downtime_us`.
         state_checks: The checks of the nodes' reported state that examined anything.
@@ -118,6 +119,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     stalls: tuple[Stall, ...] = ()
     lost_changes: tuple[FileChange, ...] = ()
     crash_details: tuple[str, ...] = ()
+    fault_points: dict[int, str] = {}
     imports: tuple[str, ...] = ()
     downtime_us: Micros = 0
     outages: tuple[ClientOutage, ...] = ()

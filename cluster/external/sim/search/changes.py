@@ -203,6 +203,8 @@ class RunChanges:
 
     def _cite_fault(self, began: FaultBegan, line: ScriptLine) -> Cause:
         text = f"'at {line.at_us / SECOND:.10g} {display_command(line.command.canonical())}'"
+        if point := self._outcome.fault_points.get(began.id):
+            text += f" struck {point}"
         affected = [record for record in self._sent if record.fault == began.id]
         named = affected if len(affected) <= _MESSAGES_NAMED_MAX else []
         if named:

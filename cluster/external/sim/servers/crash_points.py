@@ -115,6 +115,7 @@ class PointStriker:
         self._visits = defaultdict[_Place, _Visits](_Visits)
         self._startup_places = defaultdict[NodeId, set[_Place]](set)
         self._began_us: Micros | None = None
+        self.fault_points: dict[int, str] = {}
         for node in setup.nodes if self._aim else [crash.point.node for crash in self._planned]:
             fleet.machines[node].stops_between = partial(self._visit, node)
 
@@ -131,8 +132,8 @@ class PointStriker:
         for crash in self._waiting:
             point = crash.point
             if point.at_us <= self._now_us:
-                crash.detail = f"stopped after the workload: its crash point, before '{point.before}', never came"
-                self._fleet.notes.setdefault("missed point", f"{point.node} {crash.detail}")
+                crash.detail = f"after the workload: its crash point, before '{point.before}', never came"
+                self._fleet.notes.setdefault("missed point", f"{point.node} stopped {crash.detail}")
                 self._inject(crash)
         self._began_us = None
 
@@ -149,9 +150,10 @@ class PointStriker:
         return self._clock.lab_us - self._began_us
 
     def _inject(self, crash: _Crash) -> None:
-        self._fleet.machines[crash.point.node].add_detail(crash.detail)
-        self._log_disk(crash.point.node, [crash.detail])
-        self._commands.inject_strike(replace(crash.line, at_us=self._now_us))
+        self._fleet.machines[crash.point.node].add_detail(f"stopped {crash.detail}")
+        self._log_disk(crash.point.node, [f"stopped {crash.detail}"])
+        fault_id = self._commands.inject_strike(replace(crash.line, at_us=self._now_us))
+        self.fault_points[fault_id] = crash.detail
 
     def _visit(self, node: NodeId, previous: FileOperation | None, operation: FileOperation) -> bool:
         """Return whether a server stops before `operation`."""
@@ -168,7 +170,7 @@ class PointStriker:
         visits.last_us = self._now_us
         if self._struck is not None:
             phase = "" if self._fleet.is_ready(node) else "during recovery, "
-            self._struck.detail = f"stopped {phase}{describe_point(previous, operation)}"
+            self._struck.detail = phase + describe_point(previous, operation)
         return self._struck is not None
 
     def _take_waiting(self, place: _Place) -> _Crash | None:

@@ -116,6 +116,7 @@ class ServerRun(Run):
             setup=replace(resolved, operations=outcome.started) if setup.duration_max_us else resolved,
             failovers=len(pacer.failovers_us),
             extensions=pacer.list_extensions(),
+            fault_points=self._points.fault_points,
             notes=notes,
             state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),

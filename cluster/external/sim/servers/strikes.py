@@ -49,7 +49,6 @@ class ServerStriker(StrikeQueue):
         has_actions = "action" in list_verbs(setup)
         self._rest_ms = _ACTION_REST_MS if has_actions else _REST_MS
         # Without a retired member, the others may be too few to fail over.
-        self._write_count = 0
         self._failover_max_us = max(_LONG_MS) * MS if has_actions else FAILOVER_MAX_US
         self._has_successors = len(self._voters or setup.nodes) > 1
         self.pacer = Pacer(setup, can_fail_over=self._has_successors and bool(setup.strike_kinds) and not has_actions)
@@ -58,6 +57,7 @@ class ServerStriker(StrikeQueue):
         self._possible_leaders = list(setup.nodes)  # while nothing names the leader
         self._strike_end_us: Micros = 0
         self._admitted: list[str] = []
+        self._write_count = 0
         self._writes_left = FIRST_ROUND_WRITES
         self._rest_until_us = self._sample_us(_REST_MS)
 
@@ -114,6 +114,7 @@ class ServerStriker(StrikeQueue):
 
     def rest_after(self, end_us: Micros) -> None:
         """Begin no round until some time after another striker's fault has ended."""
+        self._strike_end_us = max(self._strike_end_us, end_us)
         if self._rest_until_us <= end_us:
             self._rest_until_us = end_us + self._sample_us(_REST_MS)
 

@@ -10,6 +10,7 @@ from cluster.core.types import MS, SECOND
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
+from cluster.external.sim.search.changes import RunChanges
 from cluster.external.sim.search.shrink import shrink
 from cluster.external.sim.servers.crash_points import describe_point, generalize_names
 from cluster.external.sim.setup import CrashPoint, check_setup
@@ -68,6 +69,16 @@ def test_correct_server_passes_and_each_outcome_replays(tmp_path):
             assert run_program(launcher, outcome.setup) == outcome
             points += outcome.setup.crash_points
     assert len(points) > 3
+
+
+def test_cause_names_the_point_and_its_experiment_removes_the_fault(tmp_path):
+    recorded = []
+    with open_store(tmp_path, save="echo 1 > state") as (launcher, plan):
+        changes = RunChanges(run_program(launcher, aim_at(plan, POINT), recorded.append), recorded)
+        fault = changes.find_fault(1)
+        assert run_program(launcher, changes.setup).verdict == "violation"
+        assert run_program(launcher, fault.undo(changes.setup)).verdict == "pass"
+    assert "struck between truncating `state` and writing it" in fault.cause.text
 
 
 def test_no_strike_leaves_an_empty_pid_file(tmp_path):
