@@ -61,7 +61,7 @@ class ServerEngine:
         is_formed: Whether the workload can start. Call `await_cluster` first.
         is_dead: Set it if the whole cluster has failed to recover, to skip the warnings about each server.
         unconfirmed_finish_request: As in the engine for message nodes.
-        exited_adapters: The servers whose adapter has exited, since `renew_client` if that was called.
+        exited_adapters: The servers whose adapter has exited. The caller may reset it.
         common_error: Describes the error that the workload received most often, once it has finished.
     """
 

@@ -9,11 +9,13 @@ and ignores the ready and role probes.
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from cluster.commands import model
 from cluster.commands.script import ScriptLine
+from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.sim.servers.engine import ServerEngine
@@ -50,7 +52,7 @@ class RecoveryProbe:
     """Call `feed` with each line of the history, and `run` after the final reads.
 
     Attributes:
-        has_recovered: Whether the first attempt succeeded, so that the final reads should be repeated.
+        has_recovered: Whether a read succeeded, and the final reads should be repeated.
         errors: The last error of each server, if the cluster is dead.
         hint: Why a cluster that did not recover is not known to be dead.
         cited: The request IDs of the first successful read and write, which are often all that a repro needs.
@@ -98,26 +100,42 @@ class RecoveryProbe:
     async def run(self, read: tuple[Client, Operation], deadline_us: Micros, ready_timeout_us: Micros) -> None:
         for monitor in self._engine.cluster.monitors.values():  # their commands would be most of the wait's cost
             monitor.interval_s = _INTERVAL_S
-        if not await self._read_until(read, deadline_us, is_routed=True):
+        earlier_bytes = self._count_response_bytes()
+        self._engine.exited_adapters.clear()
+        first_errors = await self._read_until(read, deadline_us, is_routed=True)
+        if not first_errors:
             self.has_recovered = True
             return
         engine = self._engine
         nodes = {server.node for server in self._servers}
         ready = nodes & engine.cluster.workload.gateway.ready_servers
         self._unready = nodes - ready
+        # If every server was responding, the errors were theirs. Many a new adapter then either fails to open its
+        # missing table, or creates an empty one, which the repeated final reads expose.
+        responders = set(self._count_response_bytes() - earlier_bytes)
+        were_connected = nodes <= responders and not engine.exited_adapters
         for server in self._servers:
             engine.renew_client(server)
         await asyncio.sleep(_INIT_S)
         deadline_us = self._clock.lab_us + max(ready_timeout_us, _SECOND_ATTEMPT_MIN_US)
         errors = await self._read_until(read, deadline_us, is_routed=False)
         # An adapter may need its server in order to start, so it is suspect only if that server is ready.
-        has_broken_adapter = ready - self._clients.ready or ready & engine.exited_adapters
-        if not errors:  # the final reads are not repeated, because an adapter may have held state
+        has_broken_adapter = not were_connected and (ready - self._clients.ready or ready & engine.exited_adapters)
+        if not errors and were_connected:
+            self.has_recovered = True
+        elif not errors:  # the final reads are not repeated, because a new adapter may reset the data
             self.hint = "a new client could read; check that the adapter reconnects, and the ready and role probes"
-        elif has_broken_adapter or INVALID_RESPONSE in errors.values():
+        elif has_broken_adapter or any(error == INVALID_RESPONSE for error in errors.values()):
             self.hint = "the adapter broke, so the service may be up; make it acknowledge init and respond with errors"
         else:
-            self.errors = errors
+            self.errors = first_errors if were_connected else errors
+
+    def _count_response_bytes(self) -> Counter[NodeId]:
+        counts = Counter[NodeId]()
+        for link in self._engine.network.wires.links.counters():
+            if link.target == CLIENT:
+                counts[link.source] += link.sent_bytes
+        return counts
 
     def list_witness(self) -> Iterator[str]:
         assert self._last_write is not None

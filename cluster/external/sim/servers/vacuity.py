@@ -28,7 +28,7 @@ def suggest_next_step(
         return "the adapter lacks an operation; add it, or choose another --workload"
     if "exception" in outcome.notes and failures:
         return f"the logged exception probably fails the requests; {_READ_LOGS}"
-    if "adapter exit" in outcome.warnings and failures:
+    if engine.exited_adapters and failures:
         return "the adapter exits; make it respond with an error when a request fails"
     if failures and pacer.served_us is None:
         return _explain_no_write(outcome, engine, lacks_leader=pacer.has_roles and not had_leader)

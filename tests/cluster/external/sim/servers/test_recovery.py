@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from cluster.external.sim.search.shrink import shrink
-from tests.cluster.external.sim.servers.rig import open_sweep
+from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.cluster.external.sim.servers.test_verdicts import ADAPTER
 from tests.programs import needs
 
@@ -93,6 +93,25 @@ def test_service_that_never_worked_is_not_dead(tmp_path, override, hint):
 def test_one_server_that_serves_the_data_is_enough(tmp_path):
     rest = SPARE + "client = ['PYTHON', '-S', '{dir}/adapter.py', '{data}']"
     assert run(write_file(tmp_path, "message['dest'] == 'n1' and dict(code=11)", rest=rest), CRASH).verdict == "pass"
+
+
+@pytest.mark.parametrize(("at_start", "check"), [("pass", "g-set"), ("assert not restarted()", "recovery")])
+def test_new_adapter_cannot_hide_a_table_that_the_server_has_lost(tmp_path, at_start, check):
+    server = """
+        open("{data}/again" if os.path.exists("{data}/once") else "{data}/once", "w")
+        listener = socket.create_server(("127.0.0.1", {client}))
+        while True:
+            with listener.accept()[0] as caller:
+                caller.send(b"no such table")
+    """
+    error = "dict(code=11, text=socket.create_connection(('127.0.0.1', sys.argv[2])).recv(99).decode())"
+    adapter = ADAPTER.replace("OVERRIDE", f"is_first and restarted() and {error}")
+    (tmp_path / "a.py").write_text(f"import socket, sys\n{PRELUDE}is_first = not restarted()\n{at_start}{adapter}")
+    keys = "ports = ['client']\nclient = ['{python}', '-S', '{dir}/a.py', '{data}', '{client}']"
+    (tmp_path / "db.toml").write_text(
+        "workload = 'g-set'\nready_timeout = '2s'\n" + python_table("server.db", server, keys)
+    )
+    assert [finding.check for finding in run(tmp_path / "db.toml", CRASH).findings] == [check]
 
 
 def test_older_repro_stays_vacuous(tmp_path):
