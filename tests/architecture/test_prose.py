@@ -34,6 +34,7 @@ ALLOWED = {
     ),
     "parses the output or the errors of other software": (
         "cluster/backends/",
+        "cluster/external/sim/runtimes/native/gdb.py: Program received signal SIGTRAP",
         "cluster/check/formats/json_decoder.py",
         "cluster/text/documents.py",
         "cluster/runtime/extras.py",
