@@ -106,6 +106,7 @@ class TraceBuilder:
         self._processes: dict[NodeId, str] = {}
         self._up_since_us: dict[NodeId, Micros | None] = {}
         self._restarting: set[NodeId] = set()  # the nodes whose next process has no `START` turn yet
+        self._starting: set[NodeId] = set()
         self._is_frozen = False
         self._evidence = self.protocols.explainer.evidence
 
@@ -283,8 +284,14 @@ class TraceBuilder:
     def _add_process_change(self, event: ProcessChanged) -> None:
         """Add the start, crash, pause or resumption of a process."""
         previous = self._processes.get(event.node, "")
-        if event.state in ("starting", previous):
+        if event.state == "starting":
+            self._starting.add(event.node)
             return
+        # A process that ends during its recovery goes from down to down.
+        if event.state == previous and not (previous == "down" and event.node in self._starting):
+            return
+        if event.state != "paused":
+            self._starting.discard(event.node)
         # Freezing the lab also pauses processes, so add a pause only if a pause fault targets the node.
         if event.state == "paused" and not self._find_fault_id("pause", event.node):
             return

@@ -92,6 +92,21 @@ def test_gdb_stops_at_a_state_line_a_crash_and_a_repeated_line_of_the_first_turn
     assert "db logs “out of luck”" in out
 
 
+@needs("native", "gdb")
+def test_gdb_stops_at_an_exit_during_recovery(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("db.c").write_text(
+        SOURCE.partition("int main")[0] + 'int main(void) { if (!fopen("lock", "wx")) give_up(3); pause(); }'
+    )
+    subprocess.run(["cc", "-g", "db.c", "-o", "db"], check=True)
+    Path("db.toml").write_text('[server.db]\ncommand = ["{dir}/db"]\ncwd = "{data}"\nready.command = ["sleep", "0.1"]')
+    assert run(["sim", "db.toml", "--faults", "crash", "--for", "3s", "--out", "."]) == 1
+    (repro,) = Path().glob("repro-*crash*.json")
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"gdb\nquit")))
+    assert run(["debug", str(repro), "db.toml", "--do", "-"]) == 1
+    assert "give_up (reason=3)" in capsys.readouterr().out
+
+
 @needs("native", "gdb", "rustc")
 def test_gdb_stops_in_the_caller_of_the_rust_function(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
