@@ -43,9 +43,9 @@ def find_error(lines: Sequence[str]) -> str:
     return lines[-1].strip() if lines else ""
 
 
-def trace_error(lines: Sequence[str]) -> LastError:
+def trace_error(lines: Sequence[str], command: Sequence[str] = ()) -> LastError:
     """Return the stack trace of the error that `find_error` returns. It is empty if that error has none."""
-    error = LastError()
+    error = LastError(command)
     for line in lines[-SEARCHED_LINES_MAX:]:
         error.feed(line)
     return error if error.message in find_error(lines) else LastError()
@@ -73,7 +73,7 @@ def explain_startup_error(lines: Sequence[str], command: Sequence[str]) -> str:
     """
     headings = (f"{found[1]}, line {found[2]}" for found in map(_NODE_HEADING.fullmatch, reversed(lines)) if found)
     location = next(headings, "")
-    error = trace_error(lines)
+    error = trace_error(lines, command)
     if error.frame and error.location and not (location and error.frame.is_library):
         location = f"{error.frame.path}, line {error.frame.line}"
     location = location.removeprefix(os.getcwd() + os.sep)

@@ -407,13 +407,14 @@ class UserNodeLab(Lab):
         program = self.target.programs[exit.process]
         log = f"(see {self.launcher.log_path(exit.process)})"
         advice = _advise_after_exit(program, exit)
+        command = list(map(os.fsdecode, program.command))
         if cause and (program.is_setup_step or self.phase != traffic.PHASE_STARTING):
-            cause += trace_error(self._read_last_stderr(exit)).location
+            cause += trace_error(self._read_last_stderr(exit), command).location
         if program.is_setup_step:
             self._fail(f"the setup step {program.name} {status}{cause} {log}")
         elif self.phase == traffic.PHASE_STARTING:
             if cause:
-                cause += explain_startup_error(self._read_last_stderr(exit), list(map(os.fsdecode, program.command)))
+                cause += explain_startup_error(self._read_last_stderr(exit), command)
             self._fail(f"{program.name} {status} during {self.target.startup_name}{cause}{advice} {log}")
         elif program.is_adapter:  # many adapters exit when a fault breaks their connection
             text = f"{program.name} {status}{cause}; restarting it {log}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 # Matches the first line of an error message in Python, Go, Rust, JavaScript, Java, C# and Ruby, but not the lines of a
@@ -39,6 +40,10 @@ _LIBRARY_FRAME = re.compile(
           |org\.(?:apache\.commons|eclipse|rocksdb|springframework))\.""",
     re.VERBOSE,
 )
+# If the command names a main class, the JVM frames of every other organization belong to libraries too.
+_ORGANIZATION = r"(?:com|org|io|net)\.\w+"
+_MAIN_CLASS = re.compile(rf"({_ORGANIZATION})(?:\.\w+)*\.[A-Z]\w*")
+_ORGANIZATION_FRAME = re.compile(rf"\s+at ({_ORGANIZATION})\.")
 _TRACE_GAP_LINES_MAX = 8  # a trace has a few lines without a location; a later frame belongs to something else
 _LINE_CHARS_MAX = 1_000
 _TEXT_CHARS_MAX = 200
@@ -53,8 +58,10 @@ class Frame(NamedTuple):
         return f"{self.path.rpartition('/')[2]}, line {self.line}"
 
 
-def _read_frame(found: re.Match[str]) -> Frame:
-    return Frame(found[1], int(found[2]), is_library=bool(_LIBRARY_FRAME.search(found[0])))
+def _read_frame(found: re.Match[str], organizations: Sequence[str] = ()) -> Frame:
+    owner = _ORGANIZATION_FRAME.match(found[0])
+    is_foreign = organizations and owner and owner[1] not in organizations
+    return Frame(found[1], int(found[2]), is_library=bool(is_foreign or _LIBRARY_FRAME.search(found[0])))
 
 
 def _choose_frame(inner: Frame | None, outer: Frame | None) -> Frame | None:
@@ -68,8 +75,9 @@ class LastError:
         message: The last error message, or "". A Python exception takes precedence over a logged error.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, command: Sequence[str] = ()) -> None:
         self.message = ""
+        self._organizations = [found[1] for found in map(_MAIN_CLASS.fullmatch, command) if found]
         self._frame: Frame | None = None
         self._wrapper_frame: Frame | None = None  # Java omits the frames that a cause shares with its wrapper
         self._python_frame: Frame | None = None  # while a traceback is being printed
@@ -89,7 +97,7 @@ class LastError:
 
     @property
     def text(self) -> str:
-        return self.message + self.location
+        return self.message + ("…" if len(self.message) == _TEXT_CHARS_MAX else "") + self.location
 
     def feed(self, line: str) -> bool:
         """Read a line, and return whether it is part of the last error."""
@@ -102,7 +110,7 @@ class LastError:
             self._python_frame = None
             self._has_traceback = True
         elif self._trace_lines_left and (found := next(filter(None, (each.match(line) for each in _FRAMES)), None)):
-            self._frame = _choose_frame(self._frame, _read_frame(found))
+            self._frame = _choose_frame(self._frame, _read_frame(found, self._organizations))
             self._trace_lines_left = _TRACE_GAP_LINES_MAX
         elif self.message.endswith(":"):  # Rust prints the message on the next line
             self.message += f" {line[:_TEXT_CHARS_MAX].rstrip(':')}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -38,7 +37,8 @@ class LoggedExceptions:
         self._names = {server.node: server.name for server in servers}
         self._names |= {adapter_process_name(node): adapter_process_name(name) for node, name in self._names.items()}
         self._passwords = servers[0].masked
-        self._errors = defaultdict[str, LastError](LastError)
+        self._commands = {server.name: server.command for server in servers}
+        self._errors: dict[str, LastError] = {}
         self._logged: dict[str, _Logged] = {}
         self.explain: Callable[[str], str] = lambda _: ""
 
@@ -46,6 +46,8 @@ class LoggedExceptions:
         name = self._names.get(process, process)
         if name not in self._names.values():  # a probe, an action or a setup step
             return
+        if name not in self._errors:
+            self._errors[name] = LastError(self._commands.get(name, ()))
         error = self._errors[name]
         # Mask first, because shortening the message can cut a password in two.
         if not error.feed(mask_passwords(line, self._passwords)) or error.frame is None:

@@ -260,7 +260,7 @@ class ServerFleet:
         if self.is_starting:
             raise self._describe_failed_start("a server failed during startup", member, exited)
         text = mask_passwords(str(exited), member.server.masked)
-        if (error := trace_error(list(member.log_tail))).message in text:
+        if (error := trace_error(list(member.log_tail), member.server.command)).message in text:
             text += error.location
         text += self._engine.network.wires.describe_recent_split(member.server.node)
         self._engine.cluster.exceptions.forget_quoted(member.server.name, text)

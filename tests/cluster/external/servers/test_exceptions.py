@@ -97,3 +97,13 @@ def test_error_does_not_get_the_location_of_another():
 def test_password_is_masked_before_the_message_is_shortened():
     text = follow(traceback(f"KeyError: {'x' * 183}hunter22hunter22"), masked=("hunter22hunter22",)).describe()
     assert text.endswith("x*** (db.py, line 8)")
+
+
+def test_main_class_tells_the_users_jvm_frames_from_an_unlisted_library():
+    lines = [
+        "java.lang.IllegalStateException: closed",
+        "\tat com.vendor.rpc.Proxy.call(Proxy.java:143)",
+        "\tat com.acme.raft.Peer.send(Peer.java:28)",
+        "\tat com.acme.server.Main.main(Main.java:64)",
+    ]
+    assert trace_error(lines, ["java", "-cp", "lib/*", "com.acme.server.Main"]).location == " (Peer.java, line 28)"
