@@ -86,6 +86,7 @@ class UserNodeCheckers(Checkers):
     ) -> None:
         super().__init__(publish, record_line, clock)
         self._read_time_us = read_time_us
+        self._is_simulated = read_time_us is not now_us
         self._options = options
         self._check = create_history_check(options)
         self._kind = kind_of(options.servers)
@@ -93,6 +94,7 @@ class UserNodeCheckers(Checkers):
         self.durability = DurabilityCheck(self._kind.names)
         self._overlaps = LeaderOverlaps()
         self.leader_warning = ""  # about the first two leaders without a term
+        self.election_failure = ""  # why state lines alone prove nothing; the caller can set it
         self._first_bypass = ""
         self._opened_us: Micros = 0
         self._last_line_us: Micros = 0
@@ -334,7 +336,7 @@ class UserNodeCheckers(Checkers):
     def _explain_vacuity(self, checker_reason: str) -> str:
         """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
         if not self._options.workload:
-            return self._describe_missing_fault()
+            return self.election_failure or self._describe_missing_fault()
         if self._unsupported:
             return self._unsupported
         for name, line in self.successes.last_failures.items():
@@ -358,6 +360,8 @@ class UserNodeCheckers(Checkers):
             effect = "blocked no traffic between servers" if self._servers else "dropped no message between nodes"
             return "" if number is None else f"partition #{number} {effect}"
         if (file := self._options.servers) and self._partitions.has_partitions:
+            if self._is_simulated:  # every port is reachable
+                return "no server connected to another"
             if file.has_private_networks:
                 return "no server connected to another; on a private network, they can reach only each other's `ports`"
             return (

@@ -28,7 +28,7 @@ from cluster.external.sim.plan import SweepPlan, choose_setup
 from cluster.external.sim.repros.dependencies import list_params
 from cluster.external.sim.repros.repro import Program, ServerProgram, identify_program
 from cluster.external.sim.run.launcher import Launcher
-from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped, TurnWatcher
+from cluster.external.sim.run.outcome import Extension, ProgramOutcome, RunStopped, TurnWatcher
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.sim.runtimes.children import stop_fork_servers
 from cluster.external.sim.runtimes.choice import choose_runtime
@@ -112,6 +112,7 @@ def sweep_program(
         latest = outcome
         totals.add(outcome)
         _announce_incomplete_invariants(totals, seeds, notify)
+        _announce_missing_service(outcome, seeds, notify)
 
     def follow_up() -> None:
         nonlocal is_verified
@@ -168,6 +169,14 @@ def _announce_incomplete_invariants(totals: ProgramTotals, seeds: range, notify:
     if totals.seed_count == 1 and seeds[1:]:  # the end of a long sweep would be the first sign of a typo
         for error in totals.incomplete_invariants.values():
             notify(f"seed {seeds[0]}: {error}; trying the other seeds")
+
+
+def _announce_missing_service(outcome: ProgramOutcome, seeds: range, notify: Callable[[str], None]) -> None:
+    """Explain a service that never started at once, because every other seed will probably wait as long."""
+    if outcome.setup.seed == seeds[0] and seeds[1:] and outcome.hint and Extension.NO_SERVICE in outcome.extensions:
+        notify(
+            f"seed {seeds[0]} proved nothing: {outcome.notes.get('exception', outcome.hint)}; trying the other seeds"
+        )
 
 
 def _reject_incomplete_invariants(totals: ProgramTotals) -> None:

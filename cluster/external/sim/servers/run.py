@@ -60,6 +60,7 @@ class ServerRun(Run):
         self._has_changed_leader = False
         self._has_wiped = False
         self._stated_roles: dict[NodeId, tuple[str, int]] = {}  # with their terms, the most recently changed last
+        self._seen_roles: set[str] = set()
         probed = tuple(server.node for server in file.servers if server.role)
         self._events.listen(self._follow_leader)
         self._events.listen(self._follow_wipes)
@@ -174,7 +175,16 @@ class ServerRun(Run):
         self._read_all_data()
         if self._setup.checks_recovery:
             self._check_recovery()
+        self._check_election()
         super()._run_final_reads()
+
+    def _check_election(self) -> None:
+        """Make the run vacuous if it has waited in vain for a state line to name a leader."""
+        has_waited = 0 < self._setup.service_timeout_us <= self._ended_us
+        # Any other role may be the program's word for its leader, and the user's own invariants may need none.
+        is_leaderless = all(role.endswith((Role.FOLLOWER, Role.CANDIDATE)) for role in self._seen_roles)
+        if has_waited and self._seen_roles and is_leaderless and not self._invariants:
+            self._checkers.election_failure = f"no state line named a leader in {self._ended_us // SECOND} s"
 
     def _read_all_data(self) -> None:
         workload = self._engine.cluster.workload
@@ -241,6 +251,7 @@ class ServerRun(Run):
         role, term = self._read_role(event.node)
         if not role or self._stated_roles.get(event.node) == (role, term):
             return
+        self._seen_roles.add(role)
         self._stated_roles.pop(event.node, None)
         self._stated_roles[event.node] = (role, term)
         pacer = self._commands.striker.pacer

@@ -30,6 +30,8 @@ def suggest_next_step(
         return f"the logged exception probably fails the requests; {_READ_LOGS}"
     if engine.exited_adapters and failures:
         return "the adapter exits; make it respond with an error when a request fails"
+    if not setup.options.workload and pacer.has_roles and not had_leader and setup.service_timeout_us:
+        return _explain_no_election(outcome, engine, pacer)
     if failures and pacer.served_us is None:
         return _explain_no_write(outcome, engine, lacks_leader=pacer.has_roles and not had_leader)
     if outcome.downtime_us:
@@ -61,6 +63,17 @@ def _explain_no_write(outcome: ProgramOutcome, engine: ServerEngine, *, lacks_le
     if not engine.cluster.workload.gateway.responders:
         return "no request got a response; check the client's port, and that an adapter sets in_reply_to and flushes"
     return f"every write failed even before the first fault; check the client's port and requests, and {_READ_LOGS}"
+
+
+def _explain_no_election(outcome: ProgramOutcome, engine: ServerEngine, pacer: Pacer) -> str:
+    if "exception" in outcome.notes:
+        return f"the logged exception probably prevents an election; {_READ_LOGS}"
+    if not pacer.has_elections:
+        return "no election began; print a state line after each change of the role, or raise `ready_timeout`"
+    return (
+        _explain_silence(outcome, engine)
+        or "check that the winner prints a state line, and that the servers draw different election timeouts"
+    )
 
 
 def _explain_silence(outcome: ProgramOutcome, engine: ServerEngine) -> str:

@@ -15,6 +15,7 @@ from cluster.server_file.model import Probe, Server, ServerFile
 from tests.cluster.external.sim.servers.rig import OPTIONS, open_sweep, python_table
 from tests.cluster.external.sim.servers.test_recovery import SPARE, write_file
 from tests.programs import needs
+from tui.cli import run
 from tui.cli.debug.sim_program_report import format_program_report
 
 NEVER = 9_999
@@ -127,3 +128,15 @@ def test_report_explains_the_wait_for_the_first_write(tmp_path, start_s, rest, e
     totals.add(outcome)
     text = format_program_report(build_program_report(ProgramIdentity("db", "", "", "", 0), plan, totals, 1), [], None)
     assert [each for each in expected if each not in text] == []
+
+
+@needs("native")
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("winner", "code"), [("candidate", 3), ("chief", 0)])
+def test_state_lines_without_a_leader_prove_nothing(tmp_path, capsys, winner, code):
+    path = tmp_path / "s.toml"
+    path.write_text(python_table("server.s", ELECTOR.replace("leader", winner), "count = 3\nports = ['peer']"))
+    assert run(["sim", str(path), "--faults", "pause", "--seeds", "0..1", "--out", str(tmp_path)]) == code
+    out, err = capsys.readouterr()
+    assert ("no state line named a leader in 80 s" in out) == bool(code)
+    assert ("seed 0 proved nothing: check that the winner prints" in err) == bool(code)

@@ -25,6 +25,8 @@ client = ["PYTHON", "-S", "{dir}/adapter.py", "{data}"]
 action.erase = { command = ["true"] }
 action.drain = { command = ["true"], undo = "refill" }
 action.refill = { command = ["true"] }
+action.chop = { command = ["true"], effect = "damage" }
+action.remove = { command = ["true"], effect = "retire", undo = "refill" }
 """
 CRASH = "at 2 crash db for 100ms"
 DEAD = "restarted() and dict(code=11)"
@@ -66,6 +68,8 @@ def test_slow_recovery_passes(tmp_path, down_s, script):
     [
         (DEAD, ("at 1 crash spare", "at 1.5 wipe spare"), "a wipe"),
         (DEAD, ("at 1 action erase db",), "the action erase"),
+        (DEAD, ("at 1 action chop db",), "the action chop"),
+        (DEAD, ("at 1 action remove db",), "the action remove"),
         ("age > 2 and dict(code=11)", (), "the adapter reconnects"),
         ("restarted() and sys.exit(1)", (), "the adapter broke"),
     ],
