@@ -21,6 +21,7 @@ from cluster.core.types import Micros, NodeId, Role
 # A server that reports on a timer can receive a probe at the same moment, but hardly this often in a row.
 _PROMPT_STEPS_MIN: Final = 6
 _PEER_FIELDS: Final = ("voted_for", "voters", "suspects")
+_RESET_TERM: Final = "a restarted server reported term 0; unless it had yet to read its disk, it does not save its term"
 
 
 class ServerStateTracker(StateTracker):
@@ -38,6 +39,7 @@ class ServerStateTracker(StateTracker):
         self._names = PeerNames({node: node for node in groups} | dict(aliases), self._nodes[0])
         self._named_peers: dict[NodeId, dict[str, Any]] = {node: {} for node in groups}  # `_PEER_FIELDS`, as reported
         self._has_uncounted_votes = False
+        self._has_reset_term = False
         self._reporting_groups: set[str] = set()
         # The servers that have received or sent anything since they were last settled
         self._with_input: set[NodeId] = set()
@@ -56,6 +58,7 @@ class ServerStateTracker(StateTracker):
         # Until it has a term again, it may not have read its disk.
         if self.read_reported(node).fields.get("term") or not self._last_states[node].term:
             self._processes[node].is_recovering = False
+        self._has_reset_term |= self._processes[node].is_recovering and update.get("term") == 0
         return errors
 
     def _apply_field(self, node: NodeId, name: str, value: Any) -> ProgramState:
@@ -94,7 +97,7 @@ class ServerStateTracker(StateTracker):
             for name in named
             if not self.read_reported(node).has(name)
         }
-        return [self._names.describe_unmatched(), *sorted(unread)]
+        return [self._names.describe_unmatched(), _RESET_TERM if self._has_reset_term else "", *sorted(unread)]
 
     def record_message(self, node: NodeId, receiver: str, kind: str, at_us: Micros, *, is_response: bool) -> None:
         """Record that a server has sent something, before `end_turn`."""
