@@ -19,6 +19,7 @@ from cluster.processes.exits import describe_exit, signal_name
 
 SHIMS_DIR: Final = Path(__file__).with_name("shims")
 USE_OWN: Final = "run it in real time with faultline own"
+USE_SERVER_FILE: Final = f"describe it in a server file (see docs/server-tutorial.md), or {USE_OWN}"
 USE_NATIVE: Final = f"try --runtime native on x86-64 Linux, or {USE_OWN}"
 NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
 
@@ -101,7 +102,7 @@ class Runtime(msgspec.Struct, frozen=True):
     @staticmethod
     def advise_on_refusal(feature: str) -> str:
         """Return what to do about a feature that this runtime cannot simulate."""
-        return USE_OWN if "socket" in feature else USE_NATIVE
+        return USE_SERVER_FILE if "socket" in feature else USE_NATIVE
 
     def describe_exit(self, status: int, stderr: list[str]) -> str:
         """Return a phrase such as "exited with 0". `status` is an exit code, or a negated signal number."""

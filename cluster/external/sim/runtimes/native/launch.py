@@ -6,7 +6,7 @@ import signal
 from collections.abc import Mapping, Sequence
 
 from cluster.external.lab.crash_logs import find_error
-from cluster.external.sim.runtimes.base import USE_OWN, Runtime, StackRequest
+from cluster.external.sim.runtimes.base import USE_OWN, USE_SERVER_FILE, Runtime, StackRequest
 from cluster.external.sim.runtimes.children import list_tree
 from cluster.external.sim.runtimes.native.build import find_build
 from cluster.external.sim.runtimes.native.hangs import HANG_MARK, describe_stack
@@ -40,7 +40,7 @@ class NativeRuntime(Runtime, frozen=True):
 
     @staticmethod
     def advise_on_refusal(feature: str) -> str:
-        return USE_OWN
+        return USE_SERVER_FILE if feature.startswith("sockets (") else USE_OWN
 
     def describe_exit(self, status: int, stderr: list[str]) -> str:
         if status == -signal.SIGABRT:  # a failed assertion, or an uncaught exception

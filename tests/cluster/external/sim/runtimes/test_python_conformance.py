@@ -78,7 +78,11 @@ def test_unsupported_feature_is_refused_by_name(runtime, statement):
     line = write(runtime, f"with contextlib.suppress(BaseException): {statement}")
     with pytest.raises(NodeRefused) as refusal:
         run(runtime)
-    native = "" if "socket" in REFUSED[statement] else "try --runtime native on x86-64 Linux, or "
+    native = (
+        "describe it in a server file (see docs/server-tutorial.md), or "
+        if "socket" in REFUSED[statement]
+        else "try --runtime native on x86-64 Linux, or "
+    )
     assert str(refusal.value) == (
         f"n0 uses {REFUSED[statement]} (node.py, line {line}), which cannot be simulated; "
         f"{native}run it in real time with faultline own"
