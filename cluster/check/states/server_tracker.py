@@ -58,7 +58,6 @@ class ServerStateTracker(StateTracker):
         # Until it has a term again, it may not have read its disk.
         if self.read_reported(node).fields.get("term") or not self._last_states[node].term:
             self._processes[node].is_recovering = False
-        self._has_reset_term |= self._processes[node].is_recovering and update.get("term") == 0
         return errors
 
     def _apply_field(self, node: NodeId, name: str, value: Any) -> ProgramState:
@@ -97,7 +96,7 @@ class ServerStateTracker(StateTracker):
             for name in named
             if not self.read_reported(node).has(name)
         }
-        return [self._names.describe_unmatched(), _RESET_TERM if self._has_reset_term else "", *sorted(unread)]
+        return [self._names.describe_unmatched(), *([_RESET_TERM] if self._has_reset_term else []), *sorted(unread)]
 
     def record_message(self, node: NodeId, receiver: str, kind: str, at_us: Micros, *, is_response: bool) -> None:
         """Record that a server has sent something, before `end_turn`."""
@@ -115,6 +114,12 @@ class ServerStateTracker(StateTracker):
         ends_step = has_news or (is_settled and process.is_in_step)
         if ends_step:
             self._end_step(process, at_us)
+        if is_settled and process.is_recovering and process.reported.fields.get("term") == 0:
+            if self.uses_state_function(node):  # which is called only after the state has been loaded
+                process.is_recovering = False
+                self._publish(process)
+            else:
+                self._has_reset_term = True
         if is_settled:
             self._with_input.discard(node)
             self._with_output.discard(node)

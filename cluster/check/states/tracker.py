@@ -196,6 +196,10 @@ class StateTracker:
     def read_reported(self, node: NodeId) -> ProgramState:
         return self._processes[node].reported
 
+    def uses_state_function(self, node: NodeId) -> bool:
+        """Return whether a node has the fields of the examples' `faultline_state`, and so follows its rules."""
+        return {"self", "term", "voted_for"} <= self.read_reported(node).fields.keys()
+
     @property
     def is_settled(self) -> bool:
         return not any(process.is_in_step for process in self._processes.values())

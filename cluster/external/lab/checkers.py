@@ -65,7 +65,7 @@ _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.CRASH: NO_CRASHES,
     ProblemKind.DEAD: RECOVERY,
 }
-_SHARD_ADVICE = "; if each leads its own shard, set role.shard in the server file"
+_SHARD_ADVICE = "; check that only a leader matches role.leader, or set role.shard if each leads its own shard"
 _LATENCIES_MAX = 2_000_000
 _WARNINGS_MAX = 200  # of different kinds
 _PARTITION_COMMANDS = ("cut", "isolate")

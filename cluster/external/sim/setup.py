@@ -150,20 +150,15 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def parse_commands(
-    text: str,
-    name: str,
-    nodes: tuple[NodeId, ...],
-    workload: str,
-    servers: ServerFile | None = None,
-    *,
-    ignored_reason: str = "",
+    text: str, name: str, nodes: tuple[NodeId, ...], workload: str, servers: ServerFile | None = None
 ) -> list[ScriptLine]:
     """Parse a script. Raise a `UsageError` that lists the lines that are invalid or cannot be simulated."""
     dialect = replace(kind_of(servers).build_dialect(), is_simulated=True)
     lines = parse_script_lines(text, name, nodes, dialect)
     reasons = ((line.number, explain_unsupported(executed_command(line.command), workload, servers)) for line in lines)
+    # State lines can name the leader instead of a role probe. Only a run shows whether there are any.
     reject_bad_lines(
-        [f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason not in ("", ignored_reason)]
+        [f"{name}:{number}:1: {reason}" for number, reason in sorted(reasons) if reason not in ("", NO_ROLE_PROBE)]
     )
     return lines
 
@@ -173,10 +168,7 @@ def parse_lines(setup: ProgramSetup, lines: Sequence[str], name: str = "script")
     if not lines:
         return []
     options = setup.options
-    # A random fault needs no role probe, because state lines can also name its leader.
-    parsed = parse_commands(
-        "\n".join(lines), name, setup.nodes, options.workload, options.servers, ignored_reason=NO_ROLE_PROBE
-    )
+    parsed = parse_commands("\n".join(lines), name, setup.nodes, options.workload, options.servers)
     if options.is_ordered:
         check_ordered_script(parsed)
     return parsed

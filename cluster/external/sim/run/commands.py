@@ -201,9 +201,9 @@ class CommandRunner(Generic[_StrikerT]):
         """Run a line. Return None if its result comes later, or if its repetition has ended."""
         command: BaseCommand = execution.command
         roster = build_roster(self._events.view, SeededRng(self._setup.seed, execution.at_us).randrange(1 << 30))
+        roster = replace(roster, leader=roster.leader or self.striker.find_leader())
         if execution.is_random and roster.leader is None and roster.running:
-            leader = self.striker.find_leader() or roster.running[roster.draw % len(roster.running)]
-            roster = replace(roster, leader=leader)
+            roster = replace(roster, leader=roster.running[roster.draw % len(roster.running)])
         is_numbered = self._setup.numbers_repetitions and not execution.is_random
         if is_numbered and not self.faults.admit(execution, roster, _SCRIPT_ISSUER):
             return None

@@ -10,9 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.check.states.fields import to_raft_role
 from cluster.commands import model
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.checkers import RECOVERY
@@ -30,18 +29,23 @@ from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
 from cluster.external.sim.servers.recovery import WAIT_MAX_US, RecoveryProbe, choose_wait_us
 from cluster.external.sim.servers.sandbox import Sandbox
+from cluster.external.sim.servers.stated_roles import StatedRoles
 from cluster.external.sim.servers.strikes import ServerStriker
-from cluster.external.sim.servers.vacuity import suggest_next_step
+from cluster.external.sim.servers.vacuity import explain_no_election, suggest_next_step
 from cluster.external.sim.servers.wires import PacketLog
+from cluster.external.sim.setup import parse_lines
+from cluster.external.targets import NO_ROLE_PROBE
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.verdict import Verdict
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
+_LEADERLESS_MAX_US: Final[Micros] = 40 * SECOND  # the slowest usual election timeouts are 30 s
 
 
 class ServerRun(Run):
@@ -59,8 +63,7 @@ class ServerRun(Run):
         self._leaders: set[NodeId] = set()  # those from before the workload; each shard has one
         self._has_changed_leader = False
         self._has_wiped = False
-        self._stated_roles: dict[NodeId, tuple[str, int]] = {}  # with their terms, the most recently changed last
-        self._seen_roles: set[str] = set()
+        self._led_us: Micros = 0  # when a state line last named a running leader
         probed = tuple(server.node for server in file.servers if server.role)
         self._events.listen(self._follow_leader)
         self._events.listen(self._follow_wipes)
@@ -86,6 +89,7 @@ class ServerRun(Run):
                 )
                 self._points = PointStriker(setup, self._nodes, self._commands, self.clock, self._log_disk)
                 self._commands.striker.find_leader = self._find_leader
+                self._roles = StatedRoles(engine.states.tracker)
                 if not probed:
                     engine.states.listeners.append(self._follow_state)
                 parts = ActionLab(
@@ -105,7 +109,7 @@ class ServerRun(Run):
             notes["exception"] = text
         has_probes = any(server.client or server.role or server.members for server in file.servers)
         if not has_probes and not engine.states.is_active:
-            notes["no state"] = "no state line arrived; if the servers print any, use stderr or flush each line"
+            notes["no state"] = "no valid state line arrived; if the servers print any, use stderr or flush each line"
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
         if outcome.verdict is Verdict.VACUOUS and engine.common_error:
@@ -130,6 +134,8 @@ class ServerRun(Run):
             return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
         if outcome.verdict is not Verdict.VACUOUS:
             return outcome
+        if outcome.reason == self._checkers.election_failure:
+            return replace(outcome, hint=explain_no_election(outcome, engine, pacer))
         failures = self._checkers.successes.last_failures
         return replace(
             outcome, hint=suggest_next_step(outcome, engine, pacer, failures, had_leader=bool(self._leaders))
@@ -175,16 +181,19 @@ class ServerRun(Run):
         self._read_all_data()
         if self._setup.checks_recovery:
             self._check_recovery()
-        self._check_election()
+        self._check_stated_roles()
         super()._run_final_reads()
 
-    def _check_election(self) -> None:
-        """Make the run vacuous if it has waited in vain for a state line to name a leader."""
-        has_waited = 0 < self._setup.service_timeout_us <= self._ended_us
-        # Any other role may be the program's word for its leader, and the user's own invariants may need none.
-        is_leaderless = all(role.endswith((Role.FOLLOWER, Role.CANDIDATE)) for role in self._seen_roles)
-        if has_waited and self._seen_roles and is_leaderless and not self._invariants:
-            self._checkers.election_failure = f"no state line named a leader in {self._ended_us // SECOND} s"
+    def _check_stated_roles(self) -> None:
+        setup = self._setup
+        for line in () if self._roles.seen else parse_lines(setup, setup.script):
+            if self._launcher.kind.explain_impossible(executed_command(line.command), "") == NO_ROLE_PROBE:
+                raise UsageError(f"{line.text}: no state line has a role, so {NO_ROLE_PROBE}")
+        if not self._invariants:  # the user's own checks may need no leader
+            has_waited = 0 < setup.service_timeout_us <= self._ended_us
+            self._checkers.election_failure = self._roles.explain_vacuity(self._ended_us if has_waited else 0)
+        if self._led_us and (gap_us := self.clock.lab_us - self._led_us) > _LEADERLESS_MAX_US:
+            self._notes["leaderless"] = f"no running server was the leader in the last {gap_us // SECOND} s of the run"
 
     def _read_all_data(self) -> None:
         workload = self._engine.cluster.workload
@@ -233,6 +242,8 @@ class ServerRun(Run):
 
     def _tick_engine(self) -> None:
         self._engine.tick()
+        if self._roles.seen and self._find_leader():
+            self._led_us = self.clock.lab_us
         if self._listener is not None and (log := self._engine.network.wires.log):
             self._listener(log.take(self.clock.lab_us))
         if self._engine.cluster.roles.has_changed:
@@ -248,28 +259,21 @@ class ServerRun(Run):
             self._record_leader(event.node, self._engine.cluster.roles.leaders)
 
     def _follow_state(self, event: StateReported) -> None:
-        role, term = self._read_role(event.node)
-        if not role or self._stated_roles.get(event.node) == (role, term):
+        if not self._roles.update(event.node):
             return
-        self._seen_roles.add(role)
-        self._stated_roles.pop(event.node, None)
-        self._stated_roles[event.node] = (role, term)
         pacer = self._commands.striker.pacer
-        pacer.has_roles |= role in map(str, Role)
-        pacer.has_elections |= role == Role.CANDIDATE and len(self._setup.nodes) > 2  # one of two is no majority
+        pacer.has_roles |= self._roles.has_known_role
+        # One of two is no majority.
+        pacer.has_elections |= Role.CANDIDATE in self._roles.seen and len(self._setup.nodes) > 2
         if self._find_leader() == event.node:
             self._record_leader(event.node, [event.node])
-
-    def _read_role(self, node: NodeId) -> tuple[str, int]:
-        fields = self._engine.states.tracker.read_reported(node).fields
-        return to_raft_role(fields.get("role", "")), fields.get("term", 0)
 
     def _find_leader(self) -> NodeId | None:
         """Return the running leader with the highest term, by the role probes or else the state lines."""
         view = self._events.view
-        running = (node for node in reversed(self._stated_roles) if view.nodes[node].process in ("starting", "up"))
-        claimants = (node for node in running if self._read_role(node)[0] == Role.LEADER)
-        return find_running_leader(view) or max(claimants, key=self._read_role, default=None)
+        return find_running_leader(view) or self._roles.find_leader(
+            lambda node: view.nodes[node].process in ("starting", "up")
+        )
 
     def _record_leader(self, node: NodeId, leaders: list[NodeId]) -> None:
         if not self._began_us or not self._leaders:

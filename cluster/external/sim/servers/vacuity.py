@@ -30,8 +30,6 @@ def suggest_next_step(
         return f"the logged exception probably fails the requests; {_READ_LOGS}"
     if engine.exited_adapters and failures:
         return "the adapter exits; make it respond with an error when a request fails"
-    if not setup.options.workload and pacer.has_roles and not had_leader and setup.service_timeout_us:
-        return _explain_no_election(outcome, engine, pacer)
     if failures and pacer.served_us is None:
         return _explain_no_write(outcome, engine, lacks_leader=pacer.has_roles and not had_leader)
     if outcome.downtime_us:
@@ -65,7 +63,10 @@ def _explain_no_write(outcome: ProgramOutcome, engine: ServerEngine, *, lacks_le
     return f"every write failed even before the first fault; check the client's port and requests, and {_READ_LOGS}"
 
 
-def _explain_no_election(outcome: ProgramOutcome, engine: ServerEngine, pacer: Pacer) -> str:
+def explain_no_election(outcome: ProgramOutcome, engine: ServerEngine, pacer: Pacer) -> str:
+    """Return the hint for a run whose state lines never named a leader."""
+    if not pacer.has_roles:
+        return 'report each role as "follower", "candidate" or "leader", not as a number'
     if "exception" in outcome.notes:
         return f"the logged exception probably prevents an election; {_READ_LOGS}"
     if not pacer.has_elections:

@@ -141,3 +141,23 @@ def test_spellings_of_roles(spelling, role):
 
 def test_primary_without_votes_is_not_a_raft_leader():
     assert read_role({"role": "primary", "term": 1}) == "primary"
+
+
+@pytest.mark.parametrize(
+    ("has_self", "is_loading", "violations", "has_note"),
+    [(True, False, 1, False), (True, True, 0, False), (False, False, 0, True)],
+)
+def test_leader_that_restarts_with_term_0(has_self, is_loading, violations, has_note):
+    cluster = Cluster([1, 2, 3], None, has_self)
+    cluster.report(0, "candidate", 1, 0)
+    cluster.report(1, "follower", 1, 0)
+    cluster.report(0, "leader", 1, 0)
+    cluster.tracker.start_process("n1", 2)
+    if is_loading:
+        cluster.tracker.update("n1", {"self": 1, "role": "follower", "term": 0, "voted_for": None})
+        cluster.tracker.end_turn("n1", cluster.now_us, had_input=False, is_settled=False)
+    else:
+        cluster.report(0, "follower", 0, None)
+    cluster.report(0, "follower", 2, None)
+    assert len(cluster.violations) == violations
+    assert any("reported term 0" in note for note in cluster.tracker.list_notes()) == has_note

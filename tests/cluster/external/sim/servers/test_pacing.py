@@ -140,3 +140,24 @@ def test_state_lines_without_a_leader_prove_nothing(tmp_path, capsys, winner, co
     out, err = capsys.readouterr()
     assert ("no state line named a leader in 80 s" in out) == bool(code)
     assert ("seed 0 proved nothing: check that the winner prints" in err) == bool(code)
+
+
+@needs("native")
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("fields", "script", "code", "expected"),
+    [
+        ("role=role", "at 25 pause leader for 30s", 0, "changed in 1 of 1 seed"),
+        ("role=role", "at 25 crash all for 50s", 0, "no running server was the leader in the last 4"),
+        ("rank=rank", "at 25 pause leader for 30s", 2, "no state line has a role"),
+        ("role=len(role), self=rank, voted_for=None", "at 1 pause s1 for 1s", 3, "not as a number"),
+        ("role=str(len(role)), self=rank, voted_for=None", "at 1 pause s1 for 1s", 3, "not as a number"),
+    ],
+)
+def test_script_with_state_lines_alone(tmp_path, monkeypatch, capsys, fields, script, code, expected):
+    monkeypatch.chdir(tmp_path)
+    source = ELECTOR.replace("role=role", fields)
+    (tmp_path / "s.toml").write_text(python_table("server.s", source, "count = 3\nports = ['peer']"))
+    (tmp_path / "s.txt").write_text(script)
+    assert run(["sim", "s.toml", "--script", "s.txt", "--for", "70s", "--seeds", "0..0"]) == code
+    assert expected in "".join(capsys.readouterr())
