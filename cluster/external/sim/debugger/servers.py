@@ -38,6 +38,7 @@ from cluster.text.plaintext import mask_controls
 _WRITE: Final = "*write_output"  # at its first instruction, the arguments are still in their registers
 _READ: Final = "*copy_message if (char) $r8 && $rcx"  # a socket copies some bytes into the program's buffer
 _PDB_START_US: Final[Micros] = 250 * MS  # the scheduler can stall a thread while it imports pdb
+_UNREAD_US: Final[Micros] = 250 * MS  # a packet waits in its socket while the server sleeps or syncs
 _NO_PDB: Final = "pdb cannot stop in your Python code at this step, so this is gdb."
 _FRAMES_SEARCHED: Final = 60
 _FRAMES_SHOWN: Final = 8
@@ -72,7 +73,9 @@ class ServerDebugger(NativeDebugger):
 
     @property
     def _search_us(self) -> Micros:
-        return _PDB_START_US if self._pdb else 0
+        # With several processes, a later read could be that of another packet, in the wrong process.
+        awaits_read = self._list_places() == [_READ] and not (self._untried_processes or self._attempt)
+        return (_UNREAD_US if awaits_read else 0) + (_PDB_START_US if self._pdb else 0)
 
     def _debug(self, launcher: Launcher, setup: ProgramSetup, expected: Sequence[Output]) -> str:
         # Any of the server's processes may run the step, and gdb follows only one.

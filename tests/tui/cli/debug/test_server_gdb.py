@@ -52,7 +52,8 @@ EXCHANGE = """
 udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.bind(("127.0.0.1", int(sys.argv[1])))
 (peer,) = set(sys.argv[2].split(",")) - {sys.argv[1]}
-threading.Timer(0.1, udp.sendto, (b"ping", ("127.0.0.1", int(peer)))).start()
+time.sleep(0.1)
+udp.sendto(b"ping", ("127.0.0.1", int(peer)))
 received = udp.recv(9)
 count()
 """
