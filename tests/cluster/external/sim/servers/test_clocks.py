@@ -58,3 +58,15 @@ def test_batches_that_read_the_clock_take_little_time(run):
     """
     _, logs = run(python_table("server.a", code))
     assert [text for _, text in logs] == ["0.25"] * 7
+
+
+def test_batch_that_repeats_a_status_query_takes_little_time(run):
+    code = """
+        time.sleep(0.1)
+        start = time.monotonic()
+        for item in range(120_000): os.getpid()
+        print(time.monotonic() - start)
+        time.sleep(1e6)
+    """
+    _, [(_, virtual_s)] = run(python_table("server.a", code), for_s=10)
+    assert float(virtual_s) < 0.25
