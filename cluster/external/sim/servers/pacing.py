@@ -65,7 +65,10 @@ class Pacer:
         self.failovers_us.append(duration_us)
         self.has_elections = True
         if self._may_wait and min(self.failovers_us) >= SLOW_US and len(self.failovers_us) <= _FAILOVERS_WANTED:
-            self._rejoined_us = now_us + _REJOIN_US
+            self.await_rejoin(now_us)
+
+    def await_rejoin(self, now_us: Micros) -> None:
+        self._rejoined_us = now_us + _REJOIN_US
 
     def give_up(self) -> None:
         """Wait for no further failover."""

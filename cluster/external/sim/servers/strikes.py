@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.nemesis import Nemesis
 from cluster.external.sim.run.strikes import FIRST_ROUND_WRITES, StrikeQueue
 from cluster.external.sim.servers.pacing import FAILOVER_MAX_US, SLOW_US, Pacer
@@ -91,6 +92,10 @@ class ServerStriker(StrikeQueue):
             self._rest_until_us = now_us + self._sample_us(self._rest_ms)
         if self._deposed and now_us >= self._strike_end_us:
             self._deposed = self.pacer.held_us = None
+            # If an early hold has stopped the service, a run that ended with it would be vacuous.
+            if self.pacer.wants_failover and 0 < self._write_count < SUCCESSES_MIN:
+                self._writes_left = SUCCESSES_MIN
+                self.pacer.await_rejoin(now_us)
             self.pacer.give_up()
         if not self._follows_writes and now_us >= self._rest_until_us:
             # Restarts reset the election timers, so steady strikes could keep a slow system from ever electing.

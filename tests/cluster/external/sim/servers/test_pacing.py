@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
+from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.repros.repro import ProgramIdentity
@@ -88,6 +89,22 @@ def test_one_seed_in_four_waits_for_a_failover_that_never_comes(way):
     assert first.list_extensions() == ("no_failover",)
     assert 45 * SECOND < first.end_us < 70 * SECOND
     assert {pacer.end_us for pacer in others} == {20 * SECOND}
+
+
+def test_early_wait_for_a_failover_that_never_comes_leaves_time_for_enough_writes():
+    servers = tuple(Server(node=node, name=f"s{node}", group="s", command=()) for node in ("n1", "n2"))
+    options = add_servers(OPTIONS, ServerFile(path="", servers=servers, workload="g-set"))
+    setup = choose_setup(build_plan(options, ("n1", "n2"), 2, rate=1, faults="pause"), 0)
+    strikes, now_us, writes = [], 0, 0
+    striker = ServerStriker(setup, strikes.append, lambda _: None)
+    while now_us < striker.pacer.end_us or striker.extend_run(now_us):
+        now_us += SECOND
+        striker.advance(now_us)
+        if all(line.at_us + line.command.for_us < now_us for line in strikes):
+            striker.record_write("n1", now_us)
+            writes += 1
+    assert strikes[0].command.for_us == 45 * SECOND
+    assert writes >= SUCCESSES_MIN
 
 
 def test_faults_strike_a_service_that_never_starts():
