@@ -40,7 +40,7 @@ class NativeRuntime(Runtime, frozen=True):
 
     @staticmethod
     def advise_on_refusal(feature: str) -> str:
-        return USE_SERVER_FILE if feature.startswith("sockets (") else USE_OWN
+        return USE_SERVER_FILE if "socket" in feature else USE_OWN
 
     def describe_exit(self, status: int, stderr: list[str]) -> str:
         if status == -signal.SIGABRT:  # a failed assertion, or an uncaught exception
@@ -53,6 +53,10 @@ class NativeRuntime(Runtime, frozen=True):
 
 class ServerRuntime(NativeRuntime, frozen=True):
     has_network = True
+
+    @staticmethod
+    def advise_on_refusal(feature: str) -> str:
+        return USE_OWN
 
     def is_dependency(self, path: str) -> bool:
         return True  # a repro of servers also records the system's files
