@@ -39,6 +39,7 @@ DEFAULT_DURATION_US: Final[Micros] = 20 * SECOND
 OPERATIONS_MAX: Final = 100_000
 
 _SERVICE_TIMEOUT_US: Micros = 60 * SECOND  # two attempts at an election of 30 s
+_SERVICE_TIMEOUT_MAX_US: Micros = 600 * SECOND  # faults are planned for the whole wait, and a script has a size limit
 _FAILOVERS_MAX_US: Micros = 240 * SECOND  # three such elections, with split votes and other faults between them
 _RATES = (5, 10, 20, 40)  # operations per second
 _LATENCIES = (
@@ -204,7 +205,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
 
 
 def _find_service_timeout_us(plan: SweepPlan) -> Micros:
-    return min(max(_SERVICE_TIMEOUT_US, plan.options.init_timeout_us), DURATION_MAX_US - _FAILOVERS_MAX_US)
+    return min(max(_SERVICE_TIMEOUT_US, plan.options.init_timeout_us), _SERVICE_TIMEOUT_MAX_US)
 
 
 def _find_horizon_us(plan: SweepPlan) -> Micros:

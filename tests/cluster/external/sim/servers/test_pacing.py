@@ -12,6 +12,7 @@ from cluster.external.sim.search.report import build_program_report
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import add_servers
 from cluster.external.sim.servers.strikes import ServerStriker
+from cluster.external.sim.setup import parse_lines
 from cluster.server_file.model import Probe, Server, ServerFile
 from tests.cluster.external.sim.servers.rig import OPTIONS, open_sweep, python_table
 from tests.cluster.external.sim.servers.test_recovery import SPARE, write_file
@@ -105,6 +106,15 @@ def test_early_wait_for_a_failover_that_never_comes_leaves_time_for_enough_write
             writes += 1
     assert strikes[0].command.for_us == 45 * SECOND
     assert writes >= SUCCESSES_MIN
+
+
+def test_long_ready_timeout_gives_valid_setups():
+    nodes = ("n1", "n2", "n3")
+    servers = tuple(Server(node=node, name=f"s{node}", group="s", command=()) for node in nodes)
+    options = add_servers(OPTIONS, ServerFile(path="", servers=servers, workload=""), 5 * 3_600 * SECOND)
+    setup = choose_setup(build_plan(options, nodes, 2, faults="all"), 1)
+    assert setup.service_timeout_us == 600 * SECOND
+    assert len(parse_lines(setup, setup.faults)) == len(setup.faults)
 
 
 def test_faults_strike_a_service_that_never_starts():
