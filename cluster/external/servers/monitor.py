@@ -23,8 +23,7 @@ from cluster.external.servers import probes
 from cluster.external.servers.matching import PatternTimeout
 from cluster.external.servers.members import MemberTracker, explain_no_opinions
 from cluster.external.servers.roles import ShardRoles
-from cluster.runtime.platform.socket_owners import access_descriptors, list_listening_ports
-from cluster.runtime.platform.system import IS_LINUX
+from cluster.runtime.platform.socket_owners import access_descriptors
 from cluster.server_file.addresses import LOOPBACK, format_address, is_loopback
 from cluster.server_file.model import MembersProbe, Probe, Server
 from cluster.server_file.passwords import mask_passwords
@@ -272,15 +271,6 @@ def explain_ports(server: Server, listening: Collection[int]) -> str:
         f"{text}. Pass it {placeholders} in `command`. If its port is fixed, remove `ports`, write the number in place "
         f'of {placeholders}, and set ready.tcp = "{LOOPBACK}:{ports[0]}"'
     )
-
-
-def list_udp_ports(pid: int) -> set[int]:
-    if IS_LINUX:  # psutil cannot see a private network
-        return list_listening_ports(pid, "udp")
-    with suppress(psutil.Error):
-        addresses = (each.laddr for each in psutil.Process(pid).net_connections("udp"))
-        return {address.port for address in filter(None, addresses)}  # an unbound socket has none
-    return set()
 
 
 def list_listeners(group: int) -> list[tuple[str, int]]:

@@ -32,11 +32,11 @@ from cluster.external.servers.adapter import PipeChannel
 from cluster.external.servers.bypasses import BypassDetector
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.disks import ServerDisk
-from cluster.external.servers.monitor import list_listeners, list_udp_ports
+from cluster.external.servers.monitor import list_listeners
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
-from cluster.runtime.platform.socket_owners import list_listening_ports
+from cluster.runtime.platform.socket_owners import list_listening_ports, list_udp_ports
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import FaultPlanApplied
 from cluster.telemetry.traffic import TrafficCounted

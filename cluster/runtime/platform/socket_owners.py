@@ -92,6 +92,17 @@ def list_listening_ports(pid: int, protocol: str = "tcp") -> set[int]:
     return ports
 
 
+def list_udp_ports(pid: int) -> set[int]:
+    if IS_LINUX:  # psutil cannot see a private network
+        return list_listening_ports(pid, "udp")
+    import psutil  # slow to import, and Linux does not need it
+
+    with suppress(psutil.Error):
+        addresses = (each.laddr for each in psutil.Process(pid).net_connections("udp"))
+        return {address.port for address in filter(None, addresses)}  # an unbound socket has none
+    return set()
+
+
 @contextmanager
 def access_descriptors(pid: int) -> Iterator[None]:
     """Let this thread read the descriptors of another user's process, if it runs as root in a container.

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 import stat
-import sys
 import tempfile
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -16,6 +15,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from cluster.external.sim.setup import FileChange
+from cluster.runtime.platform.file_attributes import write_attributes
 from cluster.sim.rng import SeededRng
 
 SECTOR_BYTES: Final = 512
@@ -171,7 +171,7 @@ def rearrange(root: Path, old: dict[Names, Inode], new: dict[Names, Inode]) -> N
             inode, path = new[names], root.joinpath(*names)
             if inode.file_type == stat.S_IFDIR:
                 path.mkdir()
-                _write_attributes(path, inode.attributes)
+                write_attributes(path, inode.attributes)
                 edits.enter_context(_editing(path, inode.status))
             elif os.path.lexists(staged[inode]):
                 os.link(staged[inode], path, follow_symlinks=False)
@@ -185,22 +185,7 @@ def _restore(inode: Inode, path: Path) -> None:
     elif inode.file_type == stat.S_IFREG and not inode.is_pinned:
         with path.open("wb") as file, _editing(path, inode.status):
             _write_pieces(file.fileno(), inode.copy, inode.size)
-            _write_attributes(path, inode.attributes)
-
-
-def read_attributes(path: Path) -> dict[str, bytes]:
-    """Return a file's extended attributes, if the platform and the file system have them."""
-    if sys.platform == "linux":
-        with suppress(OSError):
-            return {name: os.getxattr(path, name) for name in os.listxattr(path, follow_symlinks=False)}
-    return {}
-
-
-def _write_attributes(path: Path, attributes: dict[str, bytes]) -> None:
-    if sys.platform == "linux":
-        for name, value in attributes.items():
-            with suppress(OSError):  # the host may protect its own, such as an SELinux label
-                os.setxattr(path, name, value)
+            write_attributes(path, inode.attributes)
 
 
 def _write_pieces(fd: int, pieces: Pieces, size: int) -> None:

@@ -47,11 +47,11 @@ from cluster.external.sim.disk.inodes import (
     compare_sectors,
     count_bytes,
     list_displaced,
-    read_attributes,
     rearrange,
     revert_data,
 )
 from cluster.external.sim.setup import FileChange
+from cluster.runtime.platform.file_attributes import read_attributes
 
 FILE_BYTES_MAX: Final = 4 * 1024 * 1024  # a shim's larger file is pinned, because every write reads the whole file
 

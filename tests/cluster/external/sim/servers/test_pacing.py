@@ -111,7 +111,7 @@ def test_early_wait_for_a_failover_that_never_comes_leaves_time_for_enough_write
 def test_long_ready_timeout_gives_valid_setups():
     nodes = ("n1", "n2", "n3")
     servers = tuple(Server(node=node, name=f"s{node}", group="s", command=()) for node in nodes)
-    options = add_servers(OPTIONS, ServerFile(path="", servers=servers, workload=""), 5 * 3_600 * SECOND)
+    options = add_servers(OPTIONS, ServerFile(path="", servers=servers, workload=""), 3_600 * SECOND)
     setup = choose_setup(build_plan(options, nodes, 2, faults="all"), 1)
     assert setup.service_timeout_us == 600 * SECOND
     assert len(parse_lines(setup, setup.faults)) == len(setup.faults)
