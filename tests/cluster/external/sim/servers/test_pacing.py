@@ -159,7 +159,7 @@ def test_report_explains_the_wait_for_the_first_write(tmp_path, start_s, rest, e
 
 @needs("native")
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("winner", "code"), [("candidate", 3), ("chief", 0)])
+@pytest.mark.parametrize(("winner", "code"), [("candidate", 3), ("chief", 0), ("replica", 0)])
 def test_state_lines_without_a_leader_prove_nothing(tmp_path, capsys, winner, code):
     path = tmp_path / "s.toml"
     path.write_text(python_table("server.s", ELECTOR.replace("leader", winner), "count = 3\nports = ['peer']"))
