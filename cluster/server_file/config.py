@@ -29,7 +29,17 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.server_file.addresses import LOOPBACK, PORT_MAX, format_address, is_loopback, parse_address
 from cluster.server_file.errors import ServerFileError, quote
-from cluster.server_file.model import Action, Allocation, Client, EachTemplate, MembersProbe, Probe, Server, ServerFile
+from cluster.server_file.model import (
+    Action,
+    Allocation,
+    Client,
+    EachTemplate,
+    ExploreOptions,
+    MembersProbe,
+    Probe,
+    Server,
+    ServerFile,
+)
 from cluster.server_file.placeholders import ExpansionBudget, build_constants, expand_constants, expand_servers
 from cluster.server_file.tables import FileTable, MembersTable, ReadyTable, RoleTable, ServerTable, Word
 from cluster.text.documents import DocumentError, parse_toml
@@ -133,7 +143,31 @@ def parse_server_file(
     check_workload(file, file.workload)
     for server in expand_servers(file, {server.node: _sample_allocation(server) for server in programs}, "run"):
         _check_expanded(groups[server.group], server)
-    return file
+    return replace(file, explore=_parse_explore(file, root, workloads, params or {}))
+
+
+def _parse_explore(
+    file: ServerFile, root: FileTable, workloads: Collection[str], given_params: Collection[str]
+) -> ExploreOptions:
+    path, table = file.path, root.explore
+    params = {}
+    for name, values in table.param.items():
+        if not values:
+            raise ServerFileError(path, f"explore.param.{name}", "list at least one value")
+        params[name] = tuple(_resolve_params(path, root.param, {name: each}, "explore.param")[name] for each in values)
+    for name, pattern in table.milestone.items():
+        try:
+            compile_pattern(pattern)
+        except UsageError as error:
+            raise ServerFileError(path, f"explore.milestone.{name}", str(error)) from None
+    return ExploreOptions(
+        workloads=tuple(_parse_choice(each, workloads, path, "explore.workloads") for each in table.workloads),
+        params={name: values for name, values in params.items() if name not in given_params},
+        costly_actions=tuple(
+            _parse_choice(each, file.actions, path, "explore.costly_actions") for each in table.costly_actions
+        ),
+        milestones=table.milestone,
+    )
 
 
 def check_workload(file: ServerFile, workload: str) -> None:
@@ -168,16 +202,18 @@ def _parse_timeout(path: str, key: str, text: str) -> Micros:
     return timeout_us
 
 
-def _resolve_params(path: str, defaults: Mapping[str, object], overrides: Mapping[str, object]) -> dict[str, str]:
+def _resolve_params(
+    path: str, defaults: Mapping[str, object], overrides: Mapping[str, object], key: str = "param"
+) -> dict[str, str]:
     """Return the text of each parameter. An override must be a boolean or a number if its default is one."""
     values = {name: _format_param(value) for name, value in defaults.items()}
     for name, value in overrides.items():
         if name not in defaults:
-            raise ServerFileError(path, "param", f"unknown parameter {quote(name)}{_suggest(name, defaults)}")
+            raise ServerFileError(path, key, f"unknown parameter {quote(name)}{_suggest(name, defaults)}")
         values[name] = _format_param(value)
         pattern, expected = _PARAM_FORMATS.get(type(defaults[name]), (r"[^\0]*", "text without NUL characters"))
         if not re.fullmatch(pattern, values[name]):
-            raise ServerFileError(path, f"param.{name}", f"expected {expected}, got {quote(values[name])}")
+            raise ServerFileError(path, f"{key}.{name}", f"expected {expected}, got {quote(values[name])}")
     return values
 
 
@@ -348,7 +384,7 @@ def _parse_action(group: _Group, name: str) -> Action:
         raise group.error(key, f"the name {name!r} is reserved for faults; rename the action")
     full_key = f"server.{group.name}.{key}"
     effect = table.effect and _parse_choice(
-        table.effect, ("retire", "rejoin", "damage"), group.path, f"{full_key}.effect"
+        table.effect, ("retire", "rejoin", "damage", "maintain"), group.path, f"{full_key}.effect"
     )
     undo = table.undo and _parse_choice(table.undo, group.table.action, group.path, f"{full_key}.undo")
     if undo and group.table.action[undo].undo:
@@ -361,7 +397,8 @@ def _parse_action(group: _Group, name: str) -> Action:
         raise group.error(f"{key}.command", 'there is no {pid} with effect = "damage", which kills the server first')
     return Action(
         command=command,
-        effect=effect,
+        effect="" if effect == "maintain" else effect,
+        is_maintenance=effect == "maintain",
         undo=undo,
         extra_args=group.to_strings(f"{key}.extra_args", table.extra_args),
         timeout_us=_parse_timeout(group.path, f"{full_key}.timeout", table.timeout) or _ACTION_TIMEOUT_US,

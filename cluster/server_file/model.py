@@ -142,6 +142,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         undo: The name of the action that reverses this one, or "".
         extra_args: What a "rejoin" appends to the server's command.
         needs_pid: Whether `command` contains `{pid}`.
+        is_maintenance: Whether it changes nothing that a client may notice (`effect = "maintain"`).
     """
 
     command: tuple[str, ...] = ()
@@ -150,6 +151,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
     extra_args: tuple[str, ...] = ()
     timeout_us: Micros = 0
     needs_pid: bool = False
+    is_maintenance: bool = False
 
 
 class Server(msgspec.Struct, frozen=True, kw_only=True):
@@ -247,6 +249,21 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         return f"{'setup' if self.is_setup else 'server'}.{self.group}"
 
 
+class ExploreOptions(msgspec.Struct, frozen=True, kw_only=True):
+    """What the seeds of `sim --explore` choose from.
+
+    Attributes:
+        params: The values of each parameter that the user has not set.
+        costly_actions: Those that a seed runs only once.
+        milestones: The regular expressions for the log lines to count, by their name in the report.
+    """
+
+    workloads: tuple[str, ...] = ()
+    params: dict[str, tuple[str, ...]] = {}
+    costly_actions: tuple[str, ...] = ()
+    milestones: dict[str, str] = {}
+
+
 class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     """A validated server file, whose dependencies have no cycle.
 
@@ -270,6 +287,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     allow_other_users: bool = False
     has_private_networks: bool = False
     fallback_reason: str = ""
+    explore: ExploreOptions = ExploreOptions()
 
     @property
     def needs_namespaces(self) -> bool:

@@ -84,10 +84,18 @@ class ServerTable(SetupTable, frozen=True):
     action: dict[str, ActionTable] = {}
 
 
+class ExploreTable(msgspec.Struct, frozen=True):
+    workloads: tuple[str, ...] = ()
+    param: dict[str, tuple[str | int | float | bool, ...]] = {}
+    costly_actions: tuple[str, ...] = ()
+    milestone: dict[str, str] = {}
+
+
 class FileTable(msgspec.Struct, frozen=True):
     server: dict[str, ServerTable]
     setup: dict[str, SetupTable] = {}
     param: dict[str, str | int | float | bool] = {}
+    explore: ExploreTable = ExploreTable()
     allow_other_users: bool = False
     network: str = "proxies"
     ready_timeout: str = ""

@@ -95,6 +95,8 @@ class SimulatedActions(ActionRunner):
         """Return whether an action may have left a lasting change. Without an `undo`, nothing says that it has not."""
         [node] = command.targets
         actions = self._servers[node].actions
+        if actions[command.name].is_maintenance:
+            return False
         is_reversible = actions[command.name].undo or any(each.undo == command.name for each in actions.values())
         return (
             not is_reversible or node in self._states or node in self._tasks or actions[command.name].effect == "damage"
