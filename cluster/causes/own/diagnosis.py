@@ -61,7 +61,7 @@ def summarize_experiments(diagnosis: Diagnosis) -> str:
     if diagnosis.code in (HANG, VACUOUS):
         return f"no experiments for a {'hang' if diagnosis.code == HANG else 'vacuous run'}"
     if not diagnosis.runs and (diagnosis.untested or not diagnosis.runs_max):
-        return "no experiments: the run is too large for this --effort, or the sweep did not finish"
+        return "no experiments: the run is too large for this --effort, or the search was skipped or interrupted"
     if not diagnosis.runs:
         return "nothing to undo: no fault, thread switch, or late or lost message"
     effort = f"{diagnosis.runs} of at most {format_count(diagnosis.runs_max, 'rerun')}"

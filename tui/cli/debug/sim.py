@@ -92,7 +92,7 @@ _PROGRAM_OPTIONS = {
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _OPTION_GROUPS = {
     "Common options": "--nodes --seeds --faults --script --calm --jobs --runtime --json",
-    "Failures": "--repro --out --page --stop --effort --pdb",
+    "Failures": "--repro --out --page --stop --effort --no-shrink --pdb",
     "Real servers": "--param --init-timeout --log-dir",
     "Built-in cluster": "--break --steps --gossip --set --keep-going",
     "Workload of a PROGRAM": "--workload --for --rate --clients --topology --key-count --max-txn-length "
@@ -207,6 +207,11 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     show_default=True,
     help="With PROGRAM or servers: Multiply the budgets for shrinking and explaining each failure.",
 )
+@click.option(
+    "--no-shrink",
+    is_flag=True,
+    help="With PROGRAM or servers: Save each failure as it was found, and do not search for its causes.",
+)
 @watch_option
 @invariant_option
 @click.option(
@@ -276,7 +281,7 @@ def command(
     reject_options(ctx, SERVER_OPTIONS, "applies only to a server file, as in `faultline sim etcd`")
     reject_options(
         ctx,
-        (*_PROGRAM_OPTIONS, "effort", "pdb", "runtime", "watches", "invariants"),
+        (*_PROGRAM_OPTIONS, "effort", "no_shrink", "pdb", "runtime", "watches", "invariants"),
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:

@@ -166,7 +166,7 @@ def _sweep(
             seeds,
             engine,
             stop_after=options["stop_after"] if program.launcher.kind.is_quick or _is_given(ctx, "stop_after") else 1,
-            effort=options["effort"],
+            effort=0 if options["no_shrink"] else options["effort"],
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
             script=script,
@@ -194,7 +194,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
     if repro is None:
         raise UsageError(f"{path} is a repro of the built-in cluster; replay it without a program")
     if ignored := list_given_options(
-        ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS, "runtime", "param", "log_dir", "page")
+        ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS, "runtime", "param", "log_dir", "page", "no_shrink")
     ):
         print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
     return repro

@@ -97,12 +97,13 @@ def sweep_program(
     """Run the seeds. If `out` is set, shrink and diagnose one failure of each kind, and save it in that directory.
 
     `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
-    start and after each seed, always with the same object. `effort` multiplies the budgets for each failure.
+    start and after each seed, always with the same object. `effort` multiplies the budgets for each failure,
+    and 0 saves the failures as they were found.
     With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
-    repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify)
+    repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify, effort)
     latest: ProgramOutcome
     is_verified = False
 
@@ -142,7 +143,7 @@ def sweep_program(
         if repros is not None:
             if vacuous is not None and vacuous.finding.code == UNRECOVERED:
                 repros.save_early([vacuous])
-            repros.finish(effort)
+            repros.finish()
         if vacuous is not None:
             totals.quote_vacuous(vacuous.smallest)
     except KeyboardInterrupt:

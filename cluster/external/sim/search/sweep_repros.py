@@ -38,6 +38,7 @@ class SweepRepros:
         out: Path,
         file_suffix: str,
         notify: Callable[[str], None],
+        effort: int,
     ) -> None:
         self._program = program
         self._plan = plan
@@ -46,6 +47,7 @@ class SweepRepros:
         self._out = out
         self._file_suffix = file_suffix
         self._notify = notify
+        self._effort = effort
 
     def save_early(self, groups: Sequence[FailureGroup]) -> None:
         """Report and save new groups, which must have the same run."""
@@ -64,15 +66,16 @@ class SweepRepros:
                 self._notify(f"saved {group.repro}{remark}" if group.repro else f"cannot save {group.write_error}")
 
     def _can_shrink(self, group: FailureGroup) -> bool:
-        return self._program.launcher.runtime.shrinks_hangs or not group.first.find((UNKNOWN, HANG))
+        is_hang = group.first.find((UNKNOWN, HANG))
+        return self._effort > 0 and (self._program.launcher.runtime.shrinks_hangs or not is_hang)
 
-    def finish(self, effort: int) -> None:
+    def finish(self) -> None:
         """Shrink and explain each group. After an interrupt, only save what has been achieved."""
         totals = self._totals
         waiting = list(totals.groups.values())
         try:
             while waiting and not totals.interrupted and not totals.divergence:
-                self._refine(waiting.pop(0), effort)
+                self._refine(waiting.pop(0), self._effort)
         except KeyboardInterrupt:
             totals.interrupted = True
         for group in waiting:
@@ -97,7 +100,9 @@ class SweepRepros:
         launcher = self._program.launcher
         seed = group.smallest.setup.seed
         if not self._can_shrink(group):
-            group.smallest = group.first  # its file is ready
+            group.smallest = group.first
+            if group.finding.code == VACUOUS and (recorded := self._record(group.first)):  # the others are saved early
+                self._save(group, recorded, skip_experiments(group.finding))
             return
 
         def keep(best: ProgramOutcome) -> None:
