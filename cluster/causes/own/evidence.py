@@ -10,6 +10,7 @@ from operator import attrgetter
 from typing import Final
 
 from cluster.causes.own.diagnosis import Diagnosis
+from cluster.causes.own.story.records import StoryRecords
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.observed import compile_terms
 from cluster.telemetry.reported_state import StateViolated
@@ -63,6 +64,7 @@ class Evidence:
     """
 
     stderr: StderrIndex = field(default_factory=StderrIndex)
+    records: StoryRecords = field(default_factory=StoryRecords)
     workload: str = ""
     result: RunChecked | None = None
     is_simulated: bool = False

@@ -82,6 +82,7 @@ class ObservedRun(LoggedRun):
         self.undelivered: dict[int, MessageRecord] = {}
         self._builder = TraceBuilder(opened.nodes, opened.at_us)
         self._evidence = self._builder.protocols.explainer.evidence
+        self._evidence.records.add(opened)
         self._evidence.workload = opened.workload
         self._evidence.is_simulated = opened.run == SIMULATED_RUN
         self._evidence.has_exact_inputs = self._evidence.is_simulated and not opened.servers
@@ -125,6 +126,7 @@ class ObservedRun(LoggedRun):
 
     def add_event(self, event: Event | HistoryLine) -> None:
         """Queue a lab event, or the batch of the router's log that the event carries."""
+        self._evidence.records.add(event)
         match event:
             case traffic.MessagesLogged():
                 self._evidence.unlogged_count += event.skipped

@@ -1,0 +1,42 @@
+"""The types of a failure's story. Their texts have the servers' names, and no control characters."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+from cluster.core.types import Micros, NodeId
+
+LineKind = Literal["fault", "repair", "role", "operation", "state", "exit", "disk", "cause", "check"]
+
+
+class StoryLine(msgspec.Struct, frozen=True):
+    """One event.
+
+    Attributes:
+        at_us: The timestamp of its record. An operation has that of its response, if it got one.
+        time: The time to show, such as "0.9 s".
+        rerun: What a rerun has established, such as "without this, the check passes", or "".
+        fault, message: The ID of the fault that it begins or ends, and of its message, or 0.
+        is_wrong: Whether the event shows the violation.
+    """
+
+    at_us: Micros
+    kind: LineKind
+    nodes: tuple[NodeId, ...]
+    text: str
+    time: str = ""
+    rerun: str = ""
+    fault: int = 0
+    message: int = 0
+    is_wrong: bool = False
+
+
+class FailureStory(msgspec.Struct, frozen=True):
+    """How `check` was violated. `remark` follows the lines, and says for example how many faults they omit."""
+
+    check: str
+    headline: str
+    lines: tuple[StoryLine, ...]
+    remark: str = ""
