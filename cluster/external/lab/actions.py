@@ -54,6 +54,8 @@ class ActionRunner(ABC):
 
     Attributes:
         successes: How often each action has succeeded.
+        failures: Why each of the other attempts failed, by action.
+        expects_failures: Set it if faults are aimed at the random actions. The caller must then report `failures`.
     """
 
     def __init__(self, lab: ActionLab) -> None:
@@ -65,9 +67,10 @@ class ActionRunner(ABC):
         self._tasks: dict[NodeId, asyncio.Task[None]] = {}
         self._lasting: dict[NodeId, tuple[ActiveFault, str]] = {}  # the faults that wait for this undo action
         self._unfinished: dict[NodeId, str] = {}  # why each task has not ended
-        self._failures: dict[str, str] = {}  # the last one of each action
         self._random_names: set[str] = set()
         self.successes = Counter[str]()
+        self.failures: dict[str, list[str]] = {}
+        self.expects_failures = False
 
     @abstractmethod
     async def _run_command(
@@ -101,6 +104,8 @@ class ActionRunner(ABC):
             raise UsageError(f"{server.name} is busy with another action: wait for it, or heal it")
         if action.needs_pid and not self._find_pid(node):
             raise UsageError(f"the action {command.name} needs {{pid}}, but {server.name} is down")
+        if issuer == NEMESIS and action.is_maintenance and self._lab.events.view.nodes[node].process != "up":
+            raise UsageError(f"{server.name} is not ready for maintenance")
         # No system promises to survive the loss of most of its servers.
         if issuer == NEMESIS and action.effect and self._states.keys() - {node}:
             raise UsageError("another server is still retired or damaged")
@@ -134,8 +139,8 @@ class ActionRunner(ABC):
             self._warn(node, "unrestored", f"{self._servers[node].name} was never restored: {self._unfinished[node]}")
         for node in [node for node, state in self._states.items() if state == "retired"]:
             await self._hold_down(node, "retired")
-        for name, failure in self._failures.items():
-            if not self.successes[name]:
+        for name, (*_, failure) in self.failures.items():
+            if not self.successes[name] and not self.expects_failures:
                 self._warn("", name, f"the action {name} never succeeded: {failure}")
                 if name in self._random_names and not any(self.successes[each] for each in self._random_names):
                     self._lab.idle_faults.failed_action = f"no random action succeeded: {failure}"
@@ -210,8 +215,9 @@ class ActionRunner(ABC):
             self._release(node)
         if status != 0:
             end = f"timed out after {action.timeout_us / SECOND:g} s" if status is None else f"exited with {status}"
-            self._failures[name] = self._unfinished[node] = f"{name} on {server.name} {end}{_quote_error(lines)}"
-            return self._failures[name]
+            self._unfinished[node] = f"{name} on {server.name} {end}{_quote_error(lines)}"
+            self.failures.setdefault(name, []).append(self._unfinished[node])
+            return self._unfinished[node]
         self.successes[name] += 1
         if action.effect == "retire":
             self._set_state(node, "retired")

@@ -29,6 +29,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.external.sim.explore.choices import apply_params
 from cluster.external.sim.messages.run import MessageRun
 from cluster.external.sim.messages.watched_roles import WatchedRoles
 from cluster.external.sim.run.launcher import Launcher
@@ -81,6 +82,7 @@ def run_program(
 
     Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start.
     """
+    launcher = apply_params(launcher, setup)
     if listener is not None and "role" in dict(launcher.state_options.watches):
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it

@@ -21,10 +21,13 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
 from cluster.external.nemesis import Nemesis
+from cluster.external.sim.explore.choices import Exploration
+from cluster.external.sim.explore.episodes import OUTAGE_KINDS, EpisodePlanner
 from cluster.external.sim.setup import DURATION_MAX_US, PlannedOperation, ProgramSetup, check_setup, explain_unsupported
 from cluster.external.targets import kind_of
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import display_fault_kind
+from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
 from cluster.sweep.options import parse_fault_kinds
 from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
 from cluster.telemetry.specs import UserNodeOptions
@@ -32,7 +35,6 @@ from cluster.telemetry.specs import UserNodeOptions
 # `all` omits power loss, which only a node that calls fsync survives.
 FAULT_KINDS: Final = tuple(kind for kind in list_random_kinds(LabKind.MESSAGE_NODES) if kind != "power")
 SERVER_KINDS: Final = list_random_kinds(LabKind.SERVERS)
-_SERVER_STRIKE_KINDS: Final = ("partition", "pause", "crash", "power")
 # The other kinds need two nodes.
 _MACHINE_KINDS: Final = select_verbs(lambda verb: verb.group != "network")
 DEFAULT_DURATION_US: Final[Micros] = 20 * SECOND
@@ -58,6 +60,15 @@ _KINDS_REPLACED_BY_STRIKES = ("partition", "latency")
 _FAULT_DURATIONS_MS = (500, 2_000, 5_000, 8_000)
 _FAULT_GAPS_MS = (300, 1_000, 3_000)
 _POWER_CYCLE_MS = 400
+# Short runs try more mixes, and long ones reach more states. High rates keep requests in flight when a fault strikes.
+_EXPLORED_DURATIONS_S = (10, 10, 15, 20, 40)
+_EXPLORED_RATES = (10, 20, 40, 40, 100)
+_EXPLORED_OPERATIONS_MAX = 1_600  # a long and busy run would take the time of ten others
+_KIND_CHANCE = 0.5  # every mix is as likely, because one kind can keep another from finding its bug
+_MEMBER_ACTION_CHANCE = 0.15  # they need long calm stretches, which leave little time for anything else
+_EPISODE_SHARES = {LabKind.SERVERS: 0.8, LabKind.MESSAGE_NODES: 0.3}  # strikes at messages already overlap
+_POINT_SHARE = 0.6  # of those seeds; a server that always crashes in a rare step never shows what follows it
+_BACKGROUND_SHARE = 0.3  # of those seeds; loss, clock faults and disk errors mostly slow the search
 
 
 class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
@@ -73,6 +84,7 @@ class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
     fault_kinds: tuple[str, ...]
     script: tuple[str, ...]
     numbers_repetitions: bool = False
+    exploration: Exploration | None = None
 
 
 def build_plan(
@@ -85,6 +97,7 @@ def build_plan(
     duration_us: Micros | None = None,
     faults: str | None = None,
     script: Sequence[ScriptLine] = (),
+    exploration: Exploration | None = None,
 ) -> SweepPlan:
     """Fill in the defaults, and raise `UsageError` if an option is invalid.
 
@@ -95,6 +108,8 @@ def build_plan(
     """
     if faults is not None:
         kinds = _parse_faults(faults, options, nodes)
+    elif exploration and options.servers and not options.availability:
+        kinds = (*_parse_faults("all", options, nodes), *exploration.actions)
     else:
         # No node can respond while it is paused, so a pause would violate any availability requirement.
         defaults = _list_possible(list_random_kinds(kind_of(options.servers).lab_kind, only_defaults=True), nodes)
@@ -111,6 +126,7 @@ def build_plan(
         fault_kinds=() if script and faults is None else kinds,
         script=tuple(line.text for line in script),
         numbers_repetitions=any(isinstance(line.command, model.Repeat) for line in script),
+        exploration=exploration,
     )
     check_plan(plan)
     return plan
@@ -149,6 +165,8 @@ def check_plan(plan: SweepPlan) -> None:
             raise UsageError(f"--faults: {kind[:40]!r} is not a fault for {target.subject}{hint}")
         if kind in target.actions and (reason := explain_unsupported(model.Action((), name=kind), "", file)):
             raise UsageError(f"--faults: {reason}")
+    if plan.exploration and not all(plan.exploration.params.values()):
+        raise UsageError("an explored parameter has no values")
     if plan.options.is_ordered:
         check_ordered_verbs(plan.fault_kinds)
     rate = max(_RATES) if plan.rate is None else plan.rate
@@ -170,6 +188,8 @@ def _build_empty_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
 
 def choose_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
     """Return the setup of one seed. In most seeds, strikes replace the timed partitions and slow links."""
+    if plan.exploration is not None:
+        return _choose_explored_setup(narrow_plan(plan, seed), seed)
     if plan.options.servers is not None:
         return _choose_server_setup(plan, seed)
     setup = choose_timed_setup(plan, seed)
@@ -185,6 +205,74 @@ def choose_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
     return replace(setup, faults=tuple(faults), strike_kinds=plan.fault_kinds)
 
 
+def narrow_plan(plan: SweepPlan, seed: int) -> SweepPlan:
+    """Return the plan in which all seeds have this seed's workload and parameters. Its own setup stays the same."""
+    exploration, file = plan.exploration, plan.options.servers
+    if exploration is None or file is None:
+        return plan
+    workload = SeededRng(seed, "workloads").choice(exploration.workloads or [plan.options.workload])
+    params = {name: (SeededRng(seed, "param", name).choice(values),) for name, values in exploration.params.items()}
+    for name, [value] in params.items():
+        file = replace(file, servers=exploration.layouts.get(f"{name}={value}", file.servers))
+    return replace(
+        plan,
+        nodes=file.nodes,
+        options=replace(plan.options, workload=workload, servers=replace(file, workload=workload)),
+        exploration=replace(exploration, workloads=(), params=params, layouts={}),
+    )
+
+
+def _choose_explored_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
+    exploration = plan.exploration
+    assert exploration is not None
+    rng = SeededRng(seed, "explore")
+    plan = replace(plan, exploration=None, fault_kinds=_choose_kinds(plan, exploration, rng))
+    if exploration.varies_duration:
+        plan = replace(plan, duration_us=rng.choice(_EXPLORED_DURATIONS_S) * SECOND)
+    if exploration.varies_clients:
+        plan = replace(plan, clients=min(plan.clients * rng.choice((1, 2)), USER_NODE_CLIENTS_MAX))
+    if plan.rate is None and plan.options.servers:
+        rate = min(rng.choice(_EXPLORED_RATES), _EXPLORED_OPERATIONS_MAX * SECOND // plan.duration_us)
+        plan = replace(plan, rate=max(rate, min(_RATES)))
+    # Overlapping outages would lower a correct system's availability.
+    if rng.chance(_EPISODE_SHARES[kind_of(plan.options.servers).lab_kind]) and not plan.options.availability:
+        setup = _choose_episode_setup(plan, exploration, seed)
+    else:
+        cheap = tuple(kind for kind in plan.fault_kinds if kind not in exploration.costly_actions)
+        setup = choose_setup(replace(plan, fault_kinds=cheap), seed)
+    return replace(setup, is_explored=True, params={name: value for name, [value] in exploration.params.items()})
+
+
+def _choose_kinds(plan: SweepPlan, exploration: Exploration, rng: SeededRng) -> tuple[str, ...]:
+    """Return some of the plan's faults and actions, with an outage among them if possible."""
+    chances = dict.fromkeys(exploration.member_actions, _MEMBER_ACTION_CHANCE if len(plan.nodes) > 1 else 0)
+    possible = {*_list_possible(plan.fault_kinds, plan.nodes), *kind_of(plan.options.servers).actions}
+    offered = [kind for kind in plan.fault_kinds if kind in possible]
+    outage = rng.choice([kind for kind in offered if kind in OUTAGE_KINDS] or offered or [""])
+    return tuple(kind for kind in offered if rng.chance(chances.get(kind, _KIND_CHANCE)) or kind == outage)
+
+
+def _choose_episode_setup(plan: SweepPlan, exploration: Exploration, seed: int) -> ProgramSetup:
+    rng = SeededRng(seed, "episodes")
+    target = kind_of(plan.options.servers)
+    # Such a run waits for a slow start, but not for failovers.
+    wait_us = _find_service_timeout_us(plan) if plan.is_adaptive else 0
+    horizon_us = min(plan.duration_us + wait_us, _find_horizon_us(plan))
+    setup = choose_setup(replace(plan, fault_kinds=(), is_adaptive=False, duration_us=horizon_us), seed)
+    timed = EpisodePlanner(plan.fault_kinds, plan.nodes, target, exploration, rng).plan(horizon_us // MS)
+    if rng.chance(_BACKGROUND_SHARE) or not timed:
+        others = tuple(kind for kind in plan.fault_kinds if kind not in (*OUTAGE_KINDS, *target.actions))
+        timed += _time_faults(replace(plan, fault_kinds=others), rng)
+    return replace(
+        setup,
+        duration_us=plan.duration_us,
+        duration_max_us=horizon_us if wait_us else 0,
+        service_timeout_us=wait_us,
+        faults=tuple(_format_faults([each for each in timed if each[0] * MS < horizon_us])),
+        point_kinds=plan.fault_kinds if target.servers and rng.chance(_POINT_SHARE) else (),
+    )
+
+
 def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
     rng = SeededRng(seed, "schedule")
     if plan.varies_latency:  # a server's default timeouts assume a local network
@@ -196,10 +284,10 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         setup = replace(
             setup, duration_max_us=_find_horizon_us(plan), service_timeout_us=_find_service_timeout_us(plan)
         )
-    possible = [kind for kind in _list_possible(plan.fault_kinds, plan.nodes) if kind in _SERVER_STRIKE_KINDS]
+    possible = [kind for kind in _list_possible(plan.fault_kinds, plan.nodes) if kind in OUTAGE_KINDS]
     if not possible:
         return setup
-    faults = _generate_faults(plan, SeededRng(seed, "faults"), omitted=_SERVER_STRIKE_KINDS)
+    faults = _generate_faults(plan, SeededRng(seed, "faults"), omitted=OUTAGE_KINDS)
     kinds = [kind for kind in possible if rng.chance(0.7)] or possible  # a run has room for only a few strikes
     return replace(setup, faults=tuple(faults), strike_kinds=tuple(kinds))
 
@@ -263,7 +351,15 @@ def _generate_operations(plan: SweepPlan, rng: SeededRng) -> Iterator[PlannedOpe
 
 
 def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -> list[str]:
-    """Return the faults in time order. Each kind that the seed uses has its own sequence, so kinds can overlap."""
+    return _format_faults(_time_faults(plan, rng, omitted))
+
+
+def _format_faults(timed: Sequence[tuple[int, str]]) -> list[str]:
+    return [f"at {at_ms / 1000:.3f} {command}" for at_ms, command in sorted(timed)]
+
+
+def _time_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -> list[tuple[int, str]]:
+    """Return the faults with their times in ms. Each kind has its own sequence, so kinds can overlap."""
     possible = [
         kind
         for kind in _list_possible(plan.fault_kinds, plan.nodes)
@@ -287,8 +383,7 @@ def _generate_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = (
             # A bad recovery, such as one that leaves a torn record in a log, shows only at the next restart.
             repeats_soon = kind == "power" and rng.chance(0.5)
             at_ms += length_ms + rng.between(1, 2 * (_POWER_CYCLE_MS if repeats_soon else gap_ms))
-    timed += _generate_actions(plan, rng)
-    return [f"at {at_ms / 1000:.3f} {command}" for at_ms, command in sorted(timed)]
+    return [*timed, *_generate_actions(plan, rng)]
 
 
 def _generate_actions(plan: SweepPlan, rng: SeededRng) -> Iterator[tuple[int, str]]:

@@ -123,6 +123,9 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         strike_kinds: The kinds of fault that messages can trigger. An outcome's setup has these faults in `faults`.
         script: The lines of the user's script.
         numbers_repetitions: Whether the script has `every` lines that get fault IDs. In older repros, they get none.
+        is_explored: Whether `--explore` chose it. Its faults can interrupt its actions, which may therefore fail.
+        point_kinds: Like `strike_kinds`, for crash points that can overlap other faults and actions.
+        params: The values that `--explore` chose for parameters of the server file.
     """
 
     seed: int
@@ -147,6 +150,9 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     operations: tuple[PlannedOperation, ...] = ()
     loop_stop: LoopStop = "at-limit"
     pins: tuple[Pin, ...] = ()
+    is_explored: bool = False
+    point_kinds: tuple[str, ...] = ()
+    params: dict[str, str] = {}
 
 
 def parse_commands(

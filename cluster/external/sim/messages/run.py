@@ -8,7 +8,7 @@ from contextlib import closing
 from functools import partial
 from pathlib import Path
 
-from cluster.core.types import SECOND, Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.protocol import control
 from cluster.external.protocol.message import Message
@@ -23,6 +23,7 @@ from cluster.external.sim.run.strikes import Striker
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import HOP_US
 from cluster.telemetry import traffic
+from cluster.telemetry.events import Event, RoleReported
 
 # A run that exceeds these limits is a message storm or a busy timer, and is stopped.
 _MESSAGES_PER_NODE_S_MAX = 500
@@ -66,8 +67,13 @@ class MessageRun(Run):
         self._commands = CommandRunner(
             setup, self._engine, self._nodes, self._checkers, self._events, clock, create_striker
         )
+        self._events.listen(self._follow_leader)
         with closing(self._nodes):
             return self._run_phases(self._describe_lab())
+
+    def _follow_leader(self, event: Event) -> None:
+        if isinstance(event, RoleReported) and event.role == Role.LEADER.value:
+            self._reach.record_leader(event.node)
 
     def _heal(self) -> None:
         super()._heal()

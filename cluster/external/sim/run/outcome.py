@@ -13,6 +13,7 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands.script import ScriptLine
 from cluster.core.types import Micros, NodeId
 from cluster.external.lab.recovery import RECOVERY_MAX_US
+from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
 from cluster.telemetry.events import Event
@@ -91,6 +92,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         failovers: How many strikes led to a new leader or, without roles, to writes that resumed on another server.
         hint: For a vacuous run of servers, the likeliest reason and the next step.
         actions: How often each named action succeeded.
+        action_failures: Why each attempt at an action failed, by the action's name.
+        situations, milestones: See `ReachCounter`.
     """
 
     setup: ProgramSetup
@@ -135,6 +138,9 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     extensions: tuple[Extension, ...] = ()
     hint: str = ""
     actions: dict[str, int] = {}
+    action_failures: dict[str, list[str]] = {}
+    situations: dict[Situation, int] = {}
+    milestones: dict[str, int] = {}
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""

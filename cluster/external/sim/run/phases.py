@@ -48,6 +48,7 @@ from cluster.external.sim.run.outcome import (
     format_hang,
 )
 from cluster.external.sim.run.parts import Nodes, RunEngine
+from cluster.external.sim.run.reach import ReachCounter
 from cluster.external.sim.runtimes.turns import NodeHung, Turn
 from cluster.external.sim.setup import PlannedOperation, ProgramSetup, Stall
 from cluster.sim.trace_hash import TraceHasher
@@ -106,6 +107,9 @@ class Run(ABC):
         )
         self._events.listen(self._checkers.handle_event)
         self._events.listen(self._record_violation)
+        file = launcher.servers
+        self._reach = ReachCounter(file.explore.milestones if file and setup.is_explored else {})
+        self._events.listen(self._reach.handle_event)
         if listener is not None:
             self._events.listen(listener)
         self._hasher = TraceHasher()
@@ -350,6 +354,8 @@ class Run(ABC):
             | list_disk_notes(
                 self._launcher.runtime, machines, {line.command.verb for line in self._commands.injected}
             ),
+            situations=dict(self._reach.situations),
+            milestones=self._reach.milestones,
             stalls=tuple(self._stalls),
             lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),

@@ -13,6 +13,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.lab.actions import ActionLab, ActionRunner
 from cluster.external.lab.target import action_process_name
 from cluster.external.sim.disk.file_table import FileTable
+from cluster.external.sim.run.reach import ReachCounter
 from cluster.external.sim.runtimes.native.settings import HOST_FILES, choose_pid
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.engine import ServerEngine
@@ -23,9 +24,10 @@ from cluster.server_file.model import Server
 
 
 class SimulatedActions(ActionRunner):
-    def __init__(self, lab: ActionLab, fleet: ServerFleet, engine: ServerEngine) -> None:
+    def __init__(self, lab: ActionLab, fleet: ServerFleet, engine: ServerEngine, reach: ReachCounter) -> None:
         super().__init__(lab)
         self._fleet = fleet
+        self._reach = reach
         self._programs = engine.programs
         self._root = engine.sandbox.root
         fleet.excuse_exit = self.excuse_exit
@@ -42,6 +44,7 @@ class SimulatedActions(ActionRunner):
             host["/proc"] = await self._copy_proc(target)
         program = self._programs.start(name, command, build_environment(server.env), exits.put_nowait, settings=host)
         if target:
+            self._reach.acting.add(server.node)
             program.host.on_signal = lambda pid, number: target.host.inbox.append(b"!signal %d %d" % (number, pid))
         program.on_turn = partial(self._write_back, server.node, set())
         try:
@@ -51,6 +54,9 @@ class SimulatedActions(ActionRunner):
             status = None
         finally:
             self._programs.kill(program)
+            self._reach.acting.discard(server.node)
+        if status == 0:
+            self._reach.record_successful_action()
         return status, list(program.log_tail)
 
     def _find_pid(self, node: NodeId) -> int:

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Final, NamedTuple
@@ -58,7 +58,10 @@ _HARMLESS_SHARE: Final = 0.25
 _DOWN_MS: Final = (20, 300)  # the files matter, not the outage
 _ALL_CHANCE: Final = 0.25  # for a power loss to reach the peers too, which could otherwise repair the damage
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a shrunk run
-# Strikes do not overlap, because a system may tolerate only one failure. An interrupted action would fail.
+_SLOT_US: Final[Micros] = 2 * SECOND  # with `point_kinds`; a usual recovery and election fit between two strikes
+# A rare step, such as receiving a snapshot, is often followed by common operations whose order now matters.
+_FUSES_MAX: Final = (0, 4, 16)
+# Without `point_kinds`, strikes do not overlap these: a system may tolerate only one failure, and an action would fail.
 _EXCLUSIVE_VERBS: Final = ("partition", "isolate", "pause", "crash", "power", "stop", "action")
 # The parts of a name that differ between files of one kind: numbers, hashes and the random letters of temporary files
 _VARYING: Final = re.compile(r"(?<=tmp)\w+|(?<![^\W_])[^\W_]*(\d|[a-z][A-Z]|[A-Z]{2}[a-z])[^\W_]*")
@@ -87,7 +90,10 @@ class _Crash:
 
 
 class PointStriker:
-    """Create it before the servers start. Call `begin` and `stop` around the workload, and `end_turn` after a turn."""
+    """Create it before the servers start. Call `begin` and `stop` around the workload, and `end_turn` after a turn.
+
+    `acting` has the servers that are running an action at the moment.
+    """
 
     def __init__(
         self,
@@ -96,6 +102,7 @@ class PointStriker:
         commands: CommandRunner[ServerStriker],
         clock: Clock,
         log_disk: Callable[[NodeId, Iterable[object]], None],
+        acting: Container[NodeId],
     ) -> None:
         self._setup = setup
         self._fleet = fleet
@@ -103,8 +110,10 @@ class PointStriker:
         self._clock = clock
         self._log_disk = log_disk
         self._rng = SeededRng(setup.seed, "points")
-        self._kinds = [kind for kind in setup.strike_kinds if kind in ("crash", "power")]
-        is_aiming = self._rng.chance(_AIMING_SHARE) or len(setup.nodes) == 1
+        self._acting = acting
+        self._fuses: dict[NodeId, int] = {}  # how many more points each server passes before its strike
+        self._kinds = [kind for kind in setup.point_kinds or setup.strike_kinds if kind in ("crash", "power")]
+        is_aiming = self._rng.chance(_AIMING_SHARE) or len(setup.nodes) == 1 or setup.point_kinds
         self._aim = self._rng.choice(_AIMS) if self._kinds and is_aiming else None
         lines = parse_lines(setup, setup.faults)
         self._planned = [_Crash(line, point) for point in setup.crash_points for line in lines if point.holds(line)]
@@ -142,7 +151,7 @@ class PointStriker:
         if self._chosen:
             lines = [*parse_lines(setup, setup.faults), *(crash.line for crash in self._chosen)]
             setup = replace(setup, faults=tuple(line.text for line in sorted(lines, key=lambda line: line.at_us)))
-        return replace(setup, crash_points=tuple(crash.point for crash in self._planned + self._chosen))
+        return replace(setup, point_kinds=(), crash_points=tuple(crash.point for crash in self._planned + self._chosen))
 
     @property
     def _now_us(self) -> Micros:
@@ -187,12 +196,12 @@ class PointStriker:
         node, after, before = place
         if self._aim is None or _FILLING_LOCK_FILE.fullmatch(after):
             return None
-        category, chance = self._classify(place, visits, self._aim)
-        # Allow one of each category between two ordinary strikes, so that no category crowds out the others.
-        slot = (self._commands.striker.strike_count, category)
-        if slot in self._used_slots or not self._rng.chance(chance) or not self._may_strike(node):
+        if node not in self._fuses and not self._light_fuse(place, visits, self._aim):
             return None
-        self._used_slots.add(slot)
+        if self._fuses[node]:
+            self._fuses[node] -= 1
+            return None
+        del self._fuses[node]
         now_us = self._now_us
         point = CrashPoint(
             at_us=now_us - min((now_us - visits.last_us) // 2, _LEAD_MAX_US),
@@ -209,10 +218,24 @@ class PointStriker:
         self._chosen.append(_Crash(line, point))
         return self._chosen[-1]
 
+    def _light_fuse(self, place: _Place, visits: _Visits, aim: _Aim) -> bool:
+        """Decide whether to strike at this visit or a little later."""
+        node, overlaps = place[0], bool(self._setup.point_kinds)
+        category, chance = self._classify(place, visits, aim)
+        # Allow one of each category between two ordinary strikes, so that no category crowds out the others.
+        slot = (self._now_us // _SLOT_US if overlaps else self._commands.striker.strike_count, category)
+        if slot in self._used_slots or not self._rng.chance(chance) or not self._may_strike(node):
+            return False
+        self._used_slots.add(slot)
+        self._fuses[node] = self._rng.between(0, self._rng.choice(_FUSES_MAX)) if overlaps else 0
+        return True
+
     def _classify(self, place: _Place, visits: _Visits, aim: _Aim) -> tuple[str, float]:
         """Return the category of this visit to a point, and the chance of a strike."""
         node, after, _ = place
         is_ready = self._fleet.is_ready(node)
+        if self._setup.point_kinds and visits.count <= _RARE_VISITS_MAX and node in self._acting:
+            return "action", aim.rare * _HARMLESS_SHARE
         # In a recovery, only what the server has never done is rare, such as installing a snapshot.
         if visits.count <= (_RARE_VISITS_MAX if is_ready else 1):
             return "rare", aim.rare * (1 if after.startswith(_DESTRUCTIVE_CALLS) else _HARMLESS_SHARE)
@@ -223,6 +246,8 @@ class PointStriker:
         return "recovery", aim.recovery * weight / len(self._startup_places[node])
 
     def _may_strike(self, node: NodeId) -> bool:
+        if self._setup.point_kinds:
+            return self._commands.striker.allows_other_strike
         verbs = {display_command(fault.command.verb) for fault in self._commands.faults.table.active()}
         return (
             self._commands.striker.allows_other_strike

@@ -87,7 +87,7 @@ class ServerFleet:
         self._faults = FaultTable()
         self._members = {node: _Member(server) for node, server in engine.sandbox.programs.items()}
         self._waiting = list(self._members)  # for their first start
-        can_lose_power = "power" in (*list_verbs(setup), *setup.strike_kinds)
+        can_lose_power = "power" in (*list_verbs(setup), *setup.strike_kinds, *setup.point_kinds)
         self.machines = {
             node: Machine(node, setup, engine.sandbox.root / node, self._clock, can_lose_power)
             for node in self._members

@@ -87,7 +87,9 @@ class ServerRun(Run):
                 self._commands = CommandRunner(
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
-                self._points = PointStriker(setup, self._nodes, self._commands, self.clock, self._log_disk)
+                self._points = PointStriker(
+                    setup, self._nodes, self._commands, self.clock, self._log_disk, self._reach.acting
+                )
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)
                 if not probed:
@@ -100,7 +102,8 @@ class ServerRun(Run):
                     self._commands.faults,
                     engine.observe,
                 )
-                self._commands.actions = self._actions = SimulatedActions(parts, self._nodes, engine)
+                self._commands.actions = self._actions = SimulatedActions(parts, self._nodes, engine, self._reach)
+                self._actions.expects_failures = setup.is_explored
                 self._recovery = RecoveryProbe(engine)
                 voters = probed or setup.nodes
                 outcome = self._run_phases(replace(self._describe_lab(), voters=voters, servers=sandbox.server_infos))
@@ -125,6 +128,7 @@ class ServerRun(Run):
             notes=notes,
             state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),
+            action_failures=self._actions.failures,
             imports=tuple(path for path in outcome.imports if not path.startswith(f"{sandbox.root}/")),
             has_changed_leader=self._has_changed_leader if pacer.has_roles and len(voters) > 1 else None,
         )
@@ -276,6 +280,7 @@ class ServerRun(Run):
         )
 
     def _record_leader(self, node: NodeId, leaders: list[NodeId]) -> None:
+        self._reach.record_leader(node, self._engine.cluster.roles.shards.get(node, ""))
         if not self._began_us or not self._leaders:
             self._leaders = set(leaders)
         self._has_changed_leader |= bool(self._began_us) and node not in self._leaders
@@ -294,6 +299,8 @@ class ServerRun(Run):
         if node.endswith(action_process_name("")):  # pkill tries many files, and a failed action is reported anyway
             turn = replace(turn, missing=())
         if turn.stderr:
+            if is_server and self._began_us:  # every run has the lines of the first start
+                self._reach.read_log(turn.stderr)
             for line in turn.stderr:
                 self._engine.cluster.exceptions.feed(node, line)
             turn = replace(
