@@ -67,7 +67,8 @@ class BaseTotals(msgspec.Struct):
         """Return the verdict with the exit code and the reason of the interrupt, if there was one."""
         if not self.interrupted:
             return verdict
-        progress = f"interrupted after {self.seed_count:,} of {seeds_planned:,} seeds"
+        share = f"{self.seed_count:,} of {seeds_planned:,} seeds"
+        progress = f"interrupted after {share if seeds_planned else format_count(self.seed_count, 'seed')}"
         if not self.error_message:
             return RunVerdict(verdict.kind, progress, ExitCode.INTERRUPTED)
         first_line, newline, details = self.error_message.partition("\n")

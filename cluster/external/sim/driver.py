@@ -29,13 +29,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.external.sim.explore.choices import apply_params
 from cluster.external.sim.messages.run import MessageRun
 from cluster.external.sim.messages.watched_roles import WatchedRoles
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Output, ProgramOutcome, RunListener, TurnWatcher
 from cluster.external.sim.runtimes.turns import NodeRefused
 from cluster.external.sim.servers.run import ServerRun
+from cluster.external.sim.servers.variants import apply_params
 from cluster.external.sim.setup import ProgramSetup
 from cluster.processes.limits import describe_full_disk, describe_limit_error
 from cluster.server_file.passwords import mask_sentence

@@ -154,6 +154,10 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     point_kinds: tuple[str, ...] = ()
     params: dict[str, str] = {}
 
+    def list_settings(self) -> list[str]:
+        """Return the workload and `params`, each as "NAME=VALUE"."""
+        return [f"workload={self.options.workload or 'none'}", *map("=".join, self.params.items())]
+
 
 def parse_commands(
     text: str, name: str, nodes: tuple[NodeId, ...], workload: str, servers: ServerFile | None = None

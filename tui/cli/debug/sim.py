@@ -28,6 +28,7 @@ from cluster.commands.verbs import list_random_kinds
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
+from cluster.runtime.platform.system import usable_core_count
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
 from cluster.sweep.engines import Engine, process_pool_engine, serial_engine
@@ -48,7 +49,7 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own import own
 from tui.cli.own.examples import SERVER_NAMES
 from tui.cli.own.options import SERVER_OPTIONS, ProgramCommand, invariant_option, watch_option
-from tui.option_types import NumberRange, keep_going_option, list_given_options, reject_options, set_option
+from tui.option_types import Duration, NumberRange, keep_going_option, list_given_options, reject_options, set_option
 
 EPILOG = """\b
 Examples:
@@ -72,6 +73,7 @@ With PROGRAM, simulate your own nodes instead:
 \b
 With a server file, or the name of a shipped one, simulate real servers:
   faultline sim etcd --faults crash,power
+  faultline sim etcd --explore 10m
   faultline sim --repro repro-db-acked-3.json db.toml --log-dir logs
 """
 # The options of `faultline own` that apply to a simulated program: parameter name -> a help text, if it differs.
@@ -91,7 +93,7 @@ _PROGRAM_OPTIONS = {
 }
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _OPTION_GROUPS = {
-    "Common options": "--nodes --seeds --faults --script --calm --jobs --runtime --json",
+    "Common options": "--nodes --seeds --explore --faults --script --calm --jobs --runtime --json",
     "Failures": "--repro --out --page --stop --effort --no-shrink --pdb",
     "Real servers": "--param --init-timeout --log-dir",
     "Built-in cluster": "--break --steps --gossip --set --keep-going",
@@ -150,6 +152,13 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     help="Seeds to run.  [default: 0..99; servers: 0..19]",
 )
 @click.option(
+    "--explore",
+    type=Duration(),
+    metavar="DURATION",
+    help="With PROGRAM or servers: Search for this much real time, on all cores. Each seed has its own mix of "
+    "overlapping faults, actions, load and settings.",
+)
+@click.option(
     "--steps",
     type=int,
     help="Number of steps to simulate for each seed before all faults are healed. A script always runs to its end.  "
@@ -198,7 +207,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     "stop_after",
     type=click.IntRange(0),
     default=10,
-    help="Stop after this many failing seeds; 0 means no limit.  [default: 10; servers: 1]",
+    help="Stop after this many failing seeds; 0 means no limit.  [default: 10; servers: 1; --explore: 0]",
 )
 @click.option(
     "--effort",
@@ -277,11 +286,13 @@ def command(
         from tui.cli.debug.sim_program import simulate_program
 
         reject_options(ctx, _BUILT_IN_OPTIONS, "applies only to the built-in cluster, not to a program")
+        if ctx.params["explore"] and ctx.get_parameter_source("jobs") is click.core.ParameterSource.DEFAULT:
+            jobs = min(usable_core_count(), seeds[1] - seeds[0] + 1)
         return simulate_program(ctx, _create_engine(engine, jobs))
     reject_options(ctx, SERVER_OPTIONS, "applies only to a server file, as in `faultline sim etcd`")
     reject_options(
         ctx,
-        (*_PROGRAM_OPTIONS, "effort", "no_shrink", "pdb", "runtime", "watches", "invariants"),
+        (*_PROGRAM_OPTIONS, "explore", "effort", "no_shrink", "pdb", "runtime", "watches", "invariants"),
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import json
+import math
 import time
 from collections.abc import Sequence
 from pathlib import Path
 
 import click
+from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import HANG
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
-from cluster.core.types import NODES_MAX
+from cluster.core.types import NODES_MAX, SECOND
 from cluster.external.lab.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import run_program
+from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
 from cluster.external.sim.run.state_options import parse_state_options
@@ -23,12 +26,15 @@ from cluster.external.sim.search.report import ProgramReport, build_program_repo
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
+from cluster.external.sim.servers.variants import read_exploration
 from cluster.external.sim.setup import parse_commands
 from cluster.external.targets import kind_of
 from cluster.server_file.model import ServerFile
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.text.input_files import read_input, read_script
+from cluster.text.phrases import format_count
+from tui.cli.debug.sim_coverage import describe_coverage
 from tui.cli.debug.sim_pages import save_failure_pages, save_rerun_page
 from tui.cli.debug.sim_pdb import stop_at_breakpoints
 from tui.cli.debug.sim_program_report import add_experiment_commands, format_program_report, format_strict_command
@@ -41,6 +47,7 @@ from tui.option_types import list_given_options
 
 _REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort", "pdb")
 _STATE_OPTIONS = ("watches", "invariants")
+_EXPLORED_SEEDS = 100_000_000  # the time ends first
 
 
 def simulate_program(ctx: click.Context, engine: Engine) -> int:
@@ -64,7 +71,7 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
             report = _replay(ctx, program, repro, engine)
     else:
         plan, script = _build_plan(ctx, file)
-        seeds = (0, SERVER_SEEDS - 1) if file and not _is_given(ctx, "seeds") else options["seeds"]
+        seeds = _choose_seeds(ctx, (0, SERVER_SEEDS - 1) if file else options["seeds"])
         if options["log_dir"] and seeds[0] != seeds[1]:
             raise UsageError("--log-dir needs a single run: add --repro FILE, or one seed, as in --seeds 4..4")
         with opening as program:
@@ -103,6 +110,28 @@ def _is_given(ctx: click.Context, name: str) -> bool:
     return ctx.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
 
 
+def _choose_seeds(ctx: click.Context, default: tuple[int, int]) -> tuple[int, int]:
+    if _is_given(ctx, "seeds"):
+        first, last = ctx.params["seeds"]
+        return first, last
+    return (default[0], default[0] + _EXPLORED_SEEDS - 1) if ctx.params["explore"] else default
+
+
+def _choose_stop(ctx: click.Context, program: Program) -> int:
+    if not _is_given(ctx, "stop_after") and ctx.params["explore"]:
+        return 0  # a common failure must not hide the rare ones
+    return ctx.params["stop_after"] if program.launcher.kind.is_quick or _is_given(ctx, "stop_after") else 1
+
+
+def _build_exploration(ctx: click.Context, file: ServerFile | None) -> Exploration:
+    """Vary whatever the user has not set."""
+    return replace(
+        read_exploration(file, varies_workload=not _is_given(ctx, "workload")) if file else Exploration(),
+        varies_duration=not (ctx.params["for_us"] or ctx.params["script"]),
+        varies_clients=not _is_given(ctx, "clients"),
+    )
+
+
 def _build_plan(ctx: click.Context, file: ServerFile | None = None) -> tuple[SweepPlan, list[ScriptLine]]:
     options = own.command.make_context("own", []).params | ctx.params
     if options["workload"] == "none" and not file:
@@ -133,6 +162,7 @@ def _build_plan(ctx: click.Context, file: ServerFile | None = None) -> tuple[Swe
         duration_us=options["for_us"],
         faults=options["faults"],
         script=script,
+        exploration=_build_exploration(ctx, file) if options["explore"] else None,
     )
     return plan, script
 
@@ -148,6 +178,7 @@ def _sweep(
     options = ctx.params
     seeds = range(seed_range[0], seed_range[1] + 1)
     began_s = time.monotonic()
+    wall_max_s = (options["explore"] or math.inf) / SECOND
     totals = ProgramTotals()
 
     def follow(running: ProgramTotals) -> None:
@@ -155,8 +186,14 @@ def _sweep(
         totals = running
 
     def describe_progress() -> str:
-        counts = f"{totals.seed_count}/{len(seeds)} seeds, {totals.failing_seeds} failing"
-        return ", ".join(filter(None, (counts, f"{time.monotonic() - began_s:.0f} s", totals.activity, totals.detail)))
+        elapsed_s = time.monotonic() - began_s
+        count = (
+            format_count(totals.seed_count, "seed") if options["explore"] else f"{totals.seed_count}/{len(seeds)} seeds"
+        )
+        parts = [f"{elapsed_s:.0f} s", totals.activity, totals.detail]
+        if options["explore"] and totals.activity.startswith("running"):
+            parts = [f"{elapsed_s:.0f}/{wall_max_s:.0f} s", describe_coverage(plan, totals, elapsed_s)]
+        return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", *parts)))
 
     progress = Progress(len(seeds))
     with progress.refresh(describe_progress):
@@ -165,7 +202,8 @@ def _sweep(
             plan,
             seeds,
             engine,
-            stop_after=options["stop_after"] if program.launcher.kind.is_quick or _is_given(ctx, "stop_after") else 1,
+            stop_after=_choose_stop(ctx, program),
+            wall_max_s=wall_max_s,
             effort=0 if options["no_shrink"] else options["effort"],
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
@@ -183,7 +221,8 @@ def _sweep(
         print_error(f"--page: {options['page']} was not written", GOOD)
     if totals.strict_seed is not None and not options["repro"]:
         report.strict_command = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
-    if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and totals.seed_count < len(seeds):
+    is_early = totals.seed_count < len(seeds) and totals.wall_s < wall_max_s
+    if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and is_early:
         report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report
 
@@ -194,7 +233,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
     if repro is None:
         raise UsageError(f"{path} is a repro of the built-in cluster; replay it without a program")
     if ignored := list_given_options(
-        ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS, "runtime", "param", "log_dir", "page", "no_shrink")
+        ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS, "runtime", "param", "log_dir", "page", "no_shrink", "explore")
     ):
         print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
     return repro
@@ -204,7 +243,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     options = ctx.params
 
     def sweep(default_seeds: tuple[int, int], message: str) -> ProgramReport:
-        seeds = options["seeds"] if _is_given(ctx, "seeds") else default_seeds
+        seeds = _choose_seeds(ctx, default_seeds)
         print_error(message.format(f"{seeds[0]}..{seeds[1]}"), GOOD)
         return _sweep(ctx, program, repro.plan, seeds, engine)
 

@@ -19,6 +19,7 @@ from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from tui.cli.debug.sim_coverage import coverage_rows
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own.options import remove_options
@@ -48,6 +49,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     rows = _replay_rows(replay, is_checked=is_sweep or bool(totals.violations)) if replay else []
     if is_sweep and totals.seed_count:
         rows += _summary_rows(totals, has_messages=kind.has_messages, is_adaptive=report.plan.is_adaptive)
+        rows += coverage_rows(report)
     if kind.servers or totals.seed_count == 1:
         rows += [("outage", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:

@@ -1,1 +1,1 @@
-"""`sim --explore`: what each seed chooses, its overlapping faults, and the counts of what it reached."""
+"""What each seed of `sim --explore` chooses from, and how its faults overlap."""

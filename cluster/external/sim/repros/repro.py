@@ -23,7 +23,7 @@ from cluster.check.states.raft import NO_CASE_GAPS
 from cluster.core.errors import UsageError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.external.sim.disk.machine import list_first
-from cluster.external.sim.plan import SweepPlan, check_plan
+from cluster.external.sim.plan import SweepPlan, check_plan, narrow_plan
 from cluster.external.sim.repros.dependencies import (
     Dependencies,
     collect_dependencies,
@@ -35,7 +35,8 @@ from cluster.external.sim.repros.state_trimming import trim_states
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome
 from cluster.external.sim.runtimes.base import Runtime
-from cluster.external.sim.servers.files import outline_servers
+from cluster.external.sim.servers.files import SERVER_SEEDS, outline_servers
+from cluster.external.sim.servers.variants import apply_params
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.external.targets import kind_of
 from cluster.net.wire import encode_event_frames, encode_history_frames
@@ -106,6 +107,10 @@ class Program(msgspec.Struct, frozen=True):
     def encode_repro(self, repro: ProgramRepro, outcome: ProgramOutcome, items: Sequence[Event | HistoryLine]) -> bytes:
         """Add the run's dependencies and its recorded `items` to a repro, and encode it without secrets."""
         redact = Redactor(self.launcher.kind.list_secrets()).redact
+        if repro.plan.exploration:  # a fix is tested with the failure's settings, and a bounded number of seeds
+            (first, last), seed = repro.seeds, repro.setup.seed
+            seeds = (first, min(last, max(seed, first + SERVER_SEEDS - 1)))
+            repro = replace(repro, plan=narrow_plan(repro.plan, seed), seeds=seeds)
         repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(redact(items)))
         return encode_program_repro(redact(repro))
 
@@ -141,19 +146,22 @@ class Program(msgspec.Struct, frozen=True):
 class ServerProgram(Program, frozen=True):
     file: ServerFile
 
+    def _collect_dependencies(self, outcome: ProgramOutcome) -> Dependencies:
+        return collect_dependencies(apply_params(self.launcher, outcome.setup).servers or self.file, outcome.imports)
+
     def _add_dependencies(self, repro: ProgramRepro, outcome: ProgramOutcome) -> ProgramRepro:
-        return replace(repro, imports={}, dependencies=collect_dependencies(self.file, outcome.imports))
+        return replace(repro, imports={}, dependencies=self._collect_dependencies(outcome))
 
     def find_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
         names = ["the server file"] if self.identity.hash != repro.program.hash else []
         if repro.dependencies:
-            names += list_program_changes(repro.dependencies, collect_dependencies(self.file, outcome.imports))
+            names += list_program_changes(repro.dependencies, self._collect_dependencies(outcome))
         return _describe_changes(names)
 
     def find_system_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
         if not repro.dependencies:
             return ""
-        current = collect_dependencies(self.file, outcome.imports)
+        current = self._collect_dependencies(outcome)
         return _describe_changes(list_system_changes(repro.dependencies, current))
 
 
@@ -180,7 +188,7 @@ def hash_imports(runtime: Runtime, outcome: ProgramOutcome) -> dict[str, str]:
 
 def check_servers(repro: ProgramRepro, program: Program) -> None:
     """Raise `UsageError` unless a replay has the repro's servers, if any, and a value for each of its `--param`s."""
-    file = program.launcher.servers
+    file = apply_params(program.launcher, repro.setup).servers
     outline = repro.setup.options.servers
     if file is None and outline is None:
         return
@@ -314,7 +322,7 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 
 def encode_program_repro(repro: ProgramRepro) -> bytes:
     """Encode a repro in the current format, even if it was read from an older one."""
-    needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions
+    needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions or repro.setup.is_explored
     repro = replace(repro, format=_NEWEST_FORMAT if needs_newest else _FORMAT)
     return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
 

@@ -48,7 +48,7 @@ from cluster.external.sim.run.outcome import (
     format_hang,
 )
 from cluster.external.sim.run.parts import Nodes, RunEngine
-from cluster.external.sim.run.reach import ReachCounter
+from cluster.external.sim.run.reach import ReachCounter, Situation
 from cluster.external.sim.runtimes.turns import NodeHung, Turn
 from cluster.external.sim.setup import PlannedOperation, ProgramSetup, Stall
 from cluster.sim.trace_hash import TraceHasher
@@ -325,6 +325,7 @@ class Run(ABC):
         warnings = self._list_warnings()
         machines = self._nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
+        lost_changes = tuple(change for machine in machines for change in machine.lost_changes)
         state_checks, state_gaps = self._engine.states.summarize()
         return ProgramOutcome(
             setup=self._commands.striker.resolve_setup(),
@@ -354,10 +355,10 @@ class Run(ABC):
             | list_disk_notes(
                 self._launcher.runtime, machines, {line.command.verb for line in self._commands.injected}
             ),
-            situations=dict(self._reach.situations),
+            situations={**self._reach.situations, Situation.LOST_CHANGE: len(lost_changes)},
             milestones=self._reach.milestones,
             stalls=tuple(self._stalls),
-            lost_changes=tuple(change for machine in machines for change in machine.lost_changes),
+            lost_changes=lost_changes,
             crash_details=tuple(text for _, text in sorted(details, key=lambda detail: detail[0])),
             imports=tuple(sorted(self._imports)),
             downtime_us=self._checkers.recovery.downtime_us,

@@ -49,6 +49,7 @@ def recheck(program: Program, repro: ProgramRepro, path: str, outcome: ProgramOu
     is_swept = is_missed and outcome.verdict in (Verdict.PASS, Verdict.VACUOUS)
     replay = Replay(path, repro.finding, difference, is_reproduced, is_swept)
     report = replace(build_program_report(program.identity, repro.plan, totals, seeds_planned=1), replay=replay)
+    report.coverage = None
     if totals.hang:
         return replace(report, verdict=RunVerdict(report.verdict.kind, totals.hang, ExitCode.ENVIRONMENT))
     if is_missed and not program.find_change(repro, outcome):

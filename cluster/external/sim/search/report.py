@@ -12,6 +12,7 @@ from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import ProgramIdentity
 from cluster.external.sim.run.diagnostics import FSYNC_NOTE
 from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome
+from cluster.external.sim.search.coverage import Coverage, measure_coverage
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
 from cluster.external.targets import kind_of
 from cluster.telemetry.base_report import Report
@@ -51,6 +52,7 @@ class ProgramReport(Report, kw_only=True):
     program: ProgramIdentity
     plan: SweepPlan
     totals: ProgramTotals
+    coverage: Coverage | None = None
     replay: Replay | None = None
     page: str = ""
     strict_command: str = ""
@@ -83,6 +85,7 @@ class ProgramReport(Report, kw_only=True):
             "operations": totals.operations,
             "succeeded": totals.succeeded,
             "faults": dict(totals.faults),
+            **({"coverage": msgspec.to_builtins(self.coverage)} if self.coverage else {}),
             "outages": msgspec.to_builtins(list(totals.worst_outages)),
             "outage_seed": totals.outage_seed,
             "state_checks": list(totals.state_checks),
@@ -106,7 +109,7 @@ def build_program_report(
 ) -> ProgramReport:
     verdict = _derive_sweep_verdict(totals)
     warnings = _list_warnings(plan, totals, verdict)
-    verdict = totals.apply_interrupt(verdict, seeds_planned)
+    verdict = totals.apply_interrupt(verdict, 0 if plan.exploration else seeds_planned)
     if verdict.code is ExitCode.INTERRUPTED:
         verdict = replace(verdict, reason=f"{verdict.reason}, while {totals.activity}")
     tests_power = totals.faults["power"] or "power" in plan.fault_kinds
@@ -122,6 +125,7 @@ def build_program_report(
         program=program,
         plan=plan,
         totals=totals,
+        coverage=measure_coverage(plan, totals),
     )
 
 
@@ -204,6 +208,7 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
             "thread_stalls": setup.stalls_threads,
             "duration_us": outcome.ended_us,
             **({"began_us": outcome.began_us} if setup.options.servers else {}),
+            **({"workload": setup.options.workload, "params": setup.params} if setup.is_explored else {}),
         },
         "count": group.count,
         "seeds": group.seeds,
@@ -237,7 +242,13 @@ def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) 
         if text and text != verdict.reason:
             warnings.append(RunWarning(f"{inconclusive}_seeds", text))
     missing = [kind for kind in plan.fault_kinds if not totals.faults[kind]]
-    if missing and verdict.code is ExitCode.PASS:
+    if plan.exploration:  # its coverage names the missing kinds
+        warnings += [
+            RunWarning("node_warning", f"the action {name} never succeeded: {each.text} (seed {each.first_seed})")
+            for name, each in totals.action_failures.items()
+            if not totals.faults[name]
+        ]
+    elif missing and verdict.code is ExitCode.PASS:
         warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
     is_probed = kind_of(plan.options.servers).can_find_leader
     if is_probed and totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:

@@ -9,6 +9,7 @@ Invariants:
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Callable, Container, Iterator, Sequence
 from contextlib import contextmanager
@@ -20,7 +21,7 @@ from msgspec.structs import replace
 from cluster.causes.own.diagnosis import UNRECOVERED, VACUOUS
 from cluster.check.violation import UNKNOWN
 from cluster.commands.script import ScriptLine
-from cluster.core.errors import UsageError
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.messages.loops import LOOP
@@ -87,6 +88,7 @@ def sweep_program(
     engine: Engine = serial_engine,
     *,
     stop_after: int = 0,
+    wall_max_s: float = math.inf,
     out: Path | None = None,
     effort: int = 1,
     file_suffix: str = "",
@@ -103,6 +105,7 @@ def sweep_program(
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
+    totals.wall_max_s = wall_max_s
     repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify, effort)
     latest: ProgramOutcome
     is_verified = False
@@ -235,5 +238,10 @@ def _run_seed(
                 loop = other
                 raise RunStopped(LOOP)
 
-    outcome = run_program(launcher, setup, watch=probe)
+    try:
+        outcome = run_program(launcher, setup, watch=probe)
+    except EnvironmentFailed as error:
+        if setup.params:  # a server may reject one of them
+            error.args = (f"seed {seed} ({', '.join(setup.list_settings())}): {error}",)
+        raise
     return outcome if loop is None else loop

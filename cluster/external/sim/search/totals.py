@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Sequence
 
@@ -12,6 +13,7 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
 from cluster.core.types import Micros
 from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome, format_hang
+from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sweep.seeds import FAILURES_MAX
@@ -98,6 +100,9 @@ class ProgramTotals(BaseTotals):
         has_struck_leader: Whether a fault was meant to cause a failover.
         shortest_us, longest_us: The range of the workloads' lengths.
         extensions: How many seeds lasted longer for each reason.
+        action_failures: How often each action failed, and why it first did.
+        settings: See `Coverage`.
+        wall_max_s: The sweep ends with the first seed that finishes after this time.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
 
@@ -126,6 +131,12 @@ class ProgramTotals(BaseTotals):
     shortest_us: Micros = 0
     longest_us: Micros = 0
     extensions: Counter[Extension] = msgspec.field(default_factory=Counter)
+    situations: Counter[Situation] = msgspec.field(default_factory=Counter)
+    milestones: Counter[str] = msgspec.field(default_factory=Counter)
+    action_failures: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
+    settings: Counter[str] = msgspec.field(default_factory=Counter)
+    next_seed: int = 0
+    wall_max_s: float = math.inf
     activity: str = ""
     detail: str = ""
 
@@ -142,7 +153,8 @@ class ProgramTotals(BaseTotals):
         return Verdict.VACUOUS in self.verdicts and 2 * self.verdicts[Verdict.VACUOUS].count >= self.seed_count
 
     def should_stop(self, stop_after: int) -> bool:
-        return bool(self.hang or self.divergence) or 0 < stop_after <= self.failing_seeds
+        is_late = self.wall_s >= self.wall_max_s
+        return bool(self.hang or self.divergence) or is_late or 0 < stop_after <= self.failing_seeds
 
     @property
     def violations(self) -> list[FailureGroup]:
@@ -189,6 +201,7 @@ class ProgramTotals(BaseTotals):
         gaps = outcome.state_gaps | self.state_gaps
         self.state_gaps = {check: gap for check, gap in gaps.items() if check not in self.state_checks}
         self._merge_invariants(outcome)
+        self._merge_coverage(outcome)
         self.merge_script_results(outcome.script_results)
         for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
             for code, text in remarks.items():
@@ -208,6 +221,15 @@ class ProgramTotals(BaseTotals):
             self.hang = format_hang(seed, hang)
             findings = (*outcome.findings, hang)
         self._group(outcome, findings)
+
+    def _merge_coverage(self, outcome: ProgramOutcome) -> None:
+        setup = outcome.setup
+        self.next_seed = setup.seed + 1
+        self.situations.update(outcome.situations)
+        self.milestones.update(outcome.milestones)
+        self.settings.update(setup.list_settings())
+        for name, reasons in outcome.action_failures.items():
+            self.action_failures.setdefault(name, SeedsWith(setup.seed, reasons[0])).count += len(reasons)
 
     def _merge_invariants(self, outcome: ProgramOutcome) -> None:
         errors = outcome.incomplete_invariants if self.seed_count == 1 else self.incomplete_invariants

@@ -20,6 +20,7 @@ from cluster.external.protocol import control
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run
+from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.servers.actions import SimulatedActions
@@ -125,6 +126,7 @@ class ServerRun(Run):
             failovers=len(pacer.failovers_us),
             extensions=pacer.list_extensions(),
             fault_points=self._points.fault_points,
+            situations=outcome.situations | {Situation.FILE_CRASH: len(self._points.fault_points)},
             notes=notes,
             state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),

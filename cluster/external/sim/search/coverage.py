@@ -1,0 +1,69 @@
+"""`Coverage`: what the seeds of `sim --explore` have reached, and what they never have."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+
+from cluster.external.sim.plan import SweepPlan
+from cluster.external.sim.run.reach import Situation
+from cluster.external.sim.search.totals import ProgramTotals
+from cluster.external.targets import kind_of
+
+
+class Coverage(msgspec.Struct, frozen=True, kw_only=True):
+    """Each table also has a 0 for whatever the search should have reached.
+
+    Attributes:
+        actions, failed_actions: The attempts that succeeded, and the others.
+        settings: The number of seeds with each workload and each value of a parameter, as "NAME=VALUE".
+    """
+
+    situations: dict[str, int]
+    milestones: dict[str, int]
+    faults: dict[str, int]
+    actions: dict[str, int]
+    failed_actions: dict[str, int]
+    settings: dict[str, int]
+    next_seed: int
+
+    def list_reached(self) -> list[str]:
+        counts = {_display(name): count for name, count in self.situations.items()} | self.milestones
+        return [f"{name} {count:,}" for name, count in counts.items() if count]
+
+    def list_actions(self) -> list[str]:
+        attempts = Counter(self.actions) + Counter(self.failed_actions)
+        return [f"{name} {self.actions.get(name, 0):,} of {count:,}" for name, count in attempts.items()]
+
+    def list_missed(self) -> list[str]:
+        tables = (self.milestones, self.actions, self.faults, self.settings)
+        situations = [_display(name) for name, count in self.situations.items() if not count]
+        return situations + [name for table in tables for name, count in table.items() if not count]
+
+
+def _display(situation: str) -> str:
+    return situation.replace("_", " ")
+
+
+def measure_coverage(plan: SweepPlan, totals: ProgramTotals) -> Coverage | None:
+    """Return None unless the plan explores."""
+    if (exploration := plan.exploration) is None:
+        return None
+    target = kind_of(plan.options.servers)
+    counts = {kind: totals.faults[kind] for kind in (*plan.fault_kinds, *totals.faults.copy())}
+    choices = [("workload", exploration.workloads), *exploration.params.items()]
+    settings = [f"{name}={value}" for name, values in choices for value in values]
+    impossible = set() if target.servers else {Situation.FILE_CRASH, Situation.ACTION_CRASH, Situation.MISSED_ACTION}
+    if len(plan.nodes) == 1:
+        impossible |= {Situation.FAILOVER, Situation.MISSED_ACTION}
+    situations = [each for each in Situation if totals.situations[each] or each not in impossible]
+    return Coverage(
+        situations={each.value: totals.situations[each] for each in situations},
+        milestones=dict(totals.milestones),
+        faults={kind: count for kind, count in counts.items() if kind not in target.actions},
+        actions={kind: count for kind, count in counts.items() if kind in target.actions},
+        failed_actions={name: failures.count for name, failures in totals.action_failures.copy().items()},
+        settings={setting: totals.settings[setting] for setting in settings},
+        next_seed=totals.next_seed,
+    )

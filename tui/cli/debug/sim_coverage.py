@@ -1,0 +1,43 @@
+"""Shows what `sim --explore` has reached, in its progress line and in its report."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+
+from cluster.external.sim.plan import SweepPlan
+from cluster.external.sim.search.coverage import measure_coverage
+from cluster.external.sim.search.report import ProgramReport
+from cluster.external.sim.search.totals import ProgramTotals
+from tui.cli.script_report import Row, list_rows
+
+_ROW_WIDTH = 66  # what the labels leave of 80 columns
+_PROGRESS_WIDTH = 44  # what the seeds and the time leave
+_PAGE_S = 3  # long enough to read one page of the progress line
+
+
+def coverage_rows(report: ProgramReport) -> list[Row]:
+    if (coverage := report.coverage) is None:
+        return []
+    actions = coverage.list_actions()
+    return [
+        *list_rows("reached", wrap_items(coverage.list_reached(), _ROW_WIDTH)),
+        *list_rows("actions", wrap_items([*actions[:-1], *(f"{each} succeeded" for each in actions[-1:])], _ROW_WIDTH)),
+        *list_rows("never", wrap_items(coverage.list_missed(), _ROW_WIDTH)),
+    ]
+
+
+def describe_coverage(plan: SweepPlan, totals: ProgramTotals, elapsed_s: float) -> str:
+    """Return one part of the coverage after another, because a line has no room for all."""
+    coverage = measure_coverage(plan, totals)
+    if coverage is None or not totals.seed_count:
+        return ""
+    pages = wrap_items([*coverage.list_reached(), *coverage.list_actions()], _PROGRESS_WIDTH)
+    pages += [f"not yet: {page}" for page in wrap_items(coverage.list_missed(), _PROGRESS_WIDTH - len("not yet: "))]
+    return pages[int(elapsed_s / _PAGE_S) % len(pages)].removesuffix(",")
+
+
+def wrap_items(items: Sequence[str], width: int) -> list[str]:
+    """Join the items with commas, and keep each on one line."""
+    text = ", ".join(item.replace(" ", "\0") for item in items)
+    return [line.replace("\0", " ") for line in textwrap.wrap(text, width, break_on_hyphens=False)]
