@@ -87,6 +87,7 @@ class FaultTable:
 
     def __init__(self) -> None:
         self._faults: dict[int, ActiveFault] = {}
+        self._deadline_us: Micros | None = None  # the earliest, which a simulator needs at every step
         self._last_id = 0
         self._version = 0
         self._frozen_since: Micros | None = None
@@ -122,11 +123,11 @@ class FaultTable:
         """Return the next expiry time, or None if the lab is frozen or no fault expires."""
         if self._frozen_since is not None:
             return None
-        return min((fault.until_us for fault in self._faults.values() if fault.until_us), default=None)
+        return self._deadline_us
 
     def expired(self, now: Micros) -> tuple[ActiveFault, ...]:
         """Return the expired faults, earliest deadline first."""
-        if self._frozen_since is not None:
+        if self._frozen_since is not None or self._deadline_us is None or now < self._deadline_us:
             return ()
         ended = (fault for fault in self._faults.values() if fault.until_us and fault.until_us <= now)
         return tuple(sorted(ended, key=lambda fault: fault.until_us))
@@ -199,6 +200,7 @@ class FaultTable:
             plan=plan,
         )
         self._faults[fault_id] = fault
+        self._update_deadline()
         self._bump_plan_version(fault)
         return fault
 
@@ -209,6 +211,7 @@ class FaultTable:
     def end(self, fault_id: int) -> ActiveFault:
         """Remove the fault with this id and return it."""
         fault = self._faults.pop(fault_id)
+        self._update_deadline()
         self._bump_plan_version(fault)
         return fault
 
@@ -242,6 +245,7 @@ class FaultTable:
         for fault_id, fault in self._faults.items():
             if fault.until_us:
                 self._faults[fault_id] = msgspec.structs.replace(fault, until_us=fault.until_us + frozen_us)
+        self._update_deadline()
         return self.active()
 
     def set_pace(self, pace: float, now: Micros) -> tuple[ActiveFault, ...]:
@@ -255,11 +259,15 @@ class FaultTable:
                 self._faults[fault_id] = msgspec.structs.replace(
                     fault, until_us=at_us + round((fault.until_us - at_us) * time_scale)
                 )
+        self._update_deadline()
         return self.active()
 
     @property
     def frozen(self) -> bool:
         return self._frozen_since is not None
+
+    def _update_deadline(self) -> None:
+        self._deadline_us = min((fault.until_us for fault in self._faults.values() if fault.until_us), default=None)
 
     def _bump_plan_version(self, fault: ActiveFault) -> None:
         if fault.plan.links or fault.plan.nodes:

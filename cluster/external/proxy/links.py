@@ -85,6 +85,10 @@ class Link:
         self.truncations: list[LinkFault] = []
         self.selective_faults: list[LinkFault] = []
 
+    @property
+    def has_faults(self) -> bool:
+        return bool(self._faults)
+
     def set_faults(self, faults: list[LinkFault]) -> None:
         self._faults = faults
         self._datagram_fault = reduce(compose_links, faults) if faults else None
@@ -255,7 +259,10 @@ class LinkTable:
         totals: dict[Pair, LinkCounters] = {}
         for link in self._links.values():
             pair = (link.counters.source, link.counters.target)
-            totals.setdefault(pair, LinkCounters(*pair)).add(link.counters)
+            if pair in totals:
+                totals[pair].add(link.counters)
+            else:
+                totals[pair] = msgspec.structs.replace(link.counters)
         return tuple(totals.values())
 
     def _update(self, link: Link, selected_ids: Container[int] = ()) -> None:

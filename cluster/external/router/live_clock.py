@@ -17,7 +17,7 @@ class LiveClock(Clock):
             meaningless, because the server was stopped.
     """
 
-    __slots__ = ("_running", "freezes", "lab_clock")
+    __slots__ = ("_running", "freezes", "is_frozen", "lab_clock")
 
     def __init__(self, clock_path: str) -> None:
         super().__init__()
@@ -25,18 +25,16 @@ class LiveClock(Clock):
         self._running = asyncio.Event()
         self._running.set()
         self.freezes = 0
+        self.is_frozen = False
         self.update()
 
     def update(self) -> None:
         self.machine_us = now_us()
         self.lab_us = self.lab_clock.now(self.machine_us)
 
-    @property
-    def is_frozen(self) -> bool:
-        return not self._running.is_set()
-
     def set_frozen(self, is_frozen: bool) -> None:
         self.freezes += is_frozen
+        self.is_frozen = is_frozen
         if is_frozen:
             self._running.clear()
         else:

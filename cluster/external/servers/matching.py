@@ -36,6 +36,8 @@ class PatternTimeout(UsageError):
 
 
 def search(pattern: str, text: str, flags: int = 0) -> re.Match[str] | None:
+    if _is_linear(pattern):
+        return _compile(pattern, text, flags).search(text)
     return next(iter(find_matches(pattern, text, flags, count_max=1)), None)
 
 
@@ -43,16 +45,26 @@ def find_matches(pattern: str, text: str, flags: int = 0, count_max: int | None 
     # A probe repeats several times a second, and must not stall the lab each time for a similar response.
     if pattern in _timed_out_lengths and 2 * len(text) >= _timed_out_lengths[pattern]:
         raise PatternTimeout(pattern, text)
-    compiled = _compile_for_crlf(pattern, flags) if "\r" in text else compile_pattern(pattern, flags)
-    if not _REPETITION.search(pattern):  # it cannot be slow, and the limit costs more than the search
+    compiled = _compile(pattern, text, flags)
+    if _is_linear(pattern):
         return list(islice(compiled.finditer(text), count_max))
-    has_long_line = max(map(len, text.split("\n"))) > _LONG_LINE_CHARS
+    has_long_line = len(text) > _LONG_LINE_CHARS and max(map(len, text.split("\n"))) > _LONG_LINE_CHARS
     matches = islice(_scan(compiled, text) if has_long_line else compiled.finditer(text), count_max)
     try:
         return call_with_limit(lambda: list(matches), CPU_LIMIT_S)
     except TimeLimitExceeded:
         _timed_out_lengths[pattern] = len(text)
         raise PatternTimeout(pattern, text) from None
+
+
+@lru_cache
+def _is_linear(pattern: str) -> bool:
+    """Return whether a search cannot be slow. The time limit would then cost more than the search."""
+    return not _REPETITION.search(re.sub(r"\\.", "", pattern))
+
+
+def _compile(pattern: str, text: str, flags: int) -> re.Pattern[str]:
+    return _compile_for_crlf(pattern, flags) if "\r" in text else compile_pattern(pattern, flags)
 
 
 def _scan(compiled: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:

@@ -26,7 +26,7 @@ from cluster.external.lab.partition_tracker import NEMESIS
 from cluster.external.protocol.control import Response, RunCommand
 from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.disk.machine import CRASH_AIMS, CrashAim
-from cluster.external.sim.run.parts import Actions, Nodes, RunEngine
+from cluster.external.sim.run.parts import Actions, Nodes, RunEngine, find_earlier
 from cluster.external.sim.run.strikes import StrikeQueue, shorten_fault
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
@@ -159,20 +159,22 @@ class CommandRunner(Generic[_StrikerT]):
 
     @property
     def next_due_us(self) -> Micros | None:
-        due = [check.deadline_us for check in self._expectations]
-        due += map(self._find_crash_time_us, self._waiting_crashes)
-        if self._next is not None:
-            due.append(self._began_us + self._next.at_us)
-        if self.is_striking and (strike_us := self.striker.next_due_us) is not None:
-            due.append(self._began_us + strike_us)
-        if (deadline_us := self.faults.table.next_deadline()) is not None:
-            due.append(deadline_us)
-        return min(due, default=None)
+        due_us = None if self._next is None else self._next.at_us
+        if self.is_striking:
+            due_us = find_earlier(due_us, self.striker.next_due_us)
+        due_us = find_earlier(None if due_us is None else self._began_us + due_us, self.faults.table.next_deadline())
+        for check in self._expectations:
+            due_us = find_earlier(due_us, check.deadline_us)
+        for crash in self._waiting_crashes:
+            due_us = find_earlier(due_us, self._find_crash_time_us(crash))
+        return due_us
 
     def advance(self) -> None:
         now_us = self._clock.lab_us
-        self._evaluate_expectations()
-        self._begin_due_crashes()
+        if self._expectations:
+            self._evaluate_expectations()
+        if self._waiting_crashes:
+            self._begin_due_crashes()
         self.faults.expire()
         while (execution := self._next) is not None and self._began_us + execution.at_us <= now_us:
             self._next = next(self._executions, None)

@@ -16,6 +16,11 @@ from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.traffic import TrafficCounted
 
 
+def find_earlier(first_us: Micros | None, second_us: Micros | None) -> Micros | None:
+    """Return the earlier of two due times, where None means never."""
+    return first_us if second_us is None or (first_us is not None and first_us < second_us) else second_us
+
+
 class Scheduled(Protocol):
     @property
     def next_due_us(self) -> Micros | None: ...

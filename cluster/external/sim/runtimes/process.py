@@ -40,6 +40,7 @@ from cluster.external.sim.setup import Stall
 
 BUSY_LIMIT_S: Final = 5.0
 _TURN_BYTES_MAX: Final = 64 * 1024 * 1024
+_PLAIN_TURN_MS: Final = 20  # longer than most turns, and too short to delay the report of a hang
 _EPOCH_S: Final = 1_700_000_000
 _EPOCH_STEP_NS: Final = 1_001  # so that both the microseconds and the nanoseconds differ
 _MISSING_ERROR: Final = re.compile(rb"[Ff]unction not implemented|ENOSYS|No such file|NoSuchFile")
@@ -143,8 +144,8 @@ class NodeProcess:
         self._now_us = now_us
         if self._debugger is not None:
             self._debugger.begin_turn(self._node, lab_us or now_us, self.pid, lines)  # a server's clock can drift
-        tick = b'{"src":"clock","body":{"type":"tick","now":%d,"lines":%d}}' % (now_us, len(lines))
-        self.pipes.write(b"\n".join((tick, *lines, b"")))
+        tick = b'{"src":"clock","body":{"type":"tick","now":%d,"lines":%d}}\n' % (now_us, len(lines))
+        self.pipes.write(tick + b"\n".join(lines) + b"\n" if lines else tick)
         return self._read_turn()
 
     def close(self) -> None:
@@ -165,6 +166,11 @@ class NodeProcess:
     def _read_turn(self) -> Turn:
         if self._machine is not None:
             self._machine.begin_step()
+        self.pipes.transfer(_PLAIN_TURN_MS)
+        if (wake := self._reader.take_plain_turn(self.pipes.stdout)) is not None:
+            self.pipes.transfer(0)  # as in `_end_turn`
+            is_struck = self._machine is not None and self._machine.is_struck
+            return self._take_turn(wake if wake > self._now_us else self._now_us + 1, is_settled=not is_struck)
         try:
             return self._end_turn(self._await_last_report())
         except InvalidReport as error:
@@ -173,11 +179,9 @@ class NodeProcess:
     def _await_last_report(self) -> Report:
         busy = BusyTime(self.pid)
         stdout = self.pipes.stdout
-        received_bytes = 0
+        received_bytes = stdout_bytes = 0
         while self.pipes.open_outputs:
             report = None
-            stdout_bytes = len(stdout)
-            received_bytes += self.pipes.transfer()
             if stdout.find(b"\n", stdout_bytes) >= 0 and (report := self._reader.take_report(stdout, self._now_us)):
                 response = b""
                 if report.type == "debug" and self._debugger is not None:
@@ -196,6 +200,8 @@ class NodeProcess:
                 self._debugger.attend()
             elif busy.measure_s(was_held=report is not None) > (0 if self.expects_hang else self._busy_limit_s):
                 raise self._describe_hang(f"did not become idle within {self._busy_limit_s:g} s of real time")
+            stdout_bytes = len(stdout)
+            received_bytes += self.pipes.transfer()
         raise self._describe_native_exit(None) if self._runtime.reports_exit else self._describe_exit()
 
     def _end_turn(self, report: Report) -> Turn:
@@ -219,11 +225,11 @@ class NodeProcess:
         turn, self._reader.turn = self._reader.turn, Turn()
         turn.wake = wake
         turn.is_settled = is_settled
-        buffer = self.pipes.stderr
-        end = len(buffer) if self._status is not None else buffer.rfind(b"\n") + 1
-        turn.stderr = [line.decode(errors="replace") for line in buffer[:end].splitlines()]
-        self._log_tail += turn.stderr
-        del buffer[:end]
+        if buffer := self.pipes.stderr:
+            end = len(buffer) if self._status is not None else buffer.rfind(b"\n") + 1
+            turn.stderr = [line.decode(errors="replace") for line in buffer[:end].splitlines()]
+            self._log_tail += turn.stderr
+            del buffer[:end]
         return turn
 
     def _refuse(self, message: str) -> NodeRefused:

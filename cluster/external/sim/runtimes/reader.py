@@ -19,6 +19,8 @@ from cluster.external.sim.setup import Stall
 
 # The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
 _REPORT_START: Final = b'{"dest":"clock",'
+_IDLE_START: Final = _REPORT_START + b'"body":{"type":"idle","wake":'
+_WAKE_DIGITS_MAX: Final = 18  # the decoder decides about a number that may exceed 64 bits
 
 
 class _Envelope(msgspec.Struct):
@@ -43,6 +45,25 @@ class TurnReader:
         self._machine = machine
         self.turn = Turn()
 
+    def take_plain_turn(self, buffer: bytearray) -> Micros | None:
+        """If `buffer` has only messages and then `idle` with a timer, take them and return its time.
+
+        This is a shortcut for `take_report` and `follow_step`, which applies to most turns.
+        """
+        if self._machine is not None and self._machine.aim is not None:  # each message is a crash point
+            return None
+        output, _, end = bytes(buffer).partition(_IDLE_START)
+        wake = end[:-3]
+        if end[-3:] != b"}}\n" or not wake.isdigit() or len(wake) > _WAKE_DIGITS_MAX:
+            return None
+        if output:
+            if output[-1:] != b"\n" or output.find(b'"clock"') >= 0:
+                return None
+            self.turn.lines += output[:-1].split(b"\n")
+        self.turn.has_reports = False
+        buffer.clear()
+        return int(wake)
+
     def take_report(self, buffer: bytearray, now_us: Micros) -> Report | None:
         """Move complete lines from `buffer` to the turn, up to a report after which the node waits."""
         lines = bytes(buffer).split(b"\n")
@@ -50,7 +71,7 @@ class TurnReader:
         partial = b""
         for index, line in enumerate(lines):
             start = max(0, line.rfind(_REPORT_START))
-            report = _decode_report(line[start:]) if b'"clock"' in line else None
+            report = _decode_report(line[start:]) if line.find(b'"clock"') >= 0 else None  # `in` is slower for bytes
             if report is None:
                 self.turn.lines.append(partial + line)
                 partial = b""
@@ -76,7 +97,7 @@ class TurnReader:
             elif report.type == "file" and self._machine is None:
                 self.turn.operations.append(_decode_operation(report))
             else:
-                buffer[:0] = partial + b"".join(later + b"\n" for later in lines[index + 1 :])
+                buffer[:0] = partial + b"\n".join([*lines[index + 1 :], b""])
                 return report
         buffer[:0] = partial
         return None

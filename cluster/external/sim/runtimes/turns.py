@@ -21,7 +21,7 @@ class Watched(NamedTuple):
     errors: dict[str, str]
 
 
-class Turn(msgspec.Struct):
+class Turn(msgspec.Struct, gc=False):
     """The complete lines that a node wrote before it became idle, and the time of its next timer.
 
     `unsimulated` names the features that the shim let run for real, each once per process. `is_settled` is false
@@ -42,6 +42,7 @@ class Turn(msgspec.Struct):
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
     had_input: bool = False
+    has_reports: bool = True  # if false, the node has reported nothing but `idle`
     busy_thread: str = ""  # one that was preempted because it loops without waiting
 
 
@@ -73,7 +74,7 @@ class NodeHung(NodeError):
     stack: tuple[str, ...] = ()
 
 
-class Report(msgspec.Struct):
+class Report(msgspec.Struct, gc=False):
     """The body of a node's message to the simulator."""
 
     type: Literal[

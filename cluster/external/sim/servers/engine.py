@@ -25,6 +25,7 @@ from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.probes import COMMAND_RUNNER
 from cluster.external.sim.run.diagnostics import save_log
+from cluster.external.sim.run.parts import find_earlier
 from cluster.external.sim.runtimes.native.settings import inherit_variables
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.loop import VirtualLoop
@@ -199,8 +200,7 @@ class ServerEngine:
 
     @property
     def next_due_us(self) -> Micros | None:
-        loop_us, workload_us = self.loop.next_due_us, self._workload.next_due_us
-        return min(loop_us, workload_us) if loop_us and workload_us else loop_us or workload_us
+        return find_earlier(self.loop.next_due_us, self._workload.next_due_us)
 
     def advance(self) -> None:
         self._workload.start_due_operations()

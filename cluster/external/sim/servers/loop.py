@@ -13,6 +13,8 @@ from contextlib import contextmanager
 from contextvars import Context
 from typing import Any, cast
 
+import msgspec
+
 from cluster.core.types import SECOND, Micros
 from cluster.external.router.live_clock import LiveClock
 
@@ -29,12 +31,9 @@ class VirtualClock(LiveClock):
         """Do nothing: no time passes during a step."""
 
 
-class Timer:
-    __slots__ = ("arguments", "callback")
-
-    def __init__(self, callback: Callable[..., object], arguments: tuple[object, ...]) -> None:
-        self.callback: Callable[..., object] | None = callback
-        self.arguments = arguments
+class Timer(msgspec.Struct, eq=False):
+    callback: Callable[..., object] | None
+    arguments: tuple[object, ...]
 
     def cancel(self) -> None:
         self.callback = None
@@ -56,7 +55,12 @@ class VirtualLoop:
         self._as_asyncio = cast("asyncio.AbstractEventLoop", self)
 
     def schedule(self, at_us: Micros, callback: Callable[..., object], *arguments: object) -> Timer:
-        timer = Timer(callback, arguments)
+        return self._add_timer(at_us, callback, arguments, None)
+
+    def _add_timer(
+        self, at_us: Micros, callback: Callable[..., object], arguments: tuple[object, ...], context: Context | None
+    ) -> Timer:
+        timer = Timer(callback, arguments) if context is None else Timer(context.run, (callback, *arguments))
         heapq.heappush(self._timers, (at_us, next(self._numbers), timer))
         return timer
 
@@ -98,15 +102,13 @@ class VirtualLoop:
     def call_at(
         self, when_s: float, callback: Callable[..., object], *arguments: object, context: Context | None = None
     ) -> Timer:
-        if context is None:
-            return self.schedule(round(when_s * SECOND), callback, *arguments)
-        return self.schedule(round(when_s * SECOND), context.run, callback, *arguments)
+        return self._add_timer(round(when_s * SECOND), callback, arguments, context)
 
     def call_later(self, delay_s: float, callback: Callable[..., object], *arguments: object) -> Timer:
-        return self.call_at(self.time() + delay_s, callback, *arguments)
+        return self._add_timer(round((self.time() + delay_s) * SECOND), callback, arguments, None)
 
     def call_soon(self, callback: Callable[..., object], *arguments: object, context: Context | None = None) -> Timer:
-        return self.call_at(self.time(), callback, *arguments, context=context)
+        return self._add_timer(self.clock.lab_us, callback, arguments, context)
 
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self._as_asyncio)

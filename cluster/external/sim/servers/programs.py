@@ -52,10 +52,12 @@ class MachineClock:
         self.rate = rate
 
     def read(self, now_us: Micros) -> Micros:
-        return self._shown_us + round((now_us - self._changed_us) * self.rate)
+        elapsed_us = now_us - self._changed_us
+        return self._shown_us + (elapsed_us if self.rate == 1.0 else round(elapsed_us * self.rate))
 
     def find_time(self, shown_us: Micros) -> Micros:
-        return self._changed_us + math.ceil((shown_us - self._shown_us) / self.rate)
+        elapsed_us = shown_us - self._shown_us
+        return self._changed_us + (elapsed_us if self.rate == 1.0 else math.ceil(elapsed_us / self.rate))
 
 
 @dataclass(eq=False, kw_only=True)
@@ -68,7 +70,7 @@ class Program:
     ports: range
     clock: MachineClock
     on_exit: Callable[[NodeExited], None]
-    on_turn: Callable[[Turn], None] = lambda _: None
+    on_turn: Callable[[Turn], None] = lambda _: None  # only for a turn with logs or reports
     log_tail: deque[str] = field(default_factory=lambda: deque(maxlen=_LOG_TAIL_LINES))
     due_us: Micros | None = 0
     process: NodeProcess | None = None  # from its first turn, so that two programs never run at once
@@ -248,10 +250,12 @@ class Programs:
         else:
             program.host.send(program.held_packets + turn.lines)
             program.held_packets = None
-        program.on_turn(turn)
+        if turn.stderr or turn.has_reports:
+            program.on_turn(turn)
         if self.debugger is not None:
             self.debugger.record_log(program.name, turn.stderr)
-        program.log_tail += (mask_passwords(line, self._passwords) for line in turn.stderr[-_LOG_TAIL_LINES:])
+        if turn.stderr:
+            program.log_tail += (mask_passwords(line, self._passwords) for line in turn.stderr[-_LOG_TAIL_LINES:])
         self._on_turn(program.name, turn)
 
     def close(self) -> None:

@@ -13,7 +13,10 @@ import errno
 from collections import deque
 from collections.abc import Callable
 from itertools import takewhile
-from typing import Final, NamedTuple, Protocol
+from typing import Final, Protocol
+
+import msgspec
+from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.proxy.links import Link
@@ -39,7 +42,7 @@ class Receiver(Protocol):
         """Pass a packet to a socket. `deliver_packet` in runtime/network.c has the kinds."""
 
 
-class Timeouts(NamedTuple):
+class Timeouts(msgspec.Struct, frozen=True):
     """A socket's keepalive options and its TCP_USER_TIMEOUT. `idle_us` and `user_us` are 0 if they are off."""
 
     idle_us: Micros = 0
@@ -48,7 +51,7 @@ class Timeouts(NamedTuple):
     user_us: Micros = 0
 
 
-class _Segment(NamedTuple):
+class _Segment(msgspec.Struct, frozen=True, gc=False):
     sent_us: Micros
     due_us: Micros
     kind: bytes
@@ -74,7 +77,7 @@ class Endpoint:
         self.timeouts = Timeouts()
         self._peer: Endpoint | None = None
         self._accept: Callable[[], Endpoint | None] | None = None  # until it is connected
-        self._segments = deque[_Segment]()
+        self._segments: deque[_Segment] = deque()
         self._is_held = False
         self._has_ended = False
         self.window_bytes = WINDOW_BYTES
@@ -98,8 +101,10 @@ class Endpoint:
         """Start the handshake. When it arrives, `accept` returns the other end, or None if nothing listens."""
         self._accept = accept
         self._link.counters.connections += 1
-        if link := next((link for link in self._shared_links if link.fault.cut), None):
-            link.count_blocked(stalled=int(not link.fault.reject), rejected=int(link.fault.reject))
+        for link in self._shared_links:
+            if link.fault.cut:
+                link.count_blocked(stalled=int(not link.fault.reject), rejected=int(link.fault.reject))
+                break
         self._send(b"connect")
 
     def write(self, data: bytes) -> None:
@@ -192,9 +197,9 @@ class Endpoint:
         size_bytes = self._wires.choose_piece(self._link, segment.sent_us, len(data), write_bytes)
         if size_bytes == len(data):
             return segment
-        segment = segment._replace(write_bytes=write_bytes)
-        self._segments.appendleft(segment._replace(due_us=self._clock.lab_us + HOP_US, data=data[size_bytes:]))
-        return segment._replace(data=data[:size_bytes])
+        segment = replace(segment, write_bytes=write_bytes)
+        self._segments.appendleft(replace(segment, due_us=self._clock.lab_us + HOP_US, data=data[size_bytes:]))
+        return replace(segment, data=data[:size_bytes])
 
     def _is_blocked(self, *, needs_response: bool) -> bool:
         return self._wires.is_blocked(self._link) or (needs_response and self._wires.is_blocked(self._return_link))
@@ -205,7 +210,7 @@ class Endpoint:
             peer = self._peer = None if self._find_rejecting_link() else self._accept()
         except BacklogFull:
             # Linux retries every second at first. Its later backoff is left out, as it is after a partition.
-            self._segments.appendleft(segment._replace(due_us=self._clock.lab_us + SECOND))
+            self._segments.appendleft(replace(segment, due_us=self._clock.lab_us + SECOND))
             return
         if peer is None:
             self._fail(errno.ECONNREFUSED)
@@ -241,7 +246,9 @@ class Endpoint:
         return self._is_selected[fault.fault_id]
 
     def _find_rejecting_link(self) -> Link | None:
-        return next((link for link in (self._link, self._return_link) if link.fault.reject), None)
+        if self._link.fault.reject:
+            return self._link
+        return self._return_link if self._return_link.fault.reject else None
 
     def apply_faults(self) -> None:
         selected = {fault_id for fault_id, is_selected in self._is_selected.items() if is_selected}

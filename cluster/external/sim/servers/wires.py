@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -84,7 +83,7 @@ class Wires:
         self._options = options
         self._rng = KeyedRng(seed, "network")
         self._step_us: Micros = 0
-        self._sent_this_step = Counter[Link]()
+        self._sent_this_step: dict[Link, int] = {}
         self._servers = options.servers.nodes if options.servers else ()
         self._last_splits: dict[str, tuple[Micros, int, int]] = {}  # by receiver: when, and how much of how much
 
@@ -131,6 +130,8 @@ class Wires:
         if OBSERVER in (link.counters.source, link.counters.target):
             return 0  # so that a server accepts a probe and responds in one turn
         delay_us = self._sample_base_delay(link)
+        if not link.has_faults:
+            return delay_us
         delay_us += link.delay_segment(size_bytes, self._rng)
         for attempt in range(_RETRANSMITS_MAX):
             if not link.decide_loss(self._rng):
@@ -145,8 +146,8 @@ class Wires:
         if self._step_us != self.loop.clock.lab_us:
             self._step_us = self.loop.clock.lab_us
             self._sent_this_step.clear()
-        self._sent_this_step[link] += 1
-        self._rng.restart(link.fault.source, link.fault.target, self._step_us, self._sent_this_step[link])
+        count = self._sent_this_step[link] = self._sent_this_step.get(link, 0) + 1
+        self._rng.restart(link.fault.source, link.fault.target, self._step_us, count)
         source, target = link.counters.source, link.counters.target
         if source == target or source in _NEARBY or target in _NEARBY:
             return HOP_US
