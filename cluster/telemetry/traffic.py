@@ -36,6 +36,9 @@ MESSAGE_DROPPED: Final = "dropped"
 
 # Starts the lines that the simulator adds to a node's stderr for its file operations.
 DISK_TAG: Final = "[disk]"
+# Follow that tag for a crash point, and for a change that a power loss discarded. Recordings store them.
+DISK_STOPPED: Final = "stopped"
+DISK_LOST: Final = "lost:"
 
 # Limits on the size of an event, and on the number of items that are kept for display.
 BODY_CHARS_MAX: Final = 512

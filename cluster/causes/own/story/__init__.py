@@ -8,7 +8,9 @@ Invariants:
 - Times are lab times since the lab opened, wherever the story is shown.
 
 - `model`: the types.
-- `records`: collects a run's history, and describes its context.
+- `records`: collects the events and the history.
+- `context`: describes the faults and leader changes.
 - `proofs`: describes the violation.
 - `builder`: selects the lines.
+- `layout`: formats a story as text.
 """

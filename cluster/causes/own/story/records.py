@@ -2,18 +2,69 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
+from typing import NamedTuple
 
-from cluster.telemetry import events
+from msgspec.structs import replace
+
+from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.reported_state import StateViolated
+
+_RECORDS_MAX = 200_000  # of each kind, because a live lab can run for days
+_DISK_PREFIXES = (f"{traffic.DISK_TAG} {traffic.DISK_STOPPED}", f"{traffic.DISK_TAG} {traffic.DISK_LOST}")
+_CONTEXT_EVENTS = (
+    events.FaultBegan,
+    events.FaultEnded,
+    events.ProcessChanged,
+    events.RoleReported,
+    events.FreezeChanged,
+    traffic.MessagesManipulated,
+)
+
+
+class Operation(NamedTuple):
+    request: HistoryLine
+    result: HistoryLine
 
 
 class StoryRecords:
+    """Add a run's events in order. The history can come between or after them."""
+
     def __init__(self, items: Iterable[events.Event | HistoryLine] = ()) -> None:
-        self.violations: dict[str, events.CheckStatusChanged] = {}
+        self.opened: events.LabOpened | None = None
+        self.context = deque[events.Event](maxlen=_RECORDS_MAX)
+        self.disk_lines = deque[traffic.StderrLine](maxlen=_RECORDS_MAX)
+        self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
+        self.state_violations: dict[str, StateViolated] = {}
+        self.result = traffic.RunChecked(0)
+        self._completed = deque[Operation](maxlen=_RECORDS_MAX)
+        self._pending: dict[int, HistoryLine] = {}
         for item in items:
             self.add(item)
 
     def add(self, item: events.Event | HistoryLine) -> None:
-        if isinstance(item, events.CheckStatusChanged) and item.state == "violated":
-            self.violations.setdefault(item.check_name, item)
+        match item:
+            case HistoryLine(kind="invoke"):
+                self._pending[item.process] = item
+            case HistoryLine() if item.process in self._pending:
+                self._completed.append(Operation(self._pending.pop(item.process), item))
+            case traffic.StderrLogged():
+                self.disk_lines += (line for line in item.lines if line.text.startswith(_DISK_PREFIXES))
+            case traffic.TrafficCounted() if item.stale_leaders:
+                self.context.append(traffic.TrafficCounted(item.at_us, stale_leaders=item.stale_leaders))
+            case events.LabOpened():
+                self.opened = item
+            case events.CheckStatusChanged(state="violated"):
+                self.violations.setdefault(item.check_name, item)
+            case StateViolated():
+                self.state_violations.setdefault(item.check_name, item)
+            case traffic.RunChecked():
+                self.result = item
+            case _ if isinstance(item, _CONTEXT_EVENTS):
+                self.context.append(item)
+
+    def list_operations(self) -> list[Operation]:
+        """Return the operations in the order of their results, followed by those without one."""
+        return [*self._completed, *(Operation(each, replace(each, kind="info")) for each in self._pending.values())]

@@ -10,6 +10,7 @@ from cluster.external.sim.disk.machine import Machine, list_first
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.setup import FileChange
 from cluster.processes.state_dir import state_home
+from cluster.telemetry.traffic import DISK_LOST
 from cluster.text.output_files import write_atomically
 
 FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
@@ -29,7 +30,7 @@ def save_log(node: str, lines: Sequence[str]) -> str:
 
 
 def describe_lost_changes(lost: Iterable[FileChange]) -> Iterator[str]:
-    return (f"lost: {change.text}, from {change.at_us / SECOND:.4f} s" for change in lost)
+    return (f"{DISK_LOST} {change.text}, from {change.at_us / SECOND:.4f} s" for change in lost)
 
 
 def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Container[str]) -> dict[str, str]:

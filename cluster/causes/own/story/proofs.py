@@ -1,0 +1,180 @@
+"""Describes a violation: its headline, and the operations or states that prove it. The texts still have node IDs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import groupby, takewhile
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.own.legacy_witness import parse_row
+from cluster.causes.own.story.model import FailureStory, StoryLine
+from cluster.causes.own.story.records import Operation, StoryRecords
+from cluster.core.types import MS
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.reported_state import StateViolated
+from cluster.telemetry.traffic import CitedOperation
+from cluster.telemetry.view import ClusterView
+from cluster.text.phrases import join_words, pluralize
+
+DURABILITY: Final = "acked"
+_LINEARIZABILITY = "linearizable"
+_CLOCK_ERROR_US = 50 * MS  # the checker measures a freeze with its own clock
+_UNCITED_WRITES_MAX = 3  # a counter's witness is only a read, but a shrunk run has few enough writes to show all
+_TRANSACTION_NAME = re.compile(r"\s*(T\d+)\s")
+
+_Cited = list[tuple[CitedOperation, Operation]]
+
+
+def describe_violation(records: StoryRecords, view: ClusterView, status: CheckStatusChanged) -> FailureStory:
+    """Return a story with only the proof. If the records lack one, its only line is the checker's report."""
+    check = status.check_name
+    operations = records.list_operations()
+    if (proof := records.state_violations.get(check)) and proof.facts:
+        return _describe_states(proof, operations)
+    if check == DURABILITY and (story := _describe_missed_write(status, operations)):
+        return story
+    history_checks = {_LINEARIZABILITY, view.lab.workload if view.lab else ""} & records.violations.keys()
+    if check in history_checks and (cited := _find_cited(records, view, operations)):
+        if check == _LINEARIZABILITY:
+            return _describe_register(cited, operations)
+        return _describe_anomaly(status, cited, records.result.witness, operations)
+    nodes = status.detail.nodes if status.detail else ()
+    line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
+    if check == "no crashes" and nodes:
+        return FailureStory(check, f"{nodes[0]} crashed.", (replace(line, kind="exit"),))
+    if check == "recovery":
+        writes = [each.result for each in operations if each.result.kind == "ok" and each.result.is_write]
+        return FailureStory(check, "The service did not recover.", (*map(_describe_result, writes[-1:]), line))
+    return FailureStory(check, f"The {display_check(check)} check failed.", (line,))
+
+
+def _describe_result(result: HistoryLine, action: str = "", *, is_wrong: bool = False) -> StoryLine:
+    """Describe the end of an operation. `action` replaces its name and values."""
+    value = " → ".join("no value" if each is None else each for each in result.value)
+    key = result.key if result.key.startswith(SINGLE_WRITER_KEY_PREFIX) else f"key {result.key}"
+    action = action or (f"{result.f} {value}" if result.is_json else f"the {result.f} {key} = {value}")
+    if result.kind == "info":
+        text = f"is sent {action}, with an unknown outcome"
+    elif result.kind == "fail":
+        text = f"rejects {action}"
+    elif result.is_write:
+        text = f"acknowledges {action}"
+    else:
+        text = f"answers {action}" if result.is_json else f"returns {value} for {key}"
+    line = StoryLine(result.at_us, "operation", (result.node,), f"{result.node} {text}")
+    return replace(line, message=result.message_id, is_wrong=is_wrong)
+
+
+def _describe_operation(operation: Operation, action: str = "", *, is_wrong: bool = False) -> StoryLine:
+    request, result = operation
+    # An operation that timed out can take effect at any time after its request.
+    shown = replace(request, kind="info") if result.kind == "info" else result
+    return _describe_result(shown, action, is_wrong=is_wrong)
+
+
+def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> FailureStory:
+    lines = []
+    for (at_us, text, is_culprit), facts in groupby(proof.facts, lambda f: (f.at_us, f.text, f.node == proof.node)):
+        nodes = tuple(fact.node for fact in facts)
+        is_wrong = at_us >= proof.at_us and is_culprit
+        lines.append(StoryLine(at_us, "state", nodes, f"{', '.join(nodes)}: {text}", is_wrong=is_wrong))
+    # Log entries are opaque, so the write that a wrong commit puts at risk is known only if no other one was open.
+    writes = [result for request, result in operations if request.at_us <= proof.at_us <= result.at_us]
+    if proof.check_name == "commit quorum" and len(writes) == 1 and writes[0].kind == "ok" and writes[0].is_write:
+        lines.append(_describe_result(writes[0]))
+    return FailureStory(proof.check_name, f"{display_check(proof.check_name)}: {proof.evidence}", tuple(lines))
+
+
+def _describe_missed_write(status: CheckStatusChanged, operations: Sequence[Operation]) -> FailureStory | None:
+    """Describe the first write that no read returned, or else the first that some read missed."""
+    slots: dict[str, list[HistoryLine]] = {}  # each slot's only write, and the reads after it
+    for _, line in operations:
+        if line.kind == "ok" and line.key.startswith(SINGLE_WRITER_KEY_PREFIX) and (line.is_write or line.key in slots):
+            slots.setdefault(line.key, []).append(line)
+    missed = [slot for slot in slots.values() if any(read.value != slot[0].value for read in slot)]
+    if not missed:
+        return None
+    write, *reads = min(missed, key=lambda slot: any(read.value == slot[0].value for read in slot[1:]))
+    misses = [read for read in reads if read.value != write.value]
+    hits = [read for read in reads if read.value == write.value]
+    wrong = _describe_result(misses[-1], is_wrong=True)
+    if not hits and all(read.value == (None,) for read in misses):
+        nodes = tuple(sorted({read.node for read in misses}))
+        text = f"{join_words(nodes)} {pluralize(len(nodes), 'has', 'have')} no value for {write.key}"
+        wrong = replace(wrong, nodes=nodes, text=text)
+    headline = "A read was stale: it missed an acknowledged write." if hits else "An acknowledged write was lost."
+    lines = (_describe_result(write), wrong, *map(_describe_result, hits[-1:]))
+    return FailureStory(DURABILITY, headline, lines, f"In total, {status.evidence}." if missed[1:] else "")
+
+
+def _find_cited(records: StoryRecords, view: ClusterView, operations: Sequence[Operation]) -> _Cited:
+    """Return the operations of the witness's first anomaly, or [] if the history lacks any of them."""
+    found: _Cited = []
+    opened_us = view.lab.at_us if view.lab else 0
+    rows = dict(enumerate(records.result.witness))
+    for cited in records.result.cited:
+        if cited.row not in rows or (found and cited.row != found[-1][0].row + 1):
+            break
+        # In real time, requests to servers all have the ID 0, so the time decides.
+        start = parse_row(rows[cited.row])
+        invoked_us = cited.invoked_us or (start.at_us if start else 0)
+        errors = {
+            abs(lab_duration_us(view, opened_us, each.request.at_us) - invoked_us): each
+            for each in operations
+            if each.request.message_id == cited.request_id and f"c{each.request.process}" == cited.client
+        }
+        if not errors or (not cited.request_id and min(errors) > _CLOCK_ERROR_US):
+            return []
+        found.append((cited, errors[min(errors)]))
+    return found
+
+
+def _describe_register(cited: _Cited, operations: Sequence[Operation]) -> FailureStory:
+    culprit = next((operation for each, operation in cited if each.is_culprit), cited[-1][1])
+    history = [each for each in operations if each.request.key == culprit.request.key]
+    wrong = _describe_operation(culprit, is_wrong=True)
+    if write := _find_missed_write(culprit, history):
+        # One key's history rarely shows whether the write is gone, or the node only lags. The headline fits both.
+        headline = f"A {culprit.request.f} missed an acknowledged write."
+        return FailureStory(_LINEARIZABILITY, headline, (_describe_operation(write), wrong))
+    lines = [_describe_operation(operation) for _, operation in cited if operation is not culprit]
+    lines.append(replace(wrong, text=f"{wrong.text}, which no order of the operations allows"))
+    return FailureStory(_LINEARIZABILITY, f"Key {culprit.request.key} is not linearizable.", tuple(lines))
+
+
+def _find_missed_write(culprit: Operation, history: Sequence[Operation]) -> Operation | None:
+    """Return the last write that was acknowledged before a read or cas began, if the value that it saw is older."""
+    request, result = culprit
+    writes = [each for each in history if each.request.is_write and each.result.kind != "fail" and each is not culprit]
+    earlier = [each for each in writes if each.result.kind == "ok" and each.result.at_us < request.at_us]
+    if not earlier or result.kind != "ok" or request.f == "write":
+        return None
+    seen = result.value[:1]
+    sources = [each.result for each in writes if each.request.value[-1:] == seen and each.request.at_us <= result.at_us]
+    is_older = all(each.kind == "ok" and each.at_us < earlier[-1].request.at_us for each in sources)
+    return earlier[-1] if is_older and (sources or seen == (None,)) else None
+
+
+def _describe_anomaly(
+    status: CheckStatusChanged, cited: _Cited, rows: Sequence[str], operations: Sequence[Operation]
+) -> FailureStory:
+    """Use the checker's text for each operation, which keeps only the relevant part of a long value."""
+    last_us = max(operation.result.at_us for _, operation in cited)
+    lines = []
+    for each, operation in cited:
+        action = rows[each.row].partition(": ")[2]
+        if name := _TRANSACTION_NAME.match(rows[each.row]):
+            action = f"{name[1]}: {action}"
+        lines.append(_describe_operation(operation, action, is_wrong=operation.result.at_us == last_us))
+    writes = [each for each in operations if each.request.is_write and each.result.kind != "fail"]
+    if len(writes) <= _UNCITED_WRITES_MAX and not any(operation.request.is_write for _, operation in cited):
+        lines += (_describe_operation(each) for each in writes if each.request.at_us < last_us)
+    dependencies = takewhile(_TRANSACTION_NAME.match, rows[cited[-1][0].row + 1 :])
+    headline = f"{display_check(status.check_name)}: {status.evidence}"
+    return FailureStory(status.check_name, headline, tuple(lines), "\n".join(map(str.strip, dependencies)))
