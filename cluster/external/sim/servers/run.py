@@ -298,7 +298,8 @@ class ServerRun(Run):
     def _record_turn(self, node: NodeId, turn: Turn) -> None:
         states = self._engine.states
         is_server = node in self._setup.nodes
-        if node.endswith(action_process_name("")):  # pkill tries many files, and a failed action is reported anyway
+        # pkill tries many files, and a failed action is reported anyway.
+        if turn.missing and node.endswith(action_process_name("")):
             turn = replace(turn, missing=())
         if turn.stderr:
             if is_server and self._began_us:  # every run has the lines of the first start
