@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from typing import NamedTuple
 
 from cluster.net.loopback import Connection, InvalidResponse
@@ -39,12 +40,44 @@ def build_request(port: int, path: str, body: bytes | None = None, host: str = L
 
 async def read_response(reader: asyncio.StreamReader, bytes_max: int) -> Response:
     """Read one response, and truncate its body to `bytes_max`. Raise `OSError` if it is incomplete or not HTTP."""
-    try:
+    with _translate_errors():
         return await _read_response(reader, bytes_max)
+
+
+@contextmanager
+def _translate_errors() -> Iterator[None]:
+    try:
+        yield
     except asyncio.IncompleteReadError:
         raise ConnectionResetError("connection closed by the server") from None
     except (ValueError, asyncio.LimitOverrunError):
         raise InvalidResponse("the response is not valid HTTP") from None
+
+
+class LineStream:
+    """Reads the lines of an endless, chunked response. A read that is cancelled loses no data."""
+
+    def __init__(self, reader: asyncio.StreamReader, bytes_max: int) -> None:
+        self._reader = reader
+        self._bytes_max = bytes_max
+        self._head = b""
+        self._chunk_bytes = 0
+        self._buffer = b""
+
+    async def read_line(self) -> bytes:
+        """Return the next line. Raise `OSError` if the response has ended, or is not a stream."""
+        with _translate_errors():
+            self._head = self._head or await self._reader.readuntil(b"\r\n\r\n")
+            if b"chunked" not in self._head.lower():
+                raise ConnectionError(f"no stream: {self._head.splitlines()[0].decode(errors='replace')}")
+            while b"\n" not in self._buffer:
+                self._chunk_bytes = self._chunk_bytes or await _read_chunk_size(self._reader)
+                if not 0 < self._chunk_bytes <= self._bytes_max - len(self._buffer):
+                    raise ConnectionResetError("a line is too long" if self._chunk_bytes else "the stream has ended")
+                self._buffer += (await self._reader.readexactly(self._chunk_bytes + 2)).removesuffix(b"\r\n")
+                self._chunk_bytes = 0
+        line, _, self._buffer = self._buffer.partition(b"\n")
+        return line
 
 
 async def _read_response(reader: asyncio.StreamReader, bytes_max: int) -> Response:
@@ -75,9 +108,13 @@ async def _read_headers(reader: asyncio.StreamReader) -> dict[bytes, bytes]:
     raise ValueError("too many headers")
 
 
+async def _read_chunk_size(reader: asyncio.StreamReader) -> int:
+    return int((await reader.readuntil(b"\n")).partition(b";")[0], 16)
+
+
 async def _read_chunks(reader: asyncio.StreamReader, bytes_max: int) -> bytes:
     body = bytearray()
-    while size := int((await reader.readuntil(b"\n")).partition(b";")[0], 16):
+    while size := await _read_chunk_size(reader):
         body += await reader.readexactly(min(size, bytes_max - len(body)))
         if len(body) == bytes_max:
             return bytes(body)

@@ -173,8 +173,12 @@ def _parse_explore(
 def check_workload(file: ServerFile, workload: str) -> None:
     """Raise `ServerFileError` if a server's client cannot run `workload`."""
     for server in file.servers:
-        if server.client and server.client.kind != "adapter" and workload not in ("lin-kv", NO_WORKLOAD):
-            reason = f"the {server.client.kind}:// client supports only lin-kv; {workload} needs an adapter program"
+        if not server.client or server.client.kind == "adapter":
+            continue
+        supported = ("lin-kv", "watch") if server.client.kind == "etcd" else ("lin-kv",)
+        if workload not in (*supported, NO_WORKLOAD):
+            names = " and ".join(supported)
+            reason = f"the {server.client.kind}:// client supports only {names}; {workload} needs an adapter program"
             raise ServerFileError(file.path, f"server.{server.group}.client", reason)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import msgspec
 
 from cluster.core.types import Micros
@@ -18,6 +20,14 @@ SINGLE_WRITER_KEY_PREFIX = "slot/"
 
 # The `f` of the history line that records an operator's `reset` of the cluster.
 RESET_OPERATION = "reset"
+
+
+class Revisions(NamedTuple):
+    """The revisions in a response of etcd."""
+
+    cluster: str
+    current: int  # of the whole store
+    modified: int  # of the value that was written or read, or 0 if there is none
 
 
 class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -52,6 +62,7 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
     is_final: bool = False
     message_id: int = 0
     is_read: bool = False
+    revisions: Revisions | None = None
 
     @property
     def is_write(self) -> bool:

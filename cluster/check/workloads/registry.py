@@ -23,6 +23,7 @@ from cluster.check.workloads.result import Reason, Result
 from cluster.check.workloads.sets import check_set
 from cluster.check.workloads.txn.checker import check_list_append, check_rw_register
 from cluster.check.workloads.unique_ids import check_unique_ids
+from cluster.check.workloads.watches import check_watches
 from cluster.telemetry.verdict import Verdict
 
 # Takes the history and the names of the consistency models.
@@ -55,6 +56,7 @@ WORKLOADS = {
     "kafka": Workload(LOG_FUNCTIONS, _without_models(check_logs)),
     "txn-list-append": Workload(("txn",), check_list_append),
     "txn-rw-register": Workload(("txn",), check_rw_register),
+    "watch": Workload(("change", "list", "watch"), _without_models(check_watches)),
 }
 
 

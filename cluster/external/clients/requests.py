@@ -33,7 +33,7 @@ from cluster.external.protocol.message import (
 )
 from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.workloads.base import Client, Operation, Workload
-from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SUPPORTED, NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history_line import INVALID_RESPONSE, NOT_SUPPORTED, NOT_SWAPPED, HistoryLine, Revisions
 
 # How long a timed-out write keeps waiting for a late response before it is recorded as `info`. Without this wait, most
 # writes to slow nodes would have an unknown outcome. An unlimited wait would stall the checker, which reads the history
@@ -74,6 +74,7 @@ class _Request:
     sent_machine_us: Micros = 0
     request_id: int = 0  # the message IDs; 0 until there is such a message
     response_id: int = 0
+    revisions: Revisions | None = None
 
 
 class Clients:
@@ -190,7 +191,7 @@ class Clients:
 
     # ---- responses --------------------------------------------------------------------------------------------------
 
-    def receive(self, message: Message) -> None:
+    def receive(self, message: Message, revisions: Revisions | None = None) -> None:
         name = message.dest
         if name in self._ignored:
             return
@@ -200,6 +201,7 @@ class Clients:
             if (request := self._pending.pop(name, None)) is not None:
                 # A late response affects only the history, because `on_done` was called at the timeout.
                 self.late += request.on_done is None and request.is_recorded
+                request.revisions = revisions
                 self._handle_response(request, message)
                 return
             if name in self._unanswered:
@@ -330,6 +332,7 @@ class Clients:
             is_final=request.is_final,
             message_id=request.request_id if kind == "invoke" else request.response_id,
             is_read=operation.is_read,
+            revisions=request.revisions,
         )
         is_measured = kind == "ok" and operation.request is not None and not request.is_final
         self._outbox.record_history(line, self._clock.lab_us - request.sent_us if is_measured else None)

@@ -29,12 +29,13 @@ from cluster.external.lab.missed_clients import MissedClients
 from cluster.external.lab.outages import OutageFinder
 from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
 from cluster.external.lab.recovery import RecoveryCheck
+from cluster.external.lab.revisions import RevisionCheck
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.external.targets import kind_of
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.control import HistoryBatch
-from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, ProcessChanged, RoleReported
 from cluster.telemetry.history_line import (
     INVALID_RESPONSE,
     NOT_SUPPORTED,
@@ -92,6 +93,7 @@ class UserNodeCheckers(Checkers):
         self._kind = kind_of(options.servers)
         self._servers = self._kind.servers
         self.durability = DurabilityCheck(self._kind.names)
+        self.revisions = RevisionCheck(self._servers, is_simulated=self._is_simulated)
         self._overlaps = LeaderOverlaps()
         self.leader_warning = ""  # about the first two leaders without a term
         self.election_failure = ""  # why state lines alone prove nothing; the caller can set it
@@ -146,6 +148,7 @@ class UserNodeCheckers(Checkers):
         return bool(self._active_fault_ids) or self._clock.past_lab_time(at_us) < self._recovered_us
 
     def _feed_check(self, line: HistoryLine) -> None:
+        self.revisions.feed(line)
         if self._servers and line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             self.durability.feed(line)
         else:
@@ -153,6 +156,8 @@ class UserNodeCheckers(Checkers):
 
     def handle_event(self, event: Event) -> None:
         self._missed_clients.record(event)
+        if isinstance(event, FaultBegan | FaultEnded | ProcessChanged):
+            self.revisions.handle_event(event, self._clock.past_lab_time(event.at_us) - self._opened_us)
         match event:
             case LabOpened():
                 self._opened_us = event.at_us
@@ -260,6 +265,8 @@ class UserNodeCheckers(Checkers):
                 self._emit_status(check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail(nodes)), now)
             else:
                 self._emit_status(check, CheckStatus(OK, checked, ""), now)
+        if self.revisions.checked:
+            self._emit_status(self.revisions.name, self.revisions.status(), now)
 
     # ---- the end of the run -----------------------------------------------------------------------------------------
 
@@ -274,7 +281,13 @@ class UserNodeCheckers(Checkers):
         self._is_finishing = True
         result = self._check.finish(were_requests_blocked=self._were_requests_blocked)
         self._publish_result(result, ())
-        return result
+        return self._add_revision_witness(result)
+
+    def _add_revision_witness(self, result: FinalResult) -> FinalResult:
+        violation = self.revisions.violation
+        if violation is None or result.witness:  # a run has one witness, and a wrong value matters more
+            return result
+        return result._replace(witness=violation.witness, cited=violation.cited)
 
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
         unrecovered = [] if RECOVERY in self._violations else self.recovery.describe()
@@ -297,7 +310,7 @@ class UserNodeCheckers(Checkers):
             self._emit_status(self._check.name, result.status, now)
         self._emit_final_statuses(now)
         if not self._kind.has_messages:
-            result = omit_message_ids(result)
+            result = omit_message_ids(self._add_revision_witness(result))
         if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
             notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
         is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())

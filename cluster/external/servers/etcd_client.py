@@ -2,24 +2,52 @@
 
 from __future__ import annotations
 
-from typing import Any
+import asyncio
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, TypeVar
 
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.external.protocol.message import quote
+from cluster.external.protocol.message import Body, quote
 from cluster.external.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
+from cluster.external.workloads.lin_kv import parse_key_or_value
 from cluster.net import http
 from cluster.net.loopback import Connection, InvalidResponse
+from cluster.server_file.model import Client
+from cluster.telemetry.history_line import Revisions
 
 # The HTTP statuses for invalid, unauthenticated, forbidden and unknown requests. etcd rejects these requests before
 # they reach its Raft log, so they definitely have no effect. Status 429 is not among them: etcd can apply a write and
 # still report "database space exceeded".
 _REJECTED = (400, 401, 403, 404)
+_WATCHED_PREFIX = "watch/"
+_REPLAY_WAIT_S = 0.15  # etcd sends past events to new streams every 100 ms
+_EVENT_WAIT_S = 0.001  # later events stay in the connection's buffer until the next request
+_EVENTS_MAX = 10_000  # for each request, because a line of the history has a size limit
+
+_T = TypeVar("_T")
 
 
 class _KeyValue(msgspec.Struct):
+    key: bytes = b""
     value: bytes = b""
+    mod_revision: int = 0
+
+    def to_event(self, *, is_deleted: bool = False) -> list[Any]:
+        value = None if is_deleted else parse_key_or_value(self.value.decode(errors="replace"))
+        return [self.mod_revision, self.key.decode(errors="replace").rpartition("/")[2], value]
+
+
+class _Event(msgspec.Struct):
+    kv: _KeyValue
+    type: str = "PUT"
+
+
+class _Header(msgspec.Struct):
+    cluster_id: str | int = ""
+    revision: int = 0
 
 
 class _Error(msgspec.Struct):
@@ -27,14 +55,132 @@ class _Error(msgspec.Struct):
 
 
 class _Result(msgspec.Struct):
-    """The fields of a range, put or transaction response. The gateway omits those that have their default value."""
+    """The fields of all responses. The gateway omits those that have their default value."""
 
-    header: dict[str, Any]
+    header: _Header
     kvs: list[_KeyValue] = []
     succeeded: bool = False
+    deleted: int = 0
+    responses: list[dict[str, dict[str, Any]]] = []
+    events: list[_Event] = []
+    canceled: bool = False
+    compact_revision: int = 0
+
+
+class _StreamMessage(msgspec.Struct):
+    result: _Result | None = None  # an error has none
+
+
+class _Stream:
+    """One watch, on a connection of its own. `start` is the first revision that it must deliver."""
+
+    def __init__(self, number: int, connection: Connection) -> None:
+        self.number = number
+        self.connection = connection
+        self.start = 0
+        self._lines = http.LineStream(connection.reader, RESPONSE_BYTES_MAX)
+
+    async def read_result(self) -> _Result:
+        line = await self._lines.read_line()
+        result = _decode(line, _StreamMessage).result
+        if result is None or (result.canceled and not result.compact_revision):
+            raise ConnectionResetError(f"the watch has ended: {quote(line)}")
+        return result
+
+    async def take_events(self, wait_s: float) -> Body:
+        batches: list[list[Any]] = []
+        compacted = 0
+        with suppress(TimeoutError):
+            while not compacted and sum(map(len, batches)) < _EVENTS_MAX:
+                try:
+                    async with asyncio.timeout(_EVENT_WAIT_S if batches else wait_s):
+                        result = await self.read_result()
+                except ConnectionError:
+                    if not batches:
+                        raise
+                    self.number = 0  # the last events before a crash are still checked, and the next request fails
+                    break
+                compacted = result.compact_revision
+                if result.events:
+                    batches.append([each.kv.to_event(is_deleted=each.type == "DELETE") for each in result.events])
+        return {"start": self.start, "batches": batches, "compacted": compacted}
 
 
 class EtcdClient(KvClient):
+    """Also runs the watch workload, and adds the field "revisions" to a response."""
+
+    def __init__(self, client: Client, password: str, warn: Callable[[str], None]) -> None:
+        super().__init__(client, password, warn)
+        self._prefix = (client.key_prefix + _WATCHED_PREFIX).encode()
+        self._range = {"key": self._prefix, "range_end": self._prefix + b"\xff"}
+        self._streams: dict[int, _Stream] = {}  # by the workload's slot, in which a new stream replaces the old one
+        self._results: dict[Connection, _Result] = {}
+
+    def close(self) -> None:
+        super().close()
+        while self._streams:
+            self._streams.popitem()[1].connection.close()
+
+    async def _dispatch(self, connection: Connection, request: Body) -> Body:
+        response: Body
+        match request["type"]:
+            case "watch":
+                return {"type": "watch_ok", "result": await self._watch(request)}
+            case "change":
+                response = {"type": "change_ok", "result": await self._change(connection, request["values"])}
+                has_written = bool(response["result"])
+            case "list":
+                response = {"type": "list_ok", "result": await self._list(connection)}
+                has_written = False
+            case _:
+                response = await super()._dispatch(connection, request)
+                has_written = response["type"] in ("write_ok", "cas_ok")
+        result = self._results.pop(connection)
+        header = result.header
+        if header.cluster_id and header.revision:  # a server that only imitates etcd's API may have neither
+            read = result.kvs[0].mod_revision if response["type"] == "read_ok" else 0
+            modified = header.revision if has_written else read
+            response["revisions"] = Revisions(str(header.cluster_id), header.revision, modified)
+        return response
+
+    async def _change(self, connection: Connection, values: dict[str, int | None]) -> list[Any]:
+        steps = [
+            {"request_delete_range": {"key": self._prefix + key.encode()}}
+            if value is None
+            else {"request_put": {"key": self._prefix + key.encode(), "value": b"%d" % value}}
+            for key, value in values.items()
+        ]
+        if len(steps) == 1:
+            [(kind, request)] = steps[0].items()
+            result = await self._call(connection, "put" if kind == "request_put" else "deleterange", request)
+            deleted = [result.deleted]
+        else:
+            result = await self._call(connection, "txn", {"success": steps})
+            deleted = [each.get("response_delete_range", {}).get("deleted", 0) for each in result.responses]
+        return [
+            [result.header.revision, key, value]
+            for (key, value), count in zip(values.items(), deleted, strict=False)
+            if value is not None or count not in (0, "0")
+        ]
+
+    async def _list(self, connection: Connection) -> Body:
+        result = await self._call(connection, "range", self._range)
+        return {"revision": result.header.revision, "events": [each.to_event() for each in result.kvs]}
+
+    async def _watch(self, request: Body) -> Body:
+        stream = self._streams.get(request["slot"])
+        if "start" in request:
+            if stream:
+                stream.connection.close()
+            stream = self._streams[request["slot"]] = _Stream(request["stream"], await self._connect())
+            creation = {**self._range, "start_revision": request["start"]}
+            self._send(stream.connection, "/v3/watch", {"create_request": creation})
+            created = await stream.read_result()
+            stream.start = request["start"] or created.header.revision + 1
+        elif stream is None or stream.number != request["stream"]:
+            raise ConnectionResetError("the watch has ended")
+        return await stream.take_events(_REPLAY_WAIT_S if request.get("start") else _EVENT_WAIT_S)
+
     async def _read(self, connection: Connection, key: bytes) -> bytes | None:
         result = await self._call(connection, "range", {"key": key})
         return result.kvs[0].value if result.kvs else None
@@ -49,9 +195,12 @@ class EtcdClient(KvClient):
         }
         return (await self._call(connection, "txn", transaction)).succeeded
 
-    async def _call(self, connection: Connection, method: str, request: dict[str, Any]) -> _Result:
+    def _send(self, connection: Connection, path: str, request: dict[str, Any]) -> None:
         body = msgspec.json.encode(request)  # encodes bytes as base64, as the gateway requires
-        connection.send(http.build_request(self._client.port, f"/v3/kv/{method}", body, self._client.host))
+        connection.send(http.build_request(self._client.port, path, body, self._client.host))
+
+    async def _call(self, connection: Connection, method: str, request: dict[str, Any]) -> _Result:
+        self._send(connection, f"/v3/kv/{method}", request)
         response = await http.read_response(connection.reader, RESPONSE_BYTES_MAX)
         if not response.is_reusable:
             connection.close()
@@ -59,10 +208,15 @@ class EtcdClient(KvClient):
             is_rejected = response.status in _REJECTED
             text = f"HTTP {response.status}: {_extract_message(response.body)}"
             raise RequestFailed(text, is_definite=is_rejected, is_expected=not is_rejected)
-        try:
-            return msgspec.json.decode(response.body, type=_Result)
-        except UNDECODABLE:
-            raise InvalidResponse(f"not an etcd response: {quote(response.body)}") from None
+        self._results[connection] = _decode(response.body, _Result)
+        return self._results[connection]
+
+
+def _decode(body: bytes, shape: type[_T]) -> _T:
+    try:
+        return msgspec.json.decode(body, type=shape, strict=False)  # the gateway sends 64-bit integers as strings
+    except UNDECODABLE:
+        raise InvalidResponse(f"not an etcd response: {quote(body)}") from None
 
 
 def _extract_message(body: bytes) -> str:

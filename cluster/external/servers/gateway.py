@@ -41,6 +41,7 @@ from cluster.external.servers.redis_client import RedisClient
 from cluster.external.workloads.base import Workload
 from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
+from cluster.telemetry.history_line import Revisions
 from cluster.text.escaping import escape_line
 
 _BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient, "consul": ConsulClient}
@@ -118,7 +119,7 @@ class Gateway:
         else:
             self.ready_servers.discard(node)
         if node in self._built_in:
-            self._built_in[node].close()
+            self._built_in[node].close_idle()
         self._update_ready(node)
 
     def expire(self, init_timeout_us: Micros) -> None:
@@ -179,12 +180,12 @@ class Gateway:
         else:
             self.clients.ready.discard(node)
 
-    def _receive(self, message: Message) -> None:
+    def _receive(self, message: Message, revisions: Revisions | None = None) -> None:
         if not self.clients.exists(message.dest):
             raise InvalidMessage(f"unknown dest {message.dest[:TYPE_CHARS_MAX]!r}; respond to the request's src")
         self._clock.update()
         self._on_response()
-        self.clients.receive(message)
+        self.clients.receive(message, revisions)
         self.responders.add(message.sender)
         if message.type == "error":
             self._count_error(decode_body(message))
@@ -195,8 +196,9 @@ class Gateway:
         """Send a request through the server's built-in client, and pass the response to the workload."""
         body = await self._follow_redirects(request)
         del self._requests[request.src]
+        revisions = body.pop("revisions", None)
         line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
-        self._receive(parse_line(0, request.dest, line))
+        self._receive(parse_line(0, request.dest, line), revisions)
 
     async def _follow_redirects(self, request: Message) -> Body:
         node = request.dest

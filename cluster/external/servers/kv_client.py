@@ -91,7 +91,10 @@ class KvClient:
         return response
 
     def close(self) -> None:
-        """Close the idle connections. The client remains usable."""
+        """Close all connections that carry no request. The client remains usable."""
+        self.close_idle()
+
+    def close_idle(self) -> None:
         for connection in self._idle:
             connection.close()
         self._idle.clear()

@@ -65,6 +65,7 @@ from cluster.external.workloads.lin_kv import LinKv
 from cluster.external.workloads.sets import Broadcast, GrowOnlySet
 from cluster.external.workloads.stateless import Echo, UniqueIds
 from cluster.external.workloads.transactions import ListAppend, RwRegister
+from cluster.external.workloads.watch import Watch
 
 WORKLOADS: dict[str, type[Workload]] = {
     "echo": Echo,
@@ -77,4 +78,5 @@ WORKLOADS: dict[str, type[Workload]] = {
     "kafka": Kafka,
     "txn-list-append": ListAppend,
     "txn-rw-register": RwRegister,
+    "watch": Watch,
 }

@@ -30,6 +30,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
 from cluster.external.lab.final_result import FinalResult
+from cluster.external.lab.revisions import RevisionCheck
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Clock
 from cluster.external.router.invariant_files import load_invariants
@@ -105,6 +106,8 @@ class Run(ABC):
         self._checkers = UserNodeCheckers(
             setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us
         )
+        # The setup only outlines the servers, without the effects of their actions.
+        self._checkers.revisions = RevisionCheck(launcher.kind.servers, is_simulated=True)
         self._events.listen(self._checkers.handle_event)
         self._events.listen(self._record_violation)
         file = launcher.servers
@@ -388,8 +391,9 @@ class Run(ABC):
             Finding(name, _name_state_check(name), each.evidence, format_facts(each.facts), is_of_state=True)
             for name, each in of_states.items()
         ]
+        revisions = self._checkers.revisions
         for name, check in self._events.view.checks.items():
-            if check.state != VIOLATED or name in of_states:
+            if check.state != VIOLATED or name in of_states or name == revisions.name:
                 continue
             if result is not None and name in ("linearizable", self._setup.options.workload):
                 witness = self._events.view.traffic.result.witness if self._events.view.traffic.result else ()
@@ -401,6 +405,8 @@ class Run(ABC):
                 if name == PROTOCOL and kind is control.ProblemKind.VIOLATION
             ]
             findings += problems or [Finding(name, "", check.evidence)]
+        if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
+            findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))
         return tuple(findings)
 
     def _list_warnings(self) -> dict[str, str]:
