@@ -289,6 +289,10 @@ class UserNodeCheckers(Checkers):
             return result
         return result._replace(witness=violation.witness, cited=violation.cited)
 
+    def find_witness(self) -> FinalResult:
+        """Return the result of a history check that has already failed, without running the final checks."""
+        return self._check.finish()
+
     def _publish_result(self, result: FinalResult, notes: Sequence[str]) -> None:
         unrecovered = [] if RECOVERY in self._violations else self.recovery.describe()
         warnings = [*self.idle_faults.describe(), *unrecovered, *result.warnings]

@@ -32,12 +32,18 @@ DURATION_MAX_US: Final[Micros] = 3_600 * SECOND
 LoopStop = Literal["at-limit", "early", "at-once"]
 
 
-class PlannedOperation(msgspec.Struct, frozen=True, array_like=True):
-    """An operation of the workload, which generates it from `seed`. It is skipped if its client is still busy."""
+class PlannedOperation(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
+    """An operation of the workload, which generates it from `seed`. It is skipped if its client is still busy.
+
+    With servers, two choices also depend on the earlier operations. An outcome stores them, so that removing those
+    operations does not change this one: `skips_slot` (see `DurableKv`), and `leader`, an index among several leaders.
+    """
 
     at_us: Micros
     client: int
     seed: int
+    skips_slot: bool = False
+    leader: int | None = None
 
 
 class MessageOverride(msgspec.Struct, frozen=True):

@@ -33,8 +33,12 @@ class DurableKv(LinKv):
         self._slot_due_us: Micros = 0
         self._acknowledged: deque[str] = deque(maxlen=SLOTS_MAX)
 
-    def next_operation(self, client: Client) -> Operation:
-        if self._clock.lab_us < self._slot_due_us or self._rng.random() >= _SLOT_WRITE_RATIO:
+    @property
+    def is_slot_due(self) -> bool:
+        return self._clock.lab_us >= self._slot_due_us
+
+    def next_operation(self, client: Client, *, skips_slot: bool = False) -> Operation:
+        if skips_slot or not self.is_slot_due or self._rng.random() >= _SLOT_WRITE_RATIO:
             return super().next_operation(client)
         self._slot_due_us = self._clock.lab_us + _SLOT_INTERVAL_US
         self._slots_written += 1

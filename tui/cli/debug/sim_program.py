@@ -29,6 +29,7 @@ from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.external.sim.servers.variants import read_exploration
 from cluster.external.sim.setup import parse_commands
 from cluster.external.targets import kind_of
+from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.model import ServerFile
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
@@ -205,6 +206,7 @@ def _sweep(
             stop_after=_choose_stop(ctx, program),
             wall_max_s=wall_max_s,
             effort=0 if options["no_shrink"] else options["effort"],
+            jobs=options["jobs"] if _is_given(ctx, "jobs") else usable_core_count(),
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
             script=script,

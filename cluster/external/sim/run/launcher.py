@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
+from cluster.core.types import Micros
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.runtimes.turns import NodeDebugger
 from cluster.external.targets import TargetKind, kind_of
 from cluster.server_file.model import ServerFile
+
+CUT_SHORT: Final = "cut-short"  # the code of a run that its `Cutoff` has stopped
+
+
+class Cutoff(NamedTuple):
+    """Stops a run as soon as `check` is violated, or else `wait_us` after the end of the workload."""
+
+    check: str
+    wait_us: Micros
 
 
 class Launcher(NamedTuple):
@@ -25,6 +35,7 @@ class Launcher(NamedTuple):
     servers: ServerFile | None = None  # the file to run instead of `runtime.command`
     is_in_sweep: bool = False  # see `CustomInvariant`
     turns_before_hang: int | None = None  # in an earlier run of the same setup
+    cutoff: Cutoff | None = None
 
     @property
     def kind(self) -> TargetKind:

@@ -36,7 +36,7 @@ from cluster.external.protocol.outbox import Clock
 from cluster.external.router.invariant_files import load_invariants
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.diagnostics import list_disk_notes
-from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
 from cluster.external.sim.run.operations import Invocations, KeyedRngs, PlannedGenerator
 from cluster.external.sim.run.outcome import (
     BREAKPOINT_NOTE,
@@ -153,6 +153,8 @@ class Run(ABC):
         except (RunStopped, NodeHung) as error:
             undecided = error.finding if isinstance(error, RunStopped) else self._report_hang(error)
             self._tick(must_report=True)
+            if undecided.code == CUT_SHORT and "linearizable" in self._violated_us:
+                result = self._checkers.find_witness()
         stop_reason = undecided.evidence if undecided and undecided.code else ""
         self._events.emit(LabClosed(self.clock.lab_us, True, stop_reason or "finished"))
         return self._build_outcome(result, stop_reason, undecided)
@@ -229,6 +231,13 @@ class Run(ABC):
             if now_us >= tick_us:
                 self._ticks += 1
                 self._tick(must_report=self._ticks % _TICKS_PER_REPORT == 0)
+                if self._launcher.cutoff:
+                    self._apply_cutoff(self._launcher.cutoff)
+
+    def _apply_cutoff(self, cutoff: Cutoff) -> None:
+        deadline_us = self._began_us + self._ended_us + cutoff.wait_us
+        if self._began_us and (cutoff.check in self._violated_us or self.clock.lab_us > deadline_us):
+            raise RunStopped("the rest of the run is not needed", CUT_SHORT)
 
     def _set_time(self, now_us: Micros) -> None:
         self.clock.lab_us = self.clock.machine_us = now_us

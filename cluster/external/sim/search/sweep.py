@@ -91,6 +91,7 @@ def sweep_program(
     wall_max_s: float = math.inf,
     out: Path | None = None,
     effort: int = 1,
+    jobs: int = 1,
     file_suffix: str = "",
     script: Sequence[ScriptLine] = (),
     progress: Callable[[ProgramTotals], None] = lambda _: None,
@@ -100,13 +101,13 @@ def sweep_program(
 
     `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
     start and after each seed, always with the same object. `effort` multiplies the budgets for each failure,
-    and 0 saves the failures as they were found.
+    and 0 saves the failures as they were found. Shrinking uses up to `jobs` processes.
     With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
     totals.wall_max_s = wall_max_s
-    repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify, effort)
+    repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify, effort, jobs)
     latest: ProgramOutcome
     is_verified = False
 

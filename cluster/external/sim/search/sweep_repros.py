@@ -39,6 +39,7 @@ class SweepRepros:
         file_suffix: str,
         notify: Callable[[str], None],
         effort: int,
+        jobs: int,
     ) -> None:
         self._program = program
         self._plan = plan
@@ -48,6 +49,7 @@ class SweepRepros:
         self._file_suffix = file_suffix
         self._notify = notify
         self._effort = effort
+        self._jobs = jobs
 
     def save_early(self, groups: Sequence[FailureGroup]) -> None:
         """Report and save new groups, which must have the same run."""
