@@ -46,6 +46,15 @@ _NAMED_SECRET = re.compile(
           | (?:\\.|[^\s"'])+ )
         (?: \\?["']* [^\s"',;)\]}] )* )  # a shell joins adjacent strings"""
 )
+# In source code, a type or a default's lookup can come between such a name and its string.
+_SECRET_LITERAL = re.compile(
+    r"""(?ix)
+    (?P<name> (?: pass(?:word|wd|phrase)? | pwd | secret | token | (?:api|access|secret|private)[_-]?key
+                | auth(?:orization)? ) \b
+              (?: ["']\]? \ *[=:,] | [\w :&*\[\]]{0,20} = | : ) \ * (?: \("[^"\n]*",\ * | [bfr] )? )
+    (?P<quote> "{3} | '{3} | ["'`] ) (?: \\. | [^\\\n] )*? (?P=quote)
+    | -----BEGIN [A-Z ]+ PRIVATE\ KEY----- [^-]+ (?: -----END [A-Z ]+ ----- )?"""
+)
 _SQL_EXCERPT = re.compile(r"^(LINE \d+: \.\.\.).*")  # psql can start it in the middle of a password
 _URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
 
@@ -111,6 +120,11 @@ def mask_credentials(text: str, passwords: Sequence[str] = ()) -> str:
     quote = r"\g<double>\g<single>"
     text = _NAMED_SECRET.sub(rf"\g<name>{quote}{MASK}{quote}", mask_passwords(text, passwords))
     return _URL_PASSWORD.sub(rf"\1{MASK}", text)
+
+
+def mask_source_code(text: str, passwords: Sequence[str]) -> str:
+    """Mask the credentials in a program, including its tokens and private keys."""
+    return mask_credentials(_SECRET_LITERAL.sub(rf"\g<name>\g<quote>{MASK}\g<quote>", text), passwords)
 
 
 def mask_echoes(command: str, lines: Sequence[str]) -> list[str]:

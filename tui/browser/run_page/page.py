@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
@@ -12,7 +12,8 @@ from string import Template
 
 from cluster import __version__
 from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
-from cluster.commands import display_command
+from cluster.causes.own.story.builder import build_failure_story
+from cluster.causes.own.story.model import FailureStory
 from cluster.runtime.platform.system import describe_system
 from cluster.server_file.passwords import mask_credentials, mask_passwords, mask_sentence
 from cluster.telemetry.check_names import display_check
@@ -44,13 +45,20 @@ _SEPARATE_KEYS = (
     "write durability checks only the keys slot/N, and linearizability only the other keys, "
     "so a lost write fails just one of them"
 )
+_PROBED_ROLES = "a role that comes from a probe has the time of that probe, so the server's log can show it earlier"
 
-Row = tuple[str, ...]  # a CSS class, and then the cells
+Row = tuple[str, ...]  # a CSS class or the ID "story-N", and then the cells
 
 
 @dataclass
 class Page:
-    """`sources` has the texts that repeat the run, by heading. `details` has further labelled rows for the summary."""
+    """The contents of a page.
+
+    Attributes:
+        details: Further labelled rows for the summary.
+        sources: The texts that repeat the run, by heading.
+        check: The check whose story comes first, or "" for the default.
+    """
 
     run: Timeline
     verdict: Verdict
@@ -58,6 +66,7 @@ class Page:
     sources: Mapping[str, str]
     secrets: Sequence[str] = ()
     diagnosis: Diagnosis | None = None
+    check: str = ""
 
     def render(self) -> str:
         run = self.run
@@ -71,7 +80,8 @@ class Page:
         ]
         witness = [*(missed[0] if missed else ()), *facts, *cited]
         moments = [*run.violated_at.values(), *(span.end for span in witness)] or [run.end]
-        parts = [*self._render_summary(), *self._render_causes()]
+        story = build_failure_story(run.records, self.diagnosis, self.check)
+        parts = [*(self._render_story(story) if story else ()), self._table(self._list_summary(story), "summary")]
         if missed:
             parts += [f"<h2>{heading}</h2>", *self._render_missed(missed)]
         if facts:
@@ -81,47 +91,61 @@ class Page:
         parts += self._render_latencies(moments)
         parts += ["<h2>Versions</h2>", self._table(self._list_versions())]
         parts += [f"<h2>{self._escape(name)}</h2>{self._pre(text)}" for name, text in self.sources.items() if text]
-        parts += self._render_logs(witness, moments)
+        parts += self._render_logs(story, witness, moments)
+        parts += ["<h2>Checks</h2>", self._table(self._list_checks())]
         program = run.view.lab.program.rpartition("/")[2] if run.view.servers else run.view.lab.program
         return Template(resources.files(__package__).joinpath("page.html").read_text("utf-8")).substitute(
             title=self._escape(f"{self.verdict.upper()}: {program}"), body="\n".join(parts)
         )
 
-    def _render_summary(self) -> Iterator[str]:
+    def _render_story(self, story: FailureStory) -> Iterator[str]:
+        yield f'<section id="story"><h2>{self._escape(story.headline)}</h2><table>'
+        for number, line in enumerate(story.lines, 1):
+            time = f'<a href="#story-{number}" title="Show the logs">{self._escape(line.time)}</a>'
+            rerun = f" <b class=fault>← {self._escape(line.rerun)}</b>" if line.rerun else ""
+            style = "fail" if line.is_wrong else ""
+            yield f'<tr class="{style}"><td>{time}</td><td>{self._escape(line.text)}{rerun}</td></tr>'
+        yield "</table>"
+        yield from (f"<p>{self._escape(remark)}</p>" for remark in story.remark.splitlines())
+        yield "</section>"
+
+    def _list_summary(self, story: FailureStory | None) -> list[Row]:
         run, view = self.run, self.run.view
         assert view.lab is not None
+        rows: list[Row] = [
+            ("fail", "also violated" if story else "violated", f"{display_check(name)}: {check.evidence}")
+            for name, check in view.checks.items()
+            if check.state == "violated" and not (story and name == story.check)
+        ]
+        if self.diagnosis is not None:
+            rows.append(("", "cause", summarize_experiments(self.diagnosis)))
+        elif run.violated_at:
+            rows.append(("", "cause", "Not established, because the run was not repeated without its faults."))
+        verbs = {fault.text.partition(" ")[0] for fault in run.injected.values()}
+        rows += [("", verb, text) for verb, text in _MEANINGS.items() if verb in verbs]
+        rows += [("", label, text) for label, text in self.details if text]
+        rows += [("", "manual change", each.text) for each in view.traffic.interventions]
+        setup = f"{', '.join(view.lab.nodes)}; workload {view.lab.workload or 'none'}; seed {view.lab.seed}"
+        rows.append(("", "simulated run" if view.lab.run == "sim" else "real-time run", setup))
+        origin = "seconds since the run began" + (
+            ", rounded in the story, where they link to the logs" if story else ""
+        )
+        rows.append(("", "times", f"{origin}; the workload started at {run.workload_start:.4f} s"))
+        return [tuple(map(self._name, row)) for row in rows]
+
+    def _list_checks(self) -> list[Row]:
+        run, view = self.run, self.run.view
         rows: list[Row] = [
             ("fail" * (check.state == "violated"), display_check(name), f"{check.state}: {check.evidence}".strip(": "))
             for name, check in sorted(view.checks.items(), key=lambda item: item[1].state != "violated")
         ]
         if "acked" in view.checks and len({"acked", "linearizable"} & run.violated_at.keys()) == 1:
             rows.append(("", "separate keys", _SEPARATE_KEYS))
-        verbs = {fault.text.partition(" ")[0] for fault in run.injected.values()}
-        setup = f"{', '.join(view.lab.nodes)}; workload {view.lab.workload or 'none'}; seed {view.lab.seed}"
-        started = run.to_seconds(view.traffic.started_us or view.lab.at_us)
-        rows.append(("", "simulated run" if view.lab.run == "sim" else "real-time run", setup))
-        rows.append(("", "times", f"seconds since the run began; the workload started at {started:.4f} s"))
-        rows += [("", verb, text) for verb, text in _MEANINGS.items() if verb in verbs]
-        rows += [("", label, text) for label, text in self.details if text]
-        rows += [("", "manual change", each.text) for each in view.traffic.interventions]
         rows += [("", "note", note) for note in run.result.notes]
+        if view.servers and run.leaders:
+            rows.append(("", "roles", _PROBED_ROLES))
         rows += [("", "warning", f"{each.node or 'lab'}: {each.text}") for each in list_warnings(view)]
-        yield self._table([tuple(map(self._name, row)) for row in rows])
-
-    def _render_causes(self) -> Iterator[str]:
-        if self.diagnosis is not None:
-            rows: list[Row] = []
-            for cause in self.diagnosis.causes:
-                text = cause.text
-                if cause.kind == "fault":  # its own text has a script's time
-                    fault = display_command(self.run.injected[cause.number].text)
-                    text = f"fault #{cause.number}: {fault}; without it, the failure is gone"
-                rows.append(("", f"{self.run.to_seconds(cause.at_us):.4f} s", self._name(text)))
-            summary = f"{display_check(self.diagnosis.check)}: {summarize_experiments(self.diagnosis)}"
-            yield f"<h2>Cause</h2><p>Each rerun undoes a part of this run. Result for {self._escape(summary)}.</p>"
-            yield self._table(rows)
-        elif self.run.violated_at:
-            yield "<h2>Cause</h2><p>Not established, because the run was not repeated without its faults.</p>"
+        return [tuple(map(self._name, row)) for row in rows]
 
     def _render_missed(self, missed: list[list[Span]]) -> Iterator[str]:
         write, *reads = missed[0]
@@ -165,22 +189,37 @@ class Page:
             rows.append(("", server.name, f"logged {version}\n{mask_passwords(server.command, self.secrets)}"))
         return rows
 
-    def _render_logs(self, witness: list[Span], moments: list[float]) -> Iterator[str]:
+    def _render_logs(self, story: FailureStory | None, witness: list[Span], moments: list[float]) -> Iterator[str]:
         run = self.run
+        if story:
+            moments = [run.to_seconds(line.at_us) for line in story.lines]
+            events = [
+                Span(at, at, line.text, f"story-{number}")
+                for number, (at, line) in enumerate(zip(moments, story.lines, strict=True), 1)
+            ]
+            events += [span for span in run.events if span.end not in moments]
+        else:
+            changes = _sort_by_distance([span for span in run.events if span.style != "event"], moments)
+            moments = [*moments[:_MOMENTS_MAX], *(span.end for span in changes[:_MOMENTS_MAX])]
+            events = [*witness, *run.events]
         logs = (line._replace(text=mask_passwords(line.text, self.secrets)) for line in run.logs)
-        lines = sorted([*witness, *run.events, *logs], key=lambda span: span.end)
-        changes = _sort_by_distance([span for span in run.events if span.style != "event"], moments)
+        lines = sorted([*logs, *events], key=lambda span: span.end)
+        times = [line.end for line in lines]
         shown: set[int] = set()
-        for at in [*moments[:_MOMENTS_MAX], *(span.end for span in changes[:_MOMENTS_MAX])]:
-            index = bisect_left(lines, at, key=lambda span: span.end)
-            shown.update(range(index - _CONTEXT_LINES, index + _CONTEXT_LINES))
+        for at in moments:
+            # The lines before an early fault would be those from startup.
+            first = bisect_left(times, run.workload_start) if story and at > run.workload_start else 0
+            # In virtual time, a long stack trace has a single timestamp. Show both of its ends.
+            for index in (bisect_left(times, at), bisect_right(times, at)):
+                shown.update(range(max(first, index - _CONTEXT_LINES), index + _CONTEXT_LINES))
         rows: list[Row] = []
         for is_shown, group in groupby(enumerate(lines), lambda item: item[0] in shown):
             if is_shown:
                 rows += [(line.style, f"{line.end:.4f}", line.source or "faultline", line.text) for _, line in group]
             else:
                 rows.append(("event", "…", "", f"lines omitted: {len(list(group))}"))
-        yield "<h2>Logs</h2><p>The lines around the witness, the faults and the leader changes.</p>"
+        subject = "the story's events, which are bold" if story else "the witness, the faults and the leader changes"
+        yield f"<h2>Logs</h2><p>The lines around {subject}. A timestamp within a line is the program's own.</p>"
         yield _note_omitted(run.skipped_lines, "lines above the recording's limits")
         yield self._table(rows, "log", _LOG_BYTES_MAX)
 
@@ -200,7 +239,8 @@ class Page:
     def _table(self, rows: Sequence[Row], style: str = "", bytes_left: int = _TABLE_BYTES_MAX) -> str:
         shown = []
         for row_style, *cells in rows:
-            row = f'<tr class="{row_style}">{"".join(f"<td>{self._escape(cell)}</td>" for cell in cells)}</tr>\n'
+            attribute = "id" if row_style.startswith("story-") else "class"
+            row = f'<tr {attribute}="{row_style}">{"".join(f"<td>{self._escape(cell)}</td>" for cell in cells)}</tr>\n'
             bytes_left -= len(row.encode())
             if bytes_left < 0:
                 break

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from cluster.causes.own.story.records import StoryRecords
 from cluster.commands import display_command
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
@@ -45,6 +47,7 @@ class Operation(NamedTuple):
 class Timeline:
     def __init__(self, items: Iterable[e.Event | HistoryLine]) -> None:
         self.view = EMPTY
+        self.records = StoryRecords()
         self.logs: list[Span] = []
         self.events: list[Span] = []
         self.injected: dict[int, e.FaultBegan] = {}
@@ -55,6 +58,7 @@ class Timeline:
         self._open: dict[int | str, Span] = {}  # faults by ID, and leaders by node
         history = []
         for item in items:
+            self.records.add(item)
             if isinstance(item, HistoryLine):
                 history.append(item)
             elif isinstance(item, traffic.StderrLogged):
@@ -70,9 +74,18 @@ class Timeline:
         self.leaders = [span for span in periods if span.style == "leader"]
         self.result = self.view.traffic.result or traffic.RunChecked(0)
         self.operations = self._pair(history)
+        started_us = self.view.traffic.started_us
+        self.workload_start = self.to_seconds(started_us) if started_us else 0.0
 
     def to_seconds(self, at_us: int) -> float:
         return (lab_us(self.view, at_us) - (self.view.lab.at_us if self.view.lab else 0)) / 1e6
+
+    def format_script_line(self, line: str) -> str:
+        """Add a comment with the line's time on this scale, because a script counts from the workload's start."""
+        text = name_servers(self.view, display_command(line))
+        if timed := re.match(r"at ([\d.]+) ", line):
+            text += f"  # due at {self.workload_start + float(timed[1]):.3f} s of this run"
+        return text
 
     def _add_event(self, event: e.Event) -> None:
         at = self.to_seconds(event.at_us)

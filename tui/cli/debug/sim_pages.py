@@ -8,7 +8,6 @@ from pathlib import Path
 import click
 
 from cluster.causes.own.diagnosis import Diagnosis
-from cluster.commands import display_command
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.outcome import ProgramOutcome
@@ -17,7 +16,6 @@ from cluster.external.sim.setup import ProgramSetup
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import STDERR_CHARS_MAX
 from cluster.text.output_files import write_atomically
 from tui.browser.run_page.page import Page
@@ -37,6 +35,7 @@ def save_failure_pages(ctx: click.Context, program: Program, report: ProgramRepo
             repro = Path(group.repro)
             path = Path(ctx.params["page"]) if ctx.params["page"] and not report.page else repro.with_suffix(".html")
             page = _build_page(ctx, program, group.recorded, *group.saved, repro.name)
+            page.check = group.finding.check
             write_atomically(path, page.render().encode())
             group.page = str(path)
             report.page = report.page or str(path)
@@ -79,7 +78,7 @@ def _build_page(
         *(("crash", text) for text in outcome.crash_details),
     ]
     run = Timeline(recorded)
-    lines = (name_servers(run.view, display_command(line)) for line in outcome.setup.script)
+    lines = map(run.format_script_line, outcome.setup.script)
     script = {"Script (its times count from the workload's start)": "\n".join(lines)}
     sources = {"Command": command, **script, **read_server_file(file)}
     return Page(run, outcome.verdict, details, sources, secrets, diagnosis)

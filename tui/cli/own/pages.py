@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
-from itertools import chain
+from contextlib import closing, contextmanager, suppress
+from itertools import chain, islice
 from pathlib import Path
 
 import click
 from msgspec.structs import replace
 
-from cluster.commands import display_command
 from cluster.external.targets import kind_of
 from cluster.server_file.arguments import is_address
 from cluster.server_file.model import ServerFile
-from cluster.server_file.passwords import mask_credentials, mask_sentence
+from cluster.server_file.passwords import mask_credentials, mask_sentence, mask_source_code
+from cluster.server_file.placeholders import expand_constants
 from cluster.telemetry.events import Event
-from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.user_node_report import classify_exit_code
@@ -31,6 +31,10 @@ from tui.cli.own.options import create_log_dir, remove_options
 from tui.cli.script_player import Steps
 
 _FLUSH_WAIT_S = 0.5  # a lab that is still running flushes its recording four times a second
+# An adapter's other arguments can be key files or data, which must stay off the page.
+_SOURCE_SUFFIX = re.compile(r"\.(py|[cm]?[jt]s|rb|pl|php|lua|(ba)?sh|go|java|kts|clj|exs)")
+_SOURCE_BYTES_MAX = 50_000  # as much as the page shows of one file
+_SOURCE_FILES_MAX = 4
 
 
 @contextmanager
@@ -49,10 +53,31 @@ def format_command(words: Sequence[str], secrets: Sequence[str]) -> str:
 
 
 def read_server_file(file: ServerFile | None) -> dict[str, str]:
+    """Return the masked texts of a server file and its adapters, by heading."""
     if file is None or not os.path.isfile(file.path):  # the servers may be addresses
         return {}
-    text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), kind_of(file).list_secrets())
-    return {f"Server file: {os.path.basename(file.path)}": text}
+    secrets = kind_of(file).list_secrets()
+    text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), secrets)
+    sources = {f"Server file: {os.path.basename(file.path)}": text}
+    words = [word for server in file.servers if server.client for word in server.client.command]
+    words += [part.strip("\"'") for word in words for part in word.split()]  # as in `sh -c COMMAND`
+    adapters = {
+        f"Adapter: {word.removeprefix('{dir}/')}": mask_source_code(code, secrets).expandtabs(4)
+        for word in dict.fromkeys(words)
+        if (code := _read_source_code(Path(expand_constants(word, file.constants))))
+    }
+    if words and not adapters:
+        adapters["Adapter"] = f"Not included: its command names no source file of at most {_SOURCE_BYTES_MAX:,} bytes."
+    return sources | dict(islice(adapters.items(), _SOURCE_FILES_MAX))
+
+
+def _read_source_code(path: Path) -> str:
+    with suppress(OSError, UnicodeDecodeError):
+        if path.is_file() and path.stat().st_size <= _SOURCE_BYTES_MAX:
+            text = path.read_text("utf-8")
+            if "\0" not in text and (text.startswith("#!") or _SOURCE_SUFFIX.fullmatch(path.suffix)):
+                return text
+    return ""
 
 
 def with_kept_files(spec: LabSpec) -> LabSpec:
@@ -124,7 +149,7 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
     assert run.view.lab is not None
     command = format_command(["own", f"--seed={run.view.lab.seed}", *["--script=-"] * bool(steps), *words], secrets)
     if steps:
-        script = "\n".join(name_servers(run.view, display_command(step.text)) for step in steps)
+        script = "\n".join(run.format_script_line(step.text) for step in steps)
         command += f" <<'END'\n# A script counts from the workload's start.\n{script}\nEND"
     caveat = "# Real-time runs vary, and this does not repeat commands that were typed during the run."
     sources = {"Command": f"{caveat}\n{command}", **read_server_file(file)}
