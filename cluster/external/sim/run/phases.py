@@ -220,8 +220,11 @@ class Run(ABC):
         clock = self.clock
         while not is_done() and clock.lab_us < deadline_us:
             tick_us = (self._ticks + 1) * _TICK_US
-            due = (tick_us, deadline_us, self._commands.next_due_us, self._engine.next_due_us, self._nodes.next_due_us)
-            now_us = min(each for each in due if each is not None)
+            now_us = tick_us
+            # This runs at every step, where `min` with a generator costs several times as much.
+            for due_us in (deadline_us, self._commands.next_due_us, self._engine.next_due_us, self._nodes.next_due_us):
+                if due_us is not None and due_us < now_us:
+                    now_us = due_us
             if now_us > clock.lab_us:
                 self._set_time(now_us)
             self._commands.advance()
@@ -261,6 +264,14 @@ class Run(ABC):
             self._hasher.add((now_us, node, turn.lines))
             if self._outputs is not None:
                 self._outputs += [Output(now_us, node, line) for line in turn.lines]
+        if turn.has_reports:
+            self._record_reports(node, turn, now_us)
+        if turn.stderr:
+            self._log(node, turn.stderr)
+        if self._watch is not None:
+            self._watch(now_us, node, turn)
+
+    def _record_reports(self, node: NodeId, turn: Turn, now_us: Micros) -> None:
         for feature in turn.unsimulated:
             text = f"{node} uses {feature}, which cannot be simulated; results that depend on it are unreliable"
             self._problems.setdefault((control.ProblemKind.WARNING, feature), text)
@@ -275,9 +286,6 @@ class Run(ABC):
             self._notes.setdefault(BREAKPOINT_NOTE, text)
         self._stalls += turn.stalls
         self._imports.update(turn.imports)
-        self._log(node, turn.stderr)
-        if self._watch is not None:
-            self._watch(now_us, node, turn)
 
     def _log(self, node: NodeId, texts: Iterable[str]) -> None:
         if self._listener is None:
