@@ -11,7 +11,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Container, Hashable, Iterable
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -135,10 +135,15 @@ def build_rows(trace: RunTrace) -> tuple[DiagramRow, ...]:
 
 
 class Diagram:
-    """Lays out a growing trace incrementally: each call of `rows` processes only the new part."""
+    """Lays out a growing trace incrementally: each call of `rows` processes only the new part.
 
-    def __init__(self, trace: RunTrace) -> None:
+    The rows of `pinned_steps` are never folded. Those of servers' log lines are folded only with `folds_logs`.
+    """
+
+    def __init__(self, trace: RunTrace, pinned_steps: Container[int] = (), *, folds_logs: bool = False) -> None:
         self.trace = trace
+        self._pinned_steps = pinned_steps
+        self._folded_notes = ("history", "log") if folds_logs else ("history",)
         self._events = self._turns = self._losses = 0  # how many of each are laid out
         self._rows: list[_OpenRow] = []  # the newest rows, which can still grow
         self._older = FoldBuilder()
@@ -188,7 +193,7 @@ class Diagram:
             self._older_count + len(self._rows),
             step,
             at_us,
-            is_collapsible=is_collapsible,
+            is_collapsible=is_collapsible and step not in self._pinned_steps,
             message_kind=message_kind,
         )
         row.is_background = message_kind in self.trace.protocols.background_kinds
@@ -219,7 +224,8 @@ class Diagram:
             or turn.input_kind == RESUMED
             or self.trace.protocols.describe_events(turn)
         ):
-            row = self._new_row(LOCAL_EVENT, turn.step, turn.at_us, is_collapsible=kind == "history", message_kind=kind)
+            is_collapsible = kind in self._folded_notes
+            row = self._new_row(LOCAL_EVENT, turn.step, turn.at_us, is_collapsible=is_collapsible, message_kind=kind)
             row.turns.append(turn)
             self._row_of[turn.node] = row.index
 
@@ -273,6 +279,7 @@ class Diagram:
             not protocols.notable_fields.isdisjoint([changed.field for changed in turn.changed])
             or turn.truncated_range is not None
             or bool(protocols.describe_events(turn))
+            or turn.step in self._pinned_steps
             or (turn.is_observed and bool(self.trace.events_at(turn.step)))
         )
 

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterable
 from copy import copy
 
-from cluster.causes.diagram_rows import FOLD, LOSS, ROW_SPAN_MAX_US, DiagramRow
+from cluster.causes.diagram_rows import FOLD, LOCAL_EVENT, LOSS, ROW_SPAN_MAX_US, DiagramRow
 from cluster.core.types import Micros
 
 FOLD_MESSAGES_MIN = 3  # the minimum number of foreground messages for a fold
@@ -101,7 +101,8 @@ class _PendingFold:
         count = len(row.messages) or 1  # an operation on a server has no message
         if not row.is_background:
             self.foreground_rows.append(row)
-            self.foreground_count += count
+            is_log_line = (row.kind, row.message_kind) == (LOCAL_EVENT, "log")  # even a single one is folded
+            self.foreground_count += FOLD_MESSAGES_MIN if is_log_line else count
             self._foreground_last_step = max(self._foreground_last_step, row.last_step)
         self._count_by_kind[row.message_kind] += count
         if row.kind == LOSS:

@@ -21,6 +21,8 @@ from cluster.causes.own.builder import LabEvent, TraceBuilder
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.own.servers import ServerEvent
+from cluster.causes.own.story.builder import build_failure_story
+from cluster.causes.own.story.model import FailureStory
 from cluster.causes.participants import sort_participants
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
@@ -123,6 +125,9 @@ class ObservedRun(LoggedRun):
     def set_diagnosis(self, diagnosis: Diagnosis | None) -> None:
         """Set what `why violation` reports about the experiments on this run."""
         self._evidence.diagnosis = diagnosis
+
+    def build_story(self) -> FailureStory | None:
+        return build_failure_story(self._evidence.records, self._evidence.diagnosis)
 
     def add_event(self, event: Event | HistoryLine) -> None:
         """Queue a lab event, or the batch of the router's log that the event carries."""

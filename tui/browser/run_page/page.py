@@ -52,13 +52,7 @@ Row = tuple[str, ...]  # a CSS class or the ID "story-N", and then the cells
 
 @dataclass
 class Page:
-    """The contents of a page.
-
-    Attributes:
-        details: Further labelled rows for the summary.
-        sources: The texts that repeat the run, by heading.
-        check: The check whose story comes first, or "" for the default.
-    """
+    """`sources` has the texts that repeat the run, by heading. `details` has further labelled rows for the summary."""
 
     run: Timeline
     verdict: Verdict
@@ -66,7 +60,6 @@ class Page:
     sources: Mapping[str, str]
     secrets: Sequence[str] = ()
     diagnosis: Diagnosis | None = None
-    check: str = ""
 
     def render(self) -> str:
         run = self.run
@@ -80,7 +73,7 @@ class Page:
         ]
         witness = [*(missed[0] if missed else ()), *facts, *cited]
         moments = [*run.violated_at.values(), *(span.end for span in witness)] or [run.end]
-        story = build_failure_story(run.records, self.diagnosis, self.check)
+        story = build_failure_story(run.records, self.diagnosis)
         parts = [*(self._render_story(story) if story else ()), self._table(self._list_summary(story), "summary")]
         if missed:
             parts += [f"<h2>{heading}</h2>", *self._render_missed(missed)]

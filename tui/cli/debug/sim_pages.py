@@ -35,7 +35,6 @@ def save_failure_pages(ctx: click.Context, program: Program, report: ProgramRepo
             repro = Path(group.repro)
             path = Path(ctx.params["page"]) if ctx.params["page"] and not report.page else repro.with_suffix(".html")
             page = _build_page(ctx, program, group.recorded, *group.saved, repro.name)
-            page.check = group.finding.check
             write_atomically(path, page.render().encode())
             group.page = str(path)
             report.page = report.page or str(path)

@@ -25,6 +25,7 @@ from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.run import ObservedRun
+from cluster.causes.own.story.steps import find_story_step
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
@@ -51,6 +52,7 @@ class DebugRun(DebugTarget):
     def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, notice: str = "") -> None:
         self._debugger = debugger
         self._branches: dict[str, Branch] = {}
+        self._folds_logs = True
         self._debugger_lock = asyncio.Lock()
         self._blame = BlameWorker()
         self.on_change: Callable[[DebugView], None] = lambda view: None
@@ -84,8 +86,23 @@ class DebugRun(DebugTarget):
         for name, run in self._debugger.branches.items():
             cached = self._branches.get(name)
             if cached is None or cached.step_count != run.steps_available or cached.is_finished != run.over:
-                self._branches[name] = build_branch(run)
+                self._branches[name] = self._build_with_story(run)
         return tuple(self._branches.values())
+
+    def _build_with_story(self, run: DebuggableRun) -> Branch:
+        if not isinstance(run, ObservedRun):
+            return build_branch(run)
+        story = run.build_story()
+        steps = tuple(find_story_step(run, line) for line in story.lines) if story else ()
+        diagram = Diagram(run.trace, steps, folds_logs=self._folds_logs)
+        return replace(build_branch(run, diagram=diagram), story=story, story_steps=steps)
+
+    async def toggle_log_lines(self) -> None:
+        """Unfold or fold the servers' log lines in every branch."""
+        async with self._debugger_lock:
+            self._folds_logs = not self._folds_logs
+            self._branches = {}
+            await self._redraw()
 
     # ---- commands -----------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.outline import PlaybackProgress
 from cluster.text.phrases import format_count
+from tui.modes.debugger.panes import story
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
@@ -24,6 +25,10 @@ from tui.state import Row, UiState
 
 BOTTOM_PANES_HEIGHT = 10  # height of the MESSAGE and WHY panes below the diagram
 BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output is shown
+_BARS_HEIGHT = 7
+_BORDERS = 2
+_DIAGRAM_HEIGHT_MIN = 11  # eight rows, above the larger panes
+_STACKED_DIAGRAM_HEIGHT_MIN = 6  # the selected row and its neighbors, above the story on a small terminal
 
 
 class DebuggerScreen(ModeScreen):
@@ -34,6 +39,7 @@ class DebuggerScreen(ModeScreen):
     )
     # The WHY pane has another title while it shows command output instead of causes.
     WHY_PANE_WITH_OUTPUT = Pane("debugger_why", "ANSWER")
+    WHY_PANE_WITH_STORY = Pane("debugger_why", "STORY")
     MESSAGE_PANE_WITH_LOGS = Pane("message", "RAFT LOGS")
     OTHER_BRANCH_PANE = Pane("other_branch", "TIMELINE")  # the second diagram in a comparison
     VIEW = DebugView
@@ -43,6 +49,7 @@ class DebuggerScreen(ModeScreen):
     NARRATION_BAR_ID = "debugger_narrator"
     _compared_branches: tuple[Branch, Branch] | None = None
     _shows_output = _shows_logs = _why_focused = _why_has_entries = False
+    _story_branch: Branch | None = None  # whose story is shown
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -54,6 +61,8 @@ class DebuggerScreen(ModeScreen):
 
     def shown_panes(self) -> tuple[Pane, ...]:
         panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.WHY_PANE_WITH_OUTPUT)
+        if self._story_branch is not None:
+            panes = (*panes[:-1], self.WHY_PANE_WITH_STORY)
         if self._shows_logs:
             panes = (panes[0], self.MESSAGE_PANE_WITH_LOGS, *panes[2:])
         return (*panes, self.OTHER_BRANCH_PANE) if self._compared_branches is not None else panes
@@ -63,28 +72,39 @@ class DebuggerScreen(ModeScreen):
         assert isinstance(view, DebugView)
         branches = compared_branches(view, ui)
         has_output = bool(view.command)
-        if (branches is None) != (self._compared_branches is None) or has_output != self.has_class("-answers"):
+        story_branch = view.branch if story.is_shown(view, ui) else None
+        is_why_wide = has_output or story_branch is not None
+        before = (self._compared_branches is None, self.has_class("-answers"), self._story_branch)
+        if (branches is None, is_why_wide, story_branch) != before:
             self._layout_key = ()
+        self._story_branch = story_branch
         self._compared_branches = branches
         self._shows_output = has_output and not view.reasons
         self._shows_logs = ui.mode_state(DebuggerState).shows_logs
         self._why_focused = ui.pane == WHY_PANE
-        self._why_has_entries = has_output or bool(why_entries(view, ui))
+        self._why_has_entries = is_why_wide or bool(why_entries(view, ui))
         self.set_class(branches is not None, "-compares")
         self.set_class(self._shows_logs, "-logs")
-        self.set_class(has_output, "-answers")
+        self.set_class(is_why_wide, "-answers")
         return super().repaint(view, ui, position)
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        """Keep both diagrams of a comparison visible on a small terminal, which otherwise shows only one pane."""
+        """Keep a comparison's diagrams, or the story and its steps, together on a terminal that shows only one pane."""
+        if self._story_branch is not None and focused == "debugger_why":
+            return ("diagram",)
         pairs = {"diagram": ("other_branch",), "other_branch": ("diagram",)}
         return pairs.get(focused, ()) if self._compared_branches is not None else ()
 
     def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Set the height of the MESSAGE and WHY panes."""
         roomy = self.has_class("-wide") or (self.has_class("-answers") and self._compared_branches is None)
-        below_lines = BOTTOM_PANES_HEIGHT_LARGE if roomy else BOTTOM_PANES_HEIGHT
-        self.query_one("#below").styles.height = "1fr" if self.single else below_lines
+        wanted = BOTTOM_PANES_HEIGHT_LARGE if roomy else BOTTOM_PANES_HEIGHT
+        if self._story_branch is not None:
+            width = self.size.width if self.single else self.size.width * 2 // 3  # as in the stylesheet
+            needed = len(list(story.render_story(self._story_branch, width - _BORDERS))) + _BORDERS
+            wanted = needed if self.single else max(needed, BOTTOM_PANES_HEIGHT)
+        room = self.size.height - _BARS_HEIGHT - (_STACKED_DIAGRAM_HEIGHT_MIN if self.single else _DIAGRAM_HEIGHT_MIN)
+        self.query_one("#below").styles.height = "1fr" if self.single and not stacked else max(0, min(wanted, room))
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, DebugView)
@@ -95,13 +115,19 @@ class DebuggerScreen(ModeScreen):
             rows = len(view.branch.rows)
             messages = view.branch.message_count
             noun = "message"
+            hint: Row = ()
             if view.branch.trace.protocols.server_names:  # most rows are log lines and operations
                 messages, noun = view.branch.step_count, "step"
-            return ((f"  {format_count(rows, 'row')} for {format_count(messages, noun)}", "dim"),)
+                hint = (("   l ", "key"), ("log lines", "dim"))
+            return ((f"  {format_count(rows, 'row')} for {format_count(messages, noun)}", "dim"), *hint)
         return self._why_key_hints() if pane == "debugger_why" and self._why_has_entries else ()
 
     def _why_key_hints(self) -> Row:
         """Return the key hints for the title of the WHY pane."""
+        if self._story_branch is not None:
+            keys = "   ↑↓ or click " if self._why_focused else "   s ↑↓ or click "
+            hints = ((keys, "key"), ("jump to a step", "dim"), ("   w ", "key"), ("evidence", "dim"))
+            return hints[: 4 if self._why_focused else 2] if self._story_branch.story else ()
         if not self._why_focused:
             return (
                 (("   w ", "key"), ("read more", "dim"))

@@ -33,6 +33,8 @@ class DebuggerState(ModeState, frozen=True):
         sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
         voters_only: Whether only Raft voters have a column. If None, this depends on the cluster size.
         shows_logs: Whether the logs of user-supplied nodes replace the MESSAGE pane.
+        shows_story: Whether the story of their failure replaces the causes in the WHY pane.
+        story_selection: The name of a branch, and the index of the selected line of its story.
     """
 
     source: RunSource = RunSource.SIMULATION
@@ -49,6 +51,8 @@ class DebuggerState(ModeState, frozen=True):
     sort_by_side: bool = False
     voters_only: bool | None = None
     shows_logs: bool = False
+    shows_story: bool = False
+    story_selection: tuple[str, int] = ("", 0)
 
     @property
     def match_text(self) -> str:

@@ -11,6 +11,7 @@ import msgspec
 
 from cluster.causes.diagram_rows import DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.own.story.model import FailureStory
 from cluster.causes.reasons import Reason
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
@@ -32,6 +33,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         fork_command: The command that created this branch.
         violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
         own_lab: Describes the lab, if its nodes are user-supplied.
+        story, story_steps: The story of such a lab's failure, and the step of each of its lines.
     """
 
     name: str
@@ -48,6 +50,8 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     fork_command: str = ""
     violation: str = ""
     own_lab: LabOpened | None = None
+    story: FailureStory | None = None
+    story_steps: tuple[int, ...] = ()
 
 
 class DebugView(ModeView, frozen=True, eq=False, kw_only=True):

@@ -10,6 +10,9 @@ from collections.abc import Iterator
 from functools import lru_cache
 from itertools import islice
 
+from msgspec.structs import replace
+
+from cluster.causes.claims import InvariantViolated, Omitted
 from cluster.causes.conclusions import conclude
 from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
@@ -39,13 +42,31 @@ def causal_chain(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the reasons that the WHY pane lists: a command's output if one is shown, or else the causal chain."""
     reasons = view.reasons or (causal_chain(view, ui) if not view.command else ())
+    if _lists_evidence(view):  # within a step, the lines of a witness or a stack trace keep their order
+        return tuple(sorted(map(_name_omitted, reasons), key=lambda reason: reason.step))
     return in_time_order(reasons) if why_conclusion(view, ui) else reasons
+
+
+def _name_omitted(reason: Reason) -> Reason:
+    """Replace "… 3 more" with the first of those events, because sorting separates it from its list."""
+    if not isinstance(reason.claim, Omitted):
+        return reason
+    (first,) = render_reasons(reason.claim.claims[:1])
+    others = len(reason.claim.claims) - 1
+    return replace(first, text=f"{first.text} (and {others:,} similar)") if others else first
+
+
+def _lists_evidence(view: DebugView) -> bool:
+    first = view.reasons[0].claim if view.reasons else None
+    return view.branch.trace.protocols.has_user_nodes and isinstance(first, InvariantViolated)
 
 
 def why_conclusion(view: DebugView, ui: UiState) -> str:
     """Return the sentence that the WHY pane shows above its entries, or ""."""
     if not view.command:
         return _conclude_chain(view.branch.trace, causal_chain(view, ui))
+    if _lists_evidence(view):
+        return view.branch.trace.protocols.name_servers(view.reasons[0].text)
     if view.branch.trace.protocols.has_user_nodes:  # only some answers have a conclusion
         return _conclude_chain(view.branch.trace, view.reasons) if command_name(view.command) == "why" else ""
     is_answer = view.reasons and view.reasons[0].claim is not None  # search results have no claims

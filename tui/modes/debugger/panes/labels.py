@@ -112,8 +112,12 @@ def fold_labels(row: DiagramRow, *, has_user_nodes: bool = False) -> tuple[str, 
     The messages of user-supplied nodes (`has_user_nodes`) are counted under their own type names.
     """
     kinds, lost = count_messages(row)
+    has_notes = "log" in kinds and not all(each.messages for each in row.folded_rows)  # or else it is a message type
     amounts = (
-        [f"{number:,} {kind}" for kind, number in kinds.most_common()]
+        [
+            format_count(number, "log line") if kind == "log" and has_notes else f"{number:,} {kind}"
+            for kind, number in kinds.most_common()
+        ]
         if has_user_nodes
         else _format_message_counts(kinds)
     )

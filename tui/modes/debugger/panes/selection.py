@@ -167,7 +167,7 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
     opened = state.expanded_folds
     exact = to_step
     if not to_message:
-        to_step = _last_step_with_row(branch, to_step)
+        to_step = last_step_with_row(branch, to_step)
     for row in branch.rows:
         if row.kind == FOLD and row.step not in opened and _fold_contains(row, to_step, to_message):
             opened = (*opened, row.step)
@@ -186,7 +186,7 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
     )
 
 
-def _last_step_with_row(branch: Branch, step: int) -> int:
+def last_step_with_row(branch: Branch, step: int) -> int:
     """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
     last = 0
     for row in branch.rows:

@@ -8,7 +8,7 @@ on one entry.
 from __future__ import annotations
 
 from cluster.causes.diagram_rows import FOLD, is_first_start, is_violation_row
-from tui.modes.debugger.panes import causality, selection
+from tui.modes.debugger.panes import causality, selection, story
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
@@ -25,6 +25,8 @@ _OVERFLOW_COUNT_HEIGHT_MIN = 4
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the conclusion, if any, and the entries, giving the one under the cursor the most room."""
+    if story.is_shown(view, ui):
+        return story.rows(view, ui, width, height)
     entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)

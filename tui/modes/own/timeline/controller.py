@@ -14,15 +14,17 @@ from msgspec.structs import replace
 from cluster.causes.claims import InputHandled
 from cluster.causes.debug_commands import command_name
 from cluster.causes.debugger import WriteFile
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, HELD
+from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD
 from cluster.causes.own.claims import SendCause
 from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.own.run import ObservedRun
 from cluster.causes.participants import is_node
+from cluster.causes.violations import list_violations
 from cluster.telemetry.observed import ObservedMessage
-from tui.modes.debugger.controller import DIAGRAM_PANE, MESSAGE_PANE, DebuggerController
+from tui.modes.debugger.controller import DIAGRAM_PANE, MESSAGE_PANE, WHY_PANE, DebuggerController
 from tui.modes.debugger.navigator import DiagramNavigator
-from tui.modes.debugger.panes import causality, selection, why
+from tui.modes.debugger.panes import causality, selection, story, why
+from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.lab.questions import Question
@@ -30,7 +32,8 @@ from tui.modes.own.state import InterceptionState
 from tui.modes.own.timeline import commands
 from tui.modes.own.timeline.panes import message
 from tui.modes.own.timeline.tab import UserNodeTimelineTab
-from tui.shell.controller import Context
+from tui.shell.action import Action
+from tui.shell.controller import Click, Context
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.shell.reducer import StateChanged
 from tui.state import PreviewLine, UiState, hints
@@ -76,6 +79,84 @@ class ProgramDebuggerController(DebuggerController):
         super().__init__(context, target)
         self._handlers["open-pdb"] = partial(self.run_command, "pdb")
         self._handlers["toggle-logs"] = self._toggle_logs
+        self._handlers["show-story"] = self._show_story
+        self._handlers["toggle-log-lines"] = lambda: self._dashboard.run_in_background(self._toggle_log_lines(), "logs")
+
+    def enter(self) -> None:
+        if self._view.branch.story is None:
+            super().enter()
+            return
+        self._navigator.go_to(self._target.initial_step)
+        self._navigator.show_notice(" ".join(self._view.output_lines))  # the warnings about the run
+        self._show_story()
+
+    def _show_story(self) -> None:
+        self._target.clear_output()
+        self._store.dispatch(StateChanged(replace(self._state, shows_story=True, is_comparing=False)))
+        self._focus_pane(WHY_PANE)
+
+    def _close_story(self) -> None:
+        self._store.dispatch(StateChanged(replace(self._state, shows_story=False)))
+        self._focus_pane(DIAGRAM_PANE)
+
+    @property
+    def _is_story_focused(self) -> bool:
+        return self._is_why_focused and story.is_shown(self._view, self._store.ui)
+
+    def _select_story_line(self, index: int) -> None:
+        if steps := self._view.branch.story_steps:
+            index = min(max(0, index), len(steps) - 1)
+            self._store.dispatch(StateChanged(replace(self._state, story_selection=(self._view.current_name, index))))
+            self._navigator.go_to(steps[index])
+
+    def move_selection(self, by: int) -> None:
+        if not self._is_story_focused:
+            super().move_selection(by)
+        elif (index := story.selected_index(self._view, self._store.ui)) is not None:
+            self._select_story_line(index + by)
+        else:
+            self._select_story_line(0 if by > 0 else len(self._view.branch.story_steps))
+
+    def click(self, click: Click) -> None:
+        super().click(click)
+        if click.pane == "debugger_why" and self._is_story_focused:
+            for pane in self._dashboard.visible_panes(click.pane):
+                visible = story.list_visible(self._view, self._store.ui, pane.content_width, pane.content_height)
+                if 0 < click.line <= len(visible) and (index := visible[click.line - 1][0]) is not None:
+                    self._select_story_line(index)
+
+    def run_action(self, action: Action, key: str = "") -> None:
+        """In the story, enter jumps to a line and w lists the evidence. Other keys apply to the diagram."""
+        is_in_story = self._is_story_focused
+        if is_in_story and action.name != "toggle-log-lines":
+            self._focus_pane(DIAGRAM_PANE)
+        if is_in_story and action.name == "open-row":
+            self._select_story_line(story.selected_index(self._view, self._store.ui) or 0)
+        elif is_in_story and action.name == "why-selected" and (shown := self._view.branch.story):
+            violations = list_violations(self._view.branch.trace)
+            self._navigator.go_to(next((step for step, each in violations if each.check_name == shown.check), 0))
+            self.run_command("why violation", focus_output=True)
+        else:
+            if action.name == "why-selected" and story.is_shown(self._view, self._store.ui):
+                self._close_story()
+            super().run_action(action, key)
+
+    def handle_escape(self) -> bool:
+        if self._is_story_focused and not self._store.ui.zoom:
+            self._close_story()
+            return True
+        return super().handle_escape()
+
+    async def _toggle_log_lines(self) -> None:
+        if not isinstance(self._target, DebugRun) or not self._view.branch.trace.protocols.server_names:
+            self._navigator.show_notice("a node's log lines are in the MESSAGE pane: select a message, and press enter")
+            return
+        row = selection.selected_row(self._view, self._store.ui)
+        step = row.step if row and row.kind == FOLD else selection.selected_step(self._view, self._store.ui)
+        await self._target.toggle_log_lines()
+        # No message has the ID -1, so the fold around the step stays closed.
+        self._store.dispatch(StateChanged(replace(self._state, expanded_folds=())))
+        self._navigator.go_to(selection.last_step_with_row(self._view.branch, step), -1)
 
     def _toggle_logs(self) -> None:
         self._store.dispatch(StateChanged(replace(self._state, shows_logs=not self._state.shows_logs)))

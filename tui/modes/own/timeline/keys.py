@@ -32,6 +32,7 @@ _DESCRIPTIONS = {
 _NAVIGATION_FOOTER = (
     {"create-partition": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
     {
+        "show-story": 1,
         "search-run": 1,
         "next-match": 3,
         "why-selected": 1,
@@ -96,6 +97,24 @@ _TOGGLE_LOGS = Action(
     label="Logs",
     description="Show or hide the logs, terms and votes that the nodes have reported at the selected step.",
 )
+_SHOW_STORY = Action(
+    name="show-story",
+    scope="edit-run",
+    keys=("s",),
+    key_label="s",
+    group="debugger",
+    label="Story",
+    description="Show the story of the failure. Press ↑ ↓ or click a line to jump to its step.",
+)
+_TOGGLE_LOG_LINES = Action(
+    name="toggle-log-lines",
+    scope="edit-run",
+    keys=("l",),
+    key_label="l",
+    group="debugger",
+    label="Log lines",
+    description="Unfold or fold the servers' log lines.",
+)
 # The debugger for a simulated run of the user's program has the keys for branches, and none for interception.
 PROGRAM_DEBUGGER_ACTIONS = (
     *with_descriptions(
@@ -104,6 +123,8 @@ PROGRAM_DEBUGGER_ACTIONS = (
     ),
     _OPEN_PDB,
     _TOGGLE_LOGS,
+    _SHOW_STORY,
+    _TOGGLE_LOG_LINES,
 )
 ACTIONS = (
     *with_descriptions(
@@ -116,6 +137,8 @@ ACTIONS = (
     ),
     _OPEN_PDB,
     _TOGGLE_LOGS,
+    _SHOW_STORY,
+    _TOGGLE_LOG_LINES,
     _build_interception_action(
         "hold-type", ("h",), "Hold", "Hold new messages that match the selected one. The lab keeps running."
     ),

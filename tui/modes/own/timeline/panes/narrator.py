@@ -9,7 +9,8 @@ from cluster.causes.descriptions import describe_effects, describe_turn
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
-from tui.modes.debugger.panes import labels, selection
+from tui.modes.debugger.panes import labels, selection, story
+from tui.modes.debugger.panes.why import WHY_PANE
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.timeline.panes.message import describe_loss_in_full, latest_form
 from tui.state import Row, UiState
@@ -29,6 +30,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     else:
         text, next_step = _explain_row(view.branch.trace, row, selection.selected_message(view, ui))
         text = view.branch.trace.protocols.name_servers(text)
+        if ui.pane == WHY_PANE and story.is_shown(view, ui) and view.branch.story:
+            next_step = "Press ↓ for the story's next event, or enter to continue in the timeline."
     if row is not None and row.kind == HELD and ui.observer:
         next_step = ""
     lines = wrap_to_rows(text, width - 1, "warn" if notice else "text", " ", lines_max=max(1, height - bool(next_step)))

@@ -1,0 +1,43 @@
+"""Finds the debugger's step for each line of a story."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.causes.own.exchanges import outcome_step, record_of
+from cluster.causes.own.run import ObservedRun
+from cluster.causes.own.servers import select_notes
+from cluster.causes.own.story.model import StoryLine
+from cluster.causes.trace import RunTrace
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, ProcessChanged
+
+
+def find_story_step(run: ObservedRun, line: StoryLine) -> int:
+    """Return the step of the line's event or, if the trace lacks it, the last step up to its time."""
+    last = run.step_at_host_time(line.at_us)
+    if message := run.trace.find_message(line.message):
+        if line.kind == "operation":  # its line has the ID of the request, and the time of the response
+            for turn in run.trace.turns_within(message.sent.step, last):
+                for sent in turn.sent:
+                    if (record_of(sent).cause_kind, record_of(sent).cause) == ("request", line.message):
+                        message = run.trace.find_message(sent.number) or message
+        return outcome_step(message)
+    # In virtual time, many steps share a timestamp.
+    steps = range(run.step_at_host_time(line.at_us - 1) + 1, last + 1)
+    return next((step for step in steps if any(_compare_records(run.trace, step, line))), last)
+
+
+def _compare_records(trace: RunTrace, step: int, line: StoryLine) -> Iterator[bool]:
+    turns = trace.turns_at(step)
+    if line.kind == "operation":
+        yield from (each.operation.node in line.nodes for _, each in select_notes(turns, "history") if each.operation)
+    elif line.kind in ("role", "state"):
+        yield from (turn.node in line.nodes for turn in turns if turn.changed)
+    for record in trace.events_at(step):
+        match line.kind, record.event:
+            case ("fault" | "disk", FaultBegan(id=number)):
+                yield number == line.fault
+            case ("repair" | "exit", ProcessChanged(node=node)):
+                yield node in line.nodes
+            case ("check", CheckStatusChanged()):
+                yield True
