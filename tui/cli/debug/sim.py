@@ -198,7 +198,12 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
 )
 @set_option
 @keep_going_option
-@click.option("--jobs", type=click.IntRange(1, 1_024), default=1, show_default=True, help="Number of worker processes.")
+@click.option(
+    "--jobs",
+    type=click.IntRange(1, 1_024),
+    default=1,
+    help="Number of worker processes.  [default: 1; all cores to shrink a failure of a PROGRAM or servers]",
+)
 @click.option(
     "--engine", default="", metavar="dask://HOST:PORT", help="Run the seeds on this Dask scheduler's workers."
 )
