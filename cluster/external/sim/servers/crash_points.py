@@ -58,7 +58,7 @@ _HARMLESS_SHARE: Final = 0.25
 _DOWN_MS: Final = (20, 300)  # the files matter, not the outage
 _ALL_CHANCE: Final = 0.25  # for a power loss to reach the peers too, which could otherwise repair the damage
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a shrunk run
-_SLOT_US: Final[Micros] = 2 * SECOND  # with `point_kinds`; a usual recovery and election fit between two strikes
+_ROUND_US: Final[Micros] = 3 * SECOND  # with `point_kinds`; enough for a usual recovery and election
 # A rare step, such as receiving a snapshot, is often followed by common operations whose order now matters.
 _FUSES_MAX: Final = (0, 4, 16)
 # Without `point_kinds`, strikes do not overlap these: a system may tolerate only one failure, and an action would fail.
@@ -222,13 +222,20 @@ class PointStriker:
         """Decide whether to strike at this visit or a little later."""
         node, overlaps = place[0], bool(self._setup.point_kinds)
         category, chance = self._classify(place, visits, aim)
-        # Allow one of each category between two ordinary strikes, so that no category crowds out the others.
-        slot = (self._now_us // _SLOT_US if overlaps else self._commands.striker.strike_count, category)
+        slot = (self._round, category)  # one of each category in a round, so that none crowds out the others
         if slot in self._used_slots or not self._rng.chance(chance) or not self._may_strike(node):
             return False
         self._used_slots.add(slot)
         self._fuses[node] = self._rng.between(0, self._rng.choice(_FUSES_MAX)) if overlaps else 0
         return True
+
+    @property
+    def _round(self) -> int:
+        striker = self._commands.striker
+        if not self._setup.point_kinds:
+            return striker.strike_count
+        # Each recovery has new points, so strikes that did not wait for writes could keep the servers down.
+        return (striker.pacer.written_us if self._setup.operations else self._now_us) // _ROUND_US
 
     def _classify(self, place: _Place, visits: _Visits, aim: _Aim) -> tuple[str, float]:
         """Return the category of this visit to a point, and the chance of a strike."""

@@ -39,13 +39,14 @@ class Pacer:
         startup_us: How long the servers took to become ready. The caller sets it.
         held_us: When the current hold began. The caller sets it.
         served_us: The time of the first acknowledged write or, without a workload, of the first leader.
+        written_us: The time of the latest one.
     """
 
     def __init__(self, setup: ProgramSetup, *, can_fail_over: bool) -> None:
         self._setup = setup
         self._is_adaptive = bool(setup.duration_max_us)
         self._may_wait = self._is_adaptive and can_fail_over
-        self._written_us: Micros = 0
+        self.written_us: Micros = 0
         self._admitted_us: Micros = 0
         self._rejoined_us: Micros = 0
         self.has_roles = False
@@ -57,7 +58,7 @@ class Pacer:
         self.end_us = setup.duration_us
 
     def record_service(self, now_us: Micros) -> None:
-        self._written_us = now_us
+        self.written_us = now_us
         if self.served_us is None:
             self.served_us = now_us
 
@@ -109,7 +110,7 @@ class Pacer:
         return not self.lacks_service or now_us >= self._start_us
 
     def admit_operation(self, now_us: Micros) -> bool:
-        waiting_since_us = min(self._written_us, self.held_us or now_us)
+        waiting_since_us = min(self.written_us, self.held_us or now_us)
         is_waiting = self._is_adaptive and now_us - waiting_since_us > SLOW_US
         if is_waiting and now_us < self._admitted_us + _WAITING_INTERVAL_US:
             return False
