@@ -26,7 +26,7 @@ from cluster.external.sim.search.report import ProgramReport, build_program_repo
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
-from cluster.external.sim.servers.variants import read_exploration
+from cluster.external.sim.servers.variants import omit_unlisted_params, read_exploration
 from cluster.external.sim.setup import parse_commands
 from cluster.external.targets import kind_of
 from cluster.runtime.platform.system import usable_core_count
@@ -247,7 +247,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     def sweep(default_seeds: tuple[int, int], message: str) -> ProgramReport:
         seeds = _choose_seeds(ctx, default_seeds)
         print_error(message.format(f"{seeds[0]}..{seeds[1]}"), GOOD)
-        return _sweep(ctx, program, repro.plan, seeds, engine)
+        return _sweep(ctx, program, omit_unlisted_params(repro.plan, program.launcher.servers), seeds, engine)
 
     check_servers(repro, program)
     if options["log_dir"]:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from cluster.external.server_spec import load_servers
 from cluster.external.sim.explore.choices import Exploration
+from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.servers.files import outline_servers
 from cluster.external.sim.setup import ProgramSetup
@@ -56,6 +57,15 @@ def apply_params(launcher: Launcher, setup: ProgramSetup) -> Launcher:
     # A worker on Dask has another current directory.
     variant = _reload(replace(file, path=launcher.runtime.program), setup.options.workload, params)
     return launcher._replace(servers=replace(variant, path=file.path))
+
+
+def omit_unlisted_params(plan: SweepPlan, file: ServerFile | None) -> SweepPlan:
+    """Return a repro's plan without the parameters that `apply_params` ignores, so that no report claims them."""
+    if plan.exploration is None or file is None:
+        return plan
+    stored = plan.exploration.params.items()
+    params = {name: values for name, values in stored if set(values) <= set(file.explore.params.get(name, ()))}
+    return replace(plan, exploration=replace(plan.exploration, params=params))
 
 
 def _reload(file: ServerFile, workload: str, params: Mapping[str, str]) -> ServerFile:
