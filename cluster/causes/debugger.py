@@ -17,7 +17,7 @@ import msgspec
 from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claim_builders import build_node_status_claims
-from cluster.causes.claims import Claim, ProofItem
+from cluster.causes.claims import Claim, InvariantViolated, ProofItem
 from cluster.causes.conclusions import conclude
 from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
 from cluster.causes.descriptions import describe_turn, format_seconds
@@ -331,6 +331,9 @@ class ReadOnlyDebugger(Generic[RunT]):
         width = len(str(max(reason.step for reason in reasons)))
         conclusion = conclude(self.run.trace, claims, self._list_injected_bugs() if command.violation else ())
         lines = [conclusion] if conclusion else []
+        if command.violation and isinstance(claims[0], InvariantViolated):
+            for explainer in self.run.trace.protocols.explainers:
+                lines += explainer.describe_failure(claims[0].invariant)
         lines += [f"{each.step:>{width}}  {each.text}" for each in (in_time_order(reasons) if conclusion else reasons)]
         return msgspec.structs.replace(self._build_result(*lines, reasons=reasons), conclusion=conclusion)
 

@@ -136,6 +136,10 @@ class Explainer:
         """Explain why a run that ended at `step` could not be checked, if that is known."""
         return ()
 
+    def describe_failure(self, check: str) -> Sequence[str]:
+        """Return the lines of text with which `why violation` begins."""
+        return ()
+
     def describe_events(self, turn: Turn) -> Sequence[Claim]:
         """Return a claim for each notable event in a turn, such as a new suspicion. The diagram draws them."""
         return ()

@@ -48,15 +48,26 @@ class LossyFile(io.FileIO):
             return memoryview(data).nbytes
 
 
+class TerminalText(str):
+    """Text whose control sequences are all our own. Its creator must have masked any text from a file or a peer."""
+
+    __slots__ = ()
+
+    def __str__(self) -> str:
+        return self  # `print` would otherwise write a plain copy
+
+
 class EscapingText(io.TextIOWrapper):
     """A text stream that escapes control characters, so that no text from a file or a peer can control the terminal.
 
-    Progress lines are the one exception. If a write starts with a carriage return and ends with "erase to end of line",
-    only the text between these two controls is escaped.
+    The exceptions are `TerminalText` and progress lines. If a write starts with a carriage return and ends with "erase
+    to end of line", only the text between these two controls is escaped.
     """
 
     def write(self, text: str, /) -> int:
-        if text.startswith("\r") and text.endswith(_ERASE_TO_END_OF_LINE):
+        if isinstance(text, TerminalText):
+            super().write(text)
+        elif text.startswith("\r") and text.endswith(_ERASE_TO_END_OF_LINE):
             super().write(f"\r{escape_controls(text[1 : -len(_ERASE_TO_END_OF_LINE)])}{_ERASE_TO_END_OF_LINE}")
         else:
             super().write(escape_controls(text))

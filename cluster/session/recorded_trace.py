@@ -67,7 +67,7 @@ def load_observed_run(recording: Recording) -> ObservedRun:
     run = ObservedRun(opened, over=True)
     for event in recording.events(1, recording.event_count):
         run.add_event(event)
-    for line in recording.history() if opened.servers else ():
+    for line in recording.history():
         run.add_event(line)
     run.merge_until(END_OF_TIME_US)
     return run

@@ -60,8 +60,11 @@ def find_unchecked(view: ClusterView) -> dict[str, str]:
     return explain_unchecked(counts) | unpublished | state_gaps
 
 
-def describe_unchecked(lacks: Mapping[str, str]) -> str:
+def describe_unchecked(lacks: Mapping[str, str], *, is_brief: bool = False) -> str:
     names: dict[str, list[str]] = {}
     for name, lack in lacks.items():
         names.setdefault(lack, []).append(display_check(name))
+    for checks in names.values():
+        if is_brief and len(checks) > 2:
+            checks[:] = [f"{checks[0]} and {len(checks) - 1} more"]
     return "; ".join(f"{', '.join(checks)} ({lack})" for lack, checks in names.items())

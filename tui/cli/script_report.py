@@ -16,16 +16,17 @@ from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 
 # A label and its text.
 Row = tuple[str, str]
+LABEL_WIDTH = 10
 _VERDICTS = {GOOD: "PASS", VIOLATION: "VIOLATION", UNKNOWN: "UNKNOWN", INTERRUPTED: "INTERRUPTED"}
 
 
 def format_rows(rows: Iterable[Row]) -> list[str]:
     """Format each row as a line, with the labels in a column. Mask control characters, which user data may contain."""
-    return [mask_controls(f"{label:<10} {text}") for label, text in rows]
+    return [mask_controls(f"{label:<{LABEL_WIDTH}} {' '.join(text.splitlines())}") for label, text in rows]
 
 
-def unchecked_rows(report: Report) -> list[Row]:
-    return [("unchecked", describe_unchecked(report.unchecked))] if report.unchecked else []
+def unchecked_rows(report: Report, *, is_brief: bool = False) -> list[Row]:
+    return [("unchecked", describe_unchecked(report.unchecked, is_brief=is_brief))] if report.unchecked else []
 
 
 def warning_rows(remarks: Remarks) -> list[Row]:

@@ -40,6 +40,8 @@ from cluster.causes.own.states import (
     list_log,
     state_at,
 )
+from cluster.causes.own.story.builder import build_failure_story
+from cluster.causes.own.story.layout import format_story
 from cluster.causes.own.violation import explain_observed_violation, explain_unknown_run
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType
@@ -211,6 +213,10 @@ class ObservedExplainer(Explainer):
 
     def explain_unknown(self, trace: RunTrace, step: int) -> Sequence[Claim]:
         return explain_unknown_run(trace, self.evidence, step)
+
+    def describe_failure(self, check: str) -> Sequence[str]:
+        story = build_failure_story(self.evidence.records, self.evidence.diagnosis, check)
+        return [*format_story(story), "Evidence, by step:"] if story else []
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List the end of a node's log, or the last lines that it wrote to stderr up to the end of `step`."""

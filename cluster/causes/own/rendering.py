@@ -9,6 +9,7 @@ Importing this module registers the functions with `causes.rendering`.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from typing import Final
 
@@ -293,7 +294,8 @@ def _render_also_violated(claim: AlsoViolated) -> str:
 
 @render.register
 def _render_cause_found(claim: CauseFound) -> str:
-    return f"cause {claim.number}: {mask_controls(claim.cause.text)} ('experiment {claim.number}')"
+    text = re.sub(r"^'at\s\S+\s", "'", claim.cause.text)  # a script's time has another origin than the story's
+    return f"cause {claim.number}: {mask_controls(text)} ('experiment {claim.number}')"
 
 
 @render.register

@@ -96,7 +96,7 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         claims = _list_last_actions(trace, evidence, node, step)
     suspicions = select_notes(trace.turns_within(0, period.last), "suspicion")
     missing_lines = evidence.stderr.missing_count
-    return [
+    answer = [
         *facts,
         *_list_causes(trace, evidence, violation.invariant, step),
         *(AlsoViolated(first_step, check) for check, first_step in first_steps.items()),
@@ -110,6 +110,8 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         *_count_alterations(trace, period.last),
         *([EvidenceMissing(step, LogGap.STDERR_LIMIT, missing_lines)] if missing_lines else []),
     ]
+    # The messages of message nodes stay below the operation or cause that they belong to.
+    return sorted(answer, key=lambda claim: claim.step) if trace.protocols.server_names else answer
 
 
 def explain_unknown_run(trace: RunTrace, evidence: Evidence, step: int) -> list[Claim]:
@@ -302,7 +304,7 @@ def _count_alterations(trace: RunTrace, until_step: int) -> list[Claim]:
 def _shorten(trace: RunTrace, claims: list[Claim]) -> list[Claim]:
     omitted = tuple(claims[_CLAIMS_PER_LIST_MAX:])
     if omitted and trace.protocols.server_names:  # `Omitted` would call them causes
-        return [*claims[:_CLAIMS_PER_LIST_MAX], ProofItem(omitted[0].step, "", f"… {len(omitted)} more")]
+        return [*claims[:_CLAIMS_PER_LIST_MAX], ProofItem(omitted[0].step, "", f"… {len(omitted)} more events omitted")]
     return [*claims[:_CLAIMS_PER_LIST_MAX], Omitted(omitted[0].step, omitted)] if omitted else claims
 
 

@@ -93,7 +93,7 @@ _PROGRAM_OPTIONS = {
 }
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _OPTION_GROUPS = {
-    "Common options": "--nodes --seeds --explore --faults --script --calm --jobs --runtime --json",
+    "Common options": "--nodes --seeds --explore --faults --script --calm --jobs --runtime --details --json",
     "Failures": "--repro --out --page --stop --effort --no-shrink --pdb",
     "Real servers": "--param --init-timeout --log-dir",
     "Built-in cluster": "--break --steps --gossip --set --keep-going",
@@ -255,6 +255,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     help="Write each server's log to this directory. Needs --repro or a single seed.",
 )
 @click.option("--pdb", is_flag=True, help="With PROGRAM: Stop at breakpoint(), in the first seed that reaches one.")
+@click.option("--details", is_flag=True, help="With PROGRAM or servers: Print the full report, with each witness.")
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 @click.pass_context
 def command(
@@ -297,7 +298,7 @@ def command(
     reject_options(ctx, SERVER_OPTIONS, "applies only to a server file, as in `faultline sim etcd`")
     reject_options(
         ctx,
-        (*_PROGRAM_OPTIONS, "explore", "effort", "no_shrink", "pdb", "runtime", "watches", "invariants"),
+        (*_PROGRAM_OPTIONS, "explore", "effort", "no_shrink", "details", "pdb", "runtime", "watches", "invariants"),
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:

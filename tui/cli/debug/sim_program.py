@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,7 +17,7 @@ from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND
 from cluster.external.lab.options import parse_clients, parse_nodes
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
@@ -33,12 +34,20 @@ from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.model import ServerFile
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count
 from tui.cli.debug.sim_coverage import describe_coverage
 from tui.cli.debug.sim_pages import save_failure_pages, save_rerun_page
 from tui.cli.debug.sim_pdb import stop_at_breakpoints
-from tui.cli.debug.sim_program_report import add_experiment_commands, format_program_report, format_strict_command
+from tui.cli.debug.sim_program_report import (
+    add_experiment_commands,
+    format_brief_report,
+    format_preview,
+    format_program_report,
+    format_strict_command,
+)
 from tui.cli.debug.sim_servers import load_server_argument, run_with_logs
 from tui.cli.debug.sweep_progress import Progress
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
@@ -81,12 +90,16 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
             report = _sweep(ctx, program, plan, seeds, engine, script)
     add_experiment_commands(report, options["program"])
     code = int(report.verdict.code)
-    if code != GOOD:
+    is_brief = not (options["as_json"] or options["details"])
+    # In a terminal, this line would only repeat the verdict above the story.
+    if code != GOOD and not (code == VIOLATION and is_brief and sys.stdout.isatty() and sys.stderr.isatty()):
         shows_stack = not options["as_json"] and any(each.finding.code == HANG for each in report.totals.unknowns)
         reason = report.name_servers(report.verdict.reason)
         print_error(reason.partition("\n")[0] if shows_stack else reason, code)
     if options["as_json"]:
         print(json.dumps(report.document() | ({"log_dir": options["log_dir"]} if file else {}), ensure_ascii=False))
+    elif is_brief:
+        print(format_brief_report(report, options["program"], options["log_dir"]))
     else:
         print(format_program_report(report, options["program"], options["log_dir"]))
     return code
@@ -181,10 +194,17 @@ def _sweep(
     began_s = time.monotonic()
     wall_max_s = (options["explore"] or math.inf) / SECOND
     totals = ProgramTotals()
+    is_brief = not (options["as_json"] or options["details"])
+    previewed: set[tuple[str, str]] = set()
 
     def follow(running: ProgramTotals) -> None:
         nonlocal totals
         totals = running
+        found = [group for kind, group in totals.groups.items() if group.repro and kind not in previewed]
+        previewed.update(group.kind for group in found)
+        is_report_next = options["no_shrink"] and 1 in (len(seeds), _choose_stop(ctx, program))
+        if found and is_brief and not is_report_next:
+            progress.preview(format_preview(found))
 
     def describe_progress() -> str:
         elapsed_s = time.monotonic() - began_s
@@ -212,6 +232,7 @@ def _sweep(
             script=script,
             progress=follow,
             notify=progress.notify,
+            notify_failure=(lambda _: None) if is_brief else progress.notify,
         )
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
@@ -235,7 +256,18 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
     if repro is None:
         raise UsageError(f"{path} is a repro of the built-in cluster; replay it without a program")
     if ignored := list_given_options(
-        ctx, allowed=(*_REPLAY_OPTIONS, *_STATE_OPTIONS, "runtime", "param", "log_dir", "page", "no_shrink", "explore")
+        ctx,
+        allowed=(
+            *_REPLAY_OPTIONS,
+            *_STATE_OPTIONS,
+            "runtime",
+            "param",
+            "log_dir",
+            "page",
+            "details",
+            "no_shrink",
+            "explore",
+        ),
     ):
         print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
     return repro
@@ -250,11 +282,12 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         return _sweep(ctx, program, omit_unlisted_params(repro.plan, program.launcher.servers), seeds, engine)
 
     check_servers(repro, program)
+    recorded: list[Event | HistoryLine] = []
     if options["log_dir"]:
-        outcome = run_with_logs(program.launcher, repro.setup, options["log_dir"])
+        outcome = run_with_logs(program.launcher, repro.setup, options["log_dir"], record_into(recorded))
     else:
-        outcome = run_program(program.launcher, repro.setup)
-    report = recheck(program, repro, options["repro"], outcome, sweep)
+        outcome = run_program(program.launcher, repro.setup, record_into(recorded))
+    report = recheck(program, repro, options["repro"], outcome, recorded, sweep)
     is_same = report.replay and not report.replay.difference
     page = options["page"]
     if program.launcher.servers and report.totals.violations and not is_same:  # the stored run already has its page

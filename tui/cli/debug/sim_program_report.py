@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shlex
+import sys
 import textwrap
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
 from cluster.check import violation
@@ -12,10 +14,15 @@ from cluster.core.types import MS, SECOND
 from cluster.external.sim.run.outcome import Extension, ProgramOutcome
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, format_faults
+from cluster.external.sim.search.stories import build_group_story, group_by_seed
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
 from cluster.external.targets import kind_of
+from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.verdict import Verdict
+from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
@@ -23,6 +30,7 @@ from tui.cli.debug.sim_coverage import coverage_rows
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own.options import remove_options
+from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row, format_rows, list_rows, script_rows, unchecked_rows, verdict_row, warning_rows
 
 _SEEDS_SHOWN_MAX = 8
@@ -39,11 +47,9 @@ _AWAITED = {
 
 
 def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
-    """Format the report. `argv` is the program's command line, for the suggested commands."""
+    """Format the full report. `argv` is the program's command line, for the suggested commands."""
     totals = report.totals
     kind = kind_of(report.plan.options.servers)
-    nodes = format_count(len(report.plan.nodes), kind.node_noun)
-    heading = f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
     replay = report.replay
     is_sweep = replay is None or replay.is_swept
     rows = _replay_rows(replay, is_checked=is_sweep or bool(totals.violations)) if replay else []
@@ -66,18 +72,108 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     rows = [(label, report.name_servers(text)) for label, text in rows]
     rows += [("page", path) for path in dict.fromkeys((report.page, *(each.page for each in failures))) if path]
     repro = "" if totals.divergence else next(filter(None, (each.repro for each in failures)), "")
-    if kind.servers:
+    rows += [*_next_step_rows(report, repro, argv, log_dir), _verdict_row(report)]
+    return "\n".join([mask_controls(_describe_system(report)), *format_rows(rows)])
+
+
+def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
+    """Format the story of each failure, or what a passing sweep tested. Any other result needs the full report."""
+    totals, replay = report.totals, report.replay
+    runs = group_by_seed(totals.violations)
+    stories = list(filter(None, (build_group_story(run[0]) for run in runs)))
+    has_passed = report.verdict.code == GOOD
+    if not has_passed and (not runs or len(stories) < len(runs) or totals.divergence or totals.write_error):
+        return format_program_report(report, argv, log_dir)
+    style = ReportStyle(sys.stdout)
+    is_sweep = replay is None or replay.is_swept
+    lines = []
+    for run, story in zip(runs, stories, strict=True):
+        lines += [*style.format_story(story), *style.format_rows(_run_rows(report, run)), *([""] if runs[1:] else [])]
+    rows = _pass_rows(report) if has_passed else []
+    if report.page and all(report.page != each.page for each in totals.violations):
+        rows.append(("page", report.page))
+    steps = _next_step_rows(report, runs[0][0].repro if runs else "", argv, log_dir)
+    rows += [(label, text) for label, text in steps if label != "logs" or log_dir]
+    rows += _replay_rows(replay, is_checked=True) if replay else []
+    remarks = coverage_rows(report) if is_sweep else []
+    for failure in totals.unknowns:
+        remarks += _failure_rows(failure, is_sweep, has_messages=not report.plan.options.servers)
+    remarks += unchecked_rows(report, is_brief=True)
+    remarks += script_rows(each for each in report.script if has_passed or each.outcomes != [CommandOutcome.DONE])
+    # The notes say what a pass has not tested.
+    remarks += [(label, text) for label, text in warning_rows(report) if has_passed or label != "note"]
+    rows += [(label, report.name_servers(text)) for label, text in remarks]
+    if report.strict_command and has_passed:
+        rows.append(("", f"to shrink a warning: {report.strict_command}"))
+    return TerminalText("\n".join([*lines, *style.format_rows([*rows, _verdict_row(report)])]))
+
+
+def format_preview(found: Sequence[FailureGroup]) -> TerminalText:
+    """Describe the new failures of one seed for standard error, while the sweep continues."""
+    style = ReportStyle(sys.stderr)
+    failure = group_by_seed(found)[0][0]
+    story = build_group_story(failure)
+    names = kind_of(failure.first.setup.options.servers).names
+    rows = [] if story else [("found", substitute_names(names, failure.finding.evidence))]
+    rows.append(("saved", f"{failure.repro} (seed {failure.first.setup.seed}, not yet shrunk)"))
+    return TerminalText("\n".join([*(style.format_story(story) if story else ()), *style.format_rows(rows)]))
+
+
+def _describe_system(report: ProgramReport) -> str:
+    nodes = format_count(len(report.plan.nodes), kind_of(report.plan.options.servers).node_noun)
+    return f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
+
+
+def _pass_rows(report: ProgramReport) -> list[Row]:
+    totals = report.totals
+    rows = [("PASS", f"No check failed on {_describe_system(report)}.")]
+    rows += [row for row in _summary_rows(totals, has_messages=False, is_adaptive=False) if row[1] != totals.trace_hash]
+    if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1):
+        outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
+        length = format_duration(outage.ended_us - outage.began_us)
+        faults = format_count(len(outage.faults), "fault")
+        rows.append(
+            ("outage", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
+        )
+    return rows + _state_check_rows(totals.state_checks)
+
+
+def _run_rows(report: ProgramReport, run: Sequence[FailureGroup]) -> list[Row]:
+    failure, *others = run
+    outcome = failure.smallest
+    size = f"{format_count(len(outcome.started), 'operation')}, {format_count(len(outcome.injected), 'fault')}"
+    count = f"; found in {failure.count:,} seeds" if failure.count > 1 else ""
+    rows = [
+        ("shrunk" if failure.is_minimized else "run", f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
+        ("", "the budget ran out; raise --effort to shrink further" if failure.is_budget_spent else ""),
+        ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
+        ("repro", failure.repro),
+        ("page", failure.page),
+    ]
+    for other in others:
+        check = display_check(other.finding.check)
+        if other.finding.check == "linearizable" and other.repro:  # its evidence says little without the witness
+            rows.append(("also", f"{check} fails too: {other.repro}"))
+        else:
+            rows += [("also", f"{check}: {report.name_servers(other.finding.evidence)}"), ("", other.repro)]
+        if Path(other.page).stem != Path(other.repro).stem:  # `--page` named it
+            rows.append(("page", other.page))
+    return [(label, text) for label, text in rows if text]
+
+
+def _next_step_rows(report: ProgramReport, repro: str, argv: Sequence[str], log_dir: str | None) -> list[Row]:
+    rows = []
+    if report.plan.options.servers:
         rows += _server_command_rows(report, repro, _quote_program(report, argv), log_dir)
     elif repro:
         program = _quote_program(report, argv)
         rows += _command_rows(repro, program)
-        of_states = (each.repro for each in failures if each.finding.is_of_state and each.repro)
+        of_states = (each.repro for each in report.failures if each.finding.is_of_state and each.repro)
         if report.program.runtime in ("python", "node") and (path := next(of_states, "")):
             rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(path)} --do pdb {program}"))
         elif report.program.runtime == "native":  # with the program, the timeline offers gdb and branches
             rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(repro)} {program}"))
-    rows.append(_verdict_row(report))
-    return "\n".join([mask_controls(heading), *format_rows(rows)])
+    return rows
 
 
 def _replay_rows(replay: Replay, *, is_checked: bool) -> list[Row]:

@@ -13,13 +13,15 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.run.launcher import Launcher
-from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.run.outcome import ProgramOutcome, RunListener
 from cluster.external.sim.servers.files import load_simulated_servers
 from cluster.external.sim.setup import ProgramSetup
 from cluster.external.targets import kind_of
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import StderrLogged
 from tui.cli.own.examples import find_shipped_server
 from tui.cli.own.lab_spec import MESSAGE_NODE_OPTIONS, parse_param
@@ -57,10 +59,13 @@ def load_server_argument(ctx: click.Context, workload: str | None) -> ServerFile
     return file
 
 
-def run_with_logs(launcher: Launcher, setup: ProgramSetup, log_dir: str) -> ProgramOutcome:
+def run_with_logs(
+    launcher: Launcher, setup: ProgramSetup, log_dir: str, listener: RunListener = lambda _: None
+) -> ProgramOutcome:
     """Run a setup, and write each server's output to NAME.log. Lines begin with the time that a witness uses."""
 
-    def write(event: object) -> None:
+    def write(event: Event | HistoryLine) -> None:
+        listener(event)
         for line in event.lines if isinstance(event, StderrLogged) else ():
             logs[line.node].write(f"{line.at_us / SECOND:.6f} {line.text}\n".encode(errors="replace"))
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 from cluster.runtime import native
+from cluster.runtime.standard_streams import TerminalText
 from cluster.sweep.totals import BaseTotals
 from tui.cli.exits import GOOD, print_error
 
@@ -30,6 +31,7 @@ class Progress:
         self._seeds = seed_count
         self._shown_s = time.monotonic()
         self._line_shown = False
+        self._preview_height = 0  # the lines above the progress line that the report will replace
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
         self._lock = threading.Lock()  # `refresh` writes from another thread
@@ -71,10 +73,25 @@ class Progress:
     def notify(self, text: str) -> None:
         """Print a message that stays, in place of the progress line."""
         with self._lock:
-            if self._line_shown:
-                self._line_shown = False
-                sys.stderr.write("\r\x1b[K")
+            self._erase()
             print_error(text, GOOD)
+
+    def preview(self, text: TerminalText) -> None:
+        """Print text that fits the terminal's width. There, it stays only until the next message or the end."""
+        with self._lock:
+            self._erase()
+            print(text, file=sys.stderr, flush=True)
+            if self._is_terminal and os.environ.get("TERM") != "dumb":
+                self._preview_height = text.count("\n") + 1
+
+    def _erase(self) -> None:
+        if self._line_shown:
+            sys.stderr.write("\r\x1b[K")
+        if self._preview_height:
+            sys.stderr.write(TerminalText(f"\r\x1b[{self._preview_height}A\x1b[J"))
+        sys.stderr.flush()
+        self._line_shown = False
+        self._preview_height = 0
 
     @contextmanager
     def refresh(self, describe: Callable[[], str]) -> Iterator[None]:
@@ -92,7 +109,7 @@ class Progress:
         finally:
             is_done.set()
             thread.join()
-            self.end()
+            self._erase()
 
     def end(self) -> None:
         if self._line_shown:

@@ -31,7 +31,7 @@ from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.lab.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.own.headless_report import format_client_addresses, format_own_report
-from tui.cli.own.pages import save_run, with_kept_files
+from tui.cli.own.pages import load_story, save_run, with_kept_files
 from tui.cli.own.sim_command import format_sim_command
 from tui.cli.script_player import Steps, run_script
 
@@ -43,6 +43,7 @@ class OutputOptions(NamedTuple):
     log_stderr: bool = False
     log_send: bool = False
     log_receive: bool = False
+    has_details: bool = False
 
 
 def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max: int, output: OutputOptions) -> int:
@@ -67,10 +68,14 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         results += [view.traffic.result] if view.traffic.result else []
         has_failed = verdict.kind is Verdict.VIOLATION  # also after an interrupt
         saved = save_run(run_spec, steps, VIOLATION if has_failed else code, verdict.reason, results)
-        document = {**report.document(), "runs": number + 1, **saved}
+        story = load_story(run_spec) if has_failed else None
+        document = {**report.document(), "runs": number + 1, **saved, **({"story": story.document()} if story else {})}
         if not output.as_json and view.traffic.started_us:
             sim_command = format_sim_command(spec) if has_failed else ""
-            print(("\n" if number else "") + format_own_report(report, sim_command=sim_command, **saved), flush=True)
+            text = format_own_report(
+                report, sim_command=sim_command, story=None if output.has_details else story, **saved
+            )
+            print("\n" if number else "", text, sep="", flush=True)
         _print_notices(run, verdict)
         if code != GOOD:
             break

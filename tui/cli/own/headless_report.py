@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterator
 
+from cluster.causes.own.story.model import FailureStory
 from cluster.core.types import sorted_by_number
+from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.report import Reporter, ServerSuspicion
 from cluster.telemetry.server_names import name_servers
@@ -21,7 +25,8 @@ from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.lab.summary import fault_rows, format_operations, format_time, other_command_rows
 from tui.cli.launcher_name import with_launcher_name
-from tui.cli.script_report import Row, format_rows, list_rows, script_rows, unchecked_rows
+from tui.cli.report_style import ReportStyle
+from tui.cli.script_report import Row, list_rows, script_rows, unchecked_rows
 
 _TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
 _WARNINGS_SHOWN_MAX = 16
@@ -31,8 +36,17 @@ _SUSPICIONS_SHOWN_MAX = 16
 _Suspicions = list[ServerSuspicion]
 
 
-def format_own_report(report: UserNodeReport, recording: str = "", page: str = "", sim_command: str = "") -> str:
-    """Format the report, with the paths of the run's recording and page. `sim_command` simulates its program."""
+def format_own_report(
+    report: UserNodeReport,
+    recording: str = "",
+    page: str = "",
+    sim_command: str = "",
+    story: FailureStory | None = None,
+) -> str:
+    """Format the report, with the paths of the run's recording and page. `sim_command` simulates its program.
+
+    A `story` takes the place of the details.
+    """
     view = report.reporter.view
     lab = view.lab
     assert lab is not None, "a session begins with `LabOpened`"
@@ -42,10 +56,26 @@ def format_own_report(report: UserNodeReport, recording: str = "", page: str = "
     can_explain = is_violated and recording and not view.servers  # a recording of servers has no messages
     why_command = _format_why_command(recording) if can_explain else ""
     next_steps = {"recording": recording, "page": page, "explain": why_command, "simulate": sim_command}
-    rows = [*_build_rows(report, has_workload=bool(lab.workload)), ("logs", lab.log_dir)]
+    if story:
+        rows = [("run", f"{', '.join(heading)} (see --details)"), *_brief_rows(report, story)]
+    else:
+        rows = _build_rows(report, has_workload=bool(lab.workload))
+    rows.append(("logs", lab.log_dir))
     rows += [(label, text) for label, text in next_steps.items() if text]
     rows = [(label, name_servers(view, text)) for label, text in (*rows, _verdict_row(report))]
-    return "\n".join([mask_controls(", ".join(heading)), *format_rows(rows)])
+    style = ReportStyle(sys.stdout)
+    top = style.format_story(story) if story else [mask_controls(", ".join(heading))]
+    return TerminalText("\n".join([*top, *style.format_rows(rows)]))
+
+
+def _brief_rows(report: UserNodeReport, story: FailureStory) -> list[Row]:
+    checks = list_checks(report.reporter.view)
+    return [
+        *(_check_row(check) for check in checks if check.state != "ok" and check.check_name != story.check),
+        *script_rows(each for each in report.script if each.outcomes != [CommandOutcome.DONE]),
+        *unchecked_rows(report, is_brief=True),
+        *_warning_rows(report),
+    ]
 
 
 def format_client_addresses(view: ClusterView) -> list[str]:

@@ -16,6 +16,7 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.external.targets import Servers
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES
+from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
 from tui.cli.completers import THEME_OPTION, complete
@@ -34,6 +35,7 @@ HEADLESS_RUN_US: Micros = 20 * SECOND
 # The options that imply a headless run: parameter name -> flag.
 _HEADLESS_OPTIONS = {
     "as_json": "--json",
+    "details": "--details",
     "test_count": "--test-count",
     "log_stderr": "--log-stderr",
     "log_net_send": "--log-net-send",
@@ -55,7 +57,7 @@ _OPTION_GROUPS = {
     "Workload": "--rate --clients --topology --key-count --max-txn-length --max-writes-per-key",
     "Network and faults": "--latency --latency-dist --ordered --nemesis-interval",
     "Checks": "--consistency --availability --invariant --strict --test-count",
-    "Output": "--json --record --page --metrics --log-stderr --log-net-send --log-net-recv",
+    "Output": "--details --json --record --page --metrics --log-stderr --log-net-send --log-net-recv",
     "Sharing": SHARE_FLAGS,
 }
 EPILOG = f"""\b
@@ -234,6 +236,7 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
 @own_options.page_option
 @click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")
 @click.option("--headless", is_flag=True, help="Run without the dashboard and print a report.")
+@click.option("--details", is_flag=True, help="After a violation, print the full headless report instead of its story.")
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
 @click.option(
     "--test-count",
@@ -270,14 +273,19 @@ def command(**options: Any) -> int:
         if runs > 1 and (spec.record or spec.keep):
             raise UsageError("--test-count cannot be combined with --record or --keep")
         output = OutputOptions(
-            options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"]
+            options["as_json"],
+            options["log_stderr"],
+            options["log_net_send"],
+            options["log_net_recv"],
+            options["details"],
         )
         return run_own_headless(replace(spec, user_nodes=own), steps, for_us, runs, output)
 
     from tui.cli.dashboard import print_notice
     from tui.cli.lab.dashboard import start_and_show_lab
     from tui.cli.menu.recordings import prepare_recording
-    from tui.cli.own.pages import save_run, with_kept_files
+    from tui.cli.own.pages import load_story, save_run, with_kept_files
+    from tui.cli.report_style import ReportStyle
 
     if HANDOVER.previous_entry:  # the menu runs `own SERVER`
         spec = replace(spec, record=prepare_recording(HANDOVER.previous_entry.split()[-1]))
@@ -290,6 +298,8 @@ def command(**options: Any) -> int:
         reads_stdin=options["script"] == "-",
         share=options["share"],
     )
+    if code == VIOLATION and (story := load_story(spec)):
+        print(TerminalText("\n".join(ReportStyle(sys.stdout).format_story(story))))
     for label, path in save_run(spec, steps, code).items():
         if path and path != spec.record:
             print_notice(f"{label}: {path}")

@@ -15,6 +15,7 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
+from cluster.causes.own.story.model import FailureStory
 from cluster.external.targets import kind_of
 from cluster.server_file.arguments import is_address
 from cluster.server_file.model import ServerFile
@@ -112,6 +113,20 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
         elif spec.fallback_record and not spec.keep:
             Path(spec.fallback_record).unlink(missing_ok=True)
     return saved
+
+
+def load_story(spec: LabSpec) -> FailureStory | None:
+    """Return the story of a failed run, or None if its recording is missing or lacks a part of the run."""
+    from cluster.causes.own.story.builder import build_failure_story  # a passing run needs none of these
+    from cluster.causes.own.story.records import StoryRecords
+    from cluster.session.recording import Recording
+
+    story = None
+    if os.path.isfile(path := spec.record or spec.fallback_record):
+        with warn_on_error("the story"), closing(Recording(path)) as recording:
+            records = StoryRecords(chain(recording.events(0, recording.event_count), recording.history()))
+            story = build_failure_story(records) if recording.is_complete or records.result.at_us else None
+    return story
 
 
 def _index_long_lines(logs: Sequence[Path]) -> dict[str, str]:

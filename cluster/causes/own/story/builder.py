@@ -27,7 +27,7 @@ _PROOF_LINES_MAX = 8
 
 def rank_check(check: str) -> int:
     """Order the checks that one run violates. A lost write is the easiest to follow, and a warning says least."""
-    return {DURABILITY: 0, "availability": 2, "strict": 3}.get(check, 1)
+    return {DURABILITY: 0, "revisions": 2, "availability": 2, "strict": 3}.get(check, 1)
 
 
 def build_failure_story(
@@ -54,7 +54,11 @@ def build_failure_story(
         return mask_controls(name_servers(context.view, " ".join(text.splitlines())))
 
     times = _format_times([lab_duration_us(context.view, records.opened.at_us, line.at_us) for line in lines])
-    shown = (replace(line, time=time, text=display(line.text)) for line, time in zip(lines, times, strict=True))
+    shown = [replace(line, time=time, text=display(line.text)) for line, time in zip(lines, times, strict=True)]
+    match shown:
+        # The final reads wait until one leader remains, so these two are one moment.
+        case [*_, StoryLine(kind="role") as role, last] if check == DURABILITY and role.time == last.time:
+            shown[-2:] = [replace(last, nodes=(*last.nodes, *role.nodes), text=f"{role.text}, and {last.text}")]
     return FailureStory(check, display(story.headline), tuple(shown), "\n".join(map(display, filter(None, remarks))))
 
 

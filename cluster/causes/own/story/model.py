@@ -40,3 +40,10 @@ class FailureStory(msgspec.Struct, frozen=True):
     headline: str
     lines: tuple[StoryLine, ...]
     remark: str = ""
+
+    def document(self) -> dict[str, object]:
+        lines = [
+            {"time": each.time, "nodes": list(each.nodes), "text": each.text, "rerun": each.rerun}
+            for each in self.lines
+        ]
+        return {"headline": self.headline, "lines": lines, "remark": self.remark}

@@ -44,6 +44,10 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         if check == _LINEARIZABILITY:
             return _describe_register(cited, operations)
         return _describe_anomaly(status, cited, records.result.witness, operations)
+    # A run has one witness, which goes to the revisions only if the values are right.
+    if check == "revisions" and not history_checks and (cited := _find_cited(records, view, operations)):
+        lines = tuple(_describe_revision(each.result, is_wrong=each is cited[-1][1]) for _, each in cited)
+        return FailureStory(check, f"{display_check(check)}: {status.evidence}", lines)
     nodes = status.detail.nodes if status.detail else ()
     line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
     if check == "no crashes" and nodes:
@@ -78,16 +82,25 @@ def _describe_operation(operation: Operation, action: str = "", *, is_wrong: boo
     return _describe_result(shown, action, is_wrong=is_wrong)
 
 
+def _describe_revision(result: HistoryLine, *, is_wrong: bool) -> StoryLine:
+    line = _describe_result(result, f"a {result.f}" if result.is_json else "", is_wrong=is_wrong)
+    if result.revisions is None:
+        return line
+    _, current, modified = result.revisions
+    written = f" (written at {modified})" if modified not in (0, current) else ""
+    return replace(line, text=f"{line.text}, at revision {current}{written}")
+
+
 def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> FailureStory:
     lines = []
     for (at_us, text, is_culprit), facts in groupby(proof.facts, lambda f: (f.at_us, f.text, f.node == proof.node)):
         nodes = tuple(fact.node for fact in facts)
         is_wrong = at_us >= proof.at_us and is_culprit
         lines.append(StoryLine(at_us, "state", nodes, f"{', '.join(nodes)}: {text}", is_wrong=is_wrong))
-    # Log entries are opaque, so the write that a wrong commit puts at risk is known only if no other one was open.
-    writes = [result for request, result in operations if request.at_us <= proof.at_us <= result.at_us]
-    if proof.check_name == "commit quorum" and len(writes) == 1 and writes[0].kind == "ok" and writes[0].is_write:
-        lines.append(_describe_result(writes[0]))
+    # Log entries are opaque, so the operation behind a wrong commit is known only if no other one was open.
+    results = [result for request, result in operations if request.at_us <= proof.at_us <= result.at_us]
+    if proof.check_name == "commit quorum" and len(results) == 1:
+        lines.append(_describe_result(results[0]))
     return FailureStory(proof.check_name, f"{display_check(proof.check_name)}: {proof.evidence}", tuple(lines))
 
 

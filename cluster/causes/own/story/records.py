@@ -20,6 +20,7 @@ _CONTEXT_EVENTS = (
     events.ProcessChanged,
     events.RoleReported,
     events.FreezeChanged,
+    events.FaultPlanChanged,  # has the pace of lab time
     traffic.MessagesManipulated,
 )
 

@@ -12,13 +12,15 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from cluster.external.sim.driver import run_program
+from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, build_program_report
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import Event
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
 
@@ -28,12 +30,20 @@ _SEARCH_SEEDS_MIN = 50
 Sweep = Callable[[tuple[int, int], str], ProgramReport]
 
 
-def recheck(program: Program, repro: ProgramRepro, path: str, outcome: ProgramOutcome, sweep: Sweep) -> ProgramReport:
+def recheck(
+    program: Program,
+    repro: ProgramRepro,
+    path: str,
+    outcome: ProgramOutcome,
+    recorded: list[Event | HistoryLine],
+    sweep: Sweep,
+) -> ProgramReport:
     """Return the report of `outcome`, the replay of the repro at `path`, or of a new sweep if it no longer fails."""
     check_replay(repro, program, outcome)
     if outcome.trace_hash != repro.trace_hash and repro.setup.loop_stop == "at-once":
         # In a changed program, the loop may end by itself.
-        outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"))
+        recorded = []
+        outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"), record_into(recorded))
     if outcome.verdict is Verdict.VACUOUS and outcome.undecided is not None and outcome.find(repro.finding.kind):
         # The run is vacuous only because shrinking left few operations.
         outcome = replace(outcome, verdict=Verdict.UNKNOWN, reason=outcome.undecided.evidence)
@@ -41,6 +51,8 @@ def recheck(program: Program, repro: ProgramRepro, path: str, outcome: ProgramOu
     if program.launcher.kind.may_be_forked or outcome.trace_hash != repro.trace_hash:
         totals.divergence = find_divergence(program.launcher, outcome)
     totals.add(outcome)
+    for each in totals.violations:
+        each.recorded = recorded
     difference = explain_difference(repro, program, outcome)
     if not difference and (group := totals.groups.get(repro.finding.kind)):
         group.diagnosis = repro.diagnosis

@@ -13,6 +13,7 @@ from cluster.external.sim.repros.repro import ProgramIdentity
 from cluster.external.sim.run.diagnostics import FSYNC_NOTE
 from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome
 from cluster.external.sim.search.coverage import Coverage, measure_coverage
+from cluster.external.sim.search.stories import build_group_story
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
 from cluster.external.targets import kind_of
 from cluster.telemetry.base_report import Report
@@ -187,6 +188,7 @@ def _describe_remark(seeds: SeedsWith) -> str:
 def _describe_group(group: FailureGroup) -> dict[str, object]:
     outcome, finding = group.smallest, group.finding
     setup = outcome.setup
+    story = build_group_story(group)
     causes = msgspec.to_builtins(list(group.causes))
     for cause, command in zip(causes, group.cause_commands, strict=False):  # the Python API has no commands
         cause["command"] = command
@@ -195,6 +197,7 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
         "monitor": finding.check,
         "code": finding.code,
         "evidence": finding.evidence,
+        "story": story and story.document(),
         "witness": list(finding.witness),
         **({"hint": outcome.hint} if outcome.hint else {}),
         "is_of_state": finding.is_of_state,

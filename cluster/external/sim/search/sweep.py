@@ -96,18 +96,24 @@ def sweep_program(
     script: Sequence[ScriptLine] = (),
     progress: Callable[[ProgramTotals], None] = lambda _: None,
     notify: Callable[[str], None] = lambda _: None,
+    notify_failure: Callable[[str], None] = lambda _: None,
 ) -> ProgramTotals:
     """Run the seeds. If `out` is set, shrink and diagnose one failure of each kind, and save it in that directory.
 
     `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
     start and after each seed, always with the same object. `effort` multiplies the budgets for each failure,
     and 0 saves the failures as they were found. Shrinking uses up to `jobs` processes.
-    With `out`, `notify` receives a sentence as soon as a new kind of failure is found, and another once it is saved.
+    `notify` receives early advice. With `out`, `notify_failure` receives a sentence as soon as a new kind of failure is
+    found, and another once it is saved.
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
     totals.wall_max_s = wall_max_s
-    repros = None if out is None else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify, effort, jobs)
+    repros = (
+        None
+        if out is None
+        else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify_failure, effort, jobs)
+    )
     latest: ProgramOutcome
     is_verified = False
 
