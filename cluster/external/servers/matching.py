@@ -23,6 +23,7 @@ _LONG_LINE_CHARS: Final = 32_000  # on such a line, a quadratic search takes abo
 # An escape, a character class, `$` or a newline.
 _TOKEN: Final = re.compile(r"\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|[$\n]", re.DOTALL)
 _REPETITION: Final = re.compile(r"[*+?{|]")
+_ANCHORED_WORD: Final = re.compile(r"^\^(\w+)(?![*+?{(])")  # without a last letter that may be repeated
 
 _timed_out_lengths: dict[str, int] = {}  # by pattern, the length of the text on which it timed out
 
@@ -64,7 +65,15 @@ def _is_linear(pattern: str) -> bool:
 
 
 def _compile(pattern: str, text: str, flags: int) -> re.Pattern[str]:
+    if flags == re.MULTILINE:
+        pattern = _move_anchor(pattern)
     return _compile_for_crlf(pattern, flags) if "\r" in text else compile_pattern(pattern, flags)
+
+
+@lru_cache
+def _move_anchor(pattern: str) -> str:
+    """Turn `^port` into the equivalent `port(?<=^port)`. Python searches far faster for a fixed prefix."""
+    return _ANCHORED_WORD.sub(r"\1(?<=^\1)", pattern)
 
 
 def _scan(compiled: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:

@@ -6,6 +6,7 @@ from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
+from operator import attrgetter
 
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.external.clients.generator import Generator
@@ -80,7 +81,7 @@ class PlannedGenerator(Generator):
         admit: Callable[[Micros], bool] = lambda _: True,
     ) -> None:
         super().__init__(workload, clients, nodes, client_count, clock, rng)
-        self._planned = deque(sorted(planned, key=lambda operation: operation.at_us))
+        self._planned = deque(sorted(planned, key=attrgetter("at_us")))
         self._started = started
         self._workload_rng = workload_rng
         self._admit = admit

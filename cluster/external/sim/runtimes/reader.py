@@ -60,7 +60,6 @@ class TurnReader:
             if output[-1:] != b"\n" or output.find(b'"clock"') >= 0:
                 return None
             self.turn.lines += output[:-1].split(b"\n")
-        self.turn.has_reports = False
         buffer.clear()
         return int(wake)
 
@@ -77,6 +76,7 @@ class TurnReader:
                 partial = b""
                 continue
             partial += line[:start]
+            self.turn.has_reports |= report.type != "idle"
             if report.type == "unsimulated":
                 self.turn.unsimulated += (_name_unsimulated(report),)
             elif report.type == "stall":

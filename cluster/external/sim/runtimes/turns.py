@@ -42,7 +42,7 @@ class Turn(msgspec.Struct, gc=False):
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
     had_input: bool = False
-    has_reports: bool = True  # if false, the node has reported nothing but `idle`
+    has_reports: bool = False  # other than `idle`
     busy_thread: str = ""  # one that was preempted because it loops without waiting
 
 

@@ -55,7 +55,9 @@ class Host:
         return lines
 
     def _deliver(self, socket: int, kind: bytes, *numbers: int, data: bytes | None = None) -> None:
-        line = b"!>%b %d" % (kind, socket) + b" %d" * len(numbers) % numbers
+        line = b"!>%b %d" % (kind, socket)
+        for number in numbers:
+            line += b" %d" % number
         if data is not None:
             line += b" " + b2a_base64(data, newline=False)
         if kind == b"datagram":
@@ -78,6 +80,10 @@ class Host:
             kind, number, *words = packet.split(b" ")
             if kind == b"data":
                 self._endpoints[int(number)].write(a2b_base64(words[1]))
+            elif kind == b"timeouts":  # several for each connection, and `_control` is slower
+                idle_s, interval_s, count, user_ms = map(int, words)
+                timeouts = Timeouts(idle_s * SECOND, interval_s * SECOND, count, user_ms * MS)
+                self._endpoints[int(number)].timeouts = timeouts
             elif kind == b"datagram":
                 self._network.send_datagram(self._bindings[int(number)], int(words[0]), a2b_base64(words[1]))
             elif kind == b"stdout":
@@ -98,8 +104,6 @@ class Host:
                 self._network.bind(self._bindings[socket])
             case b"connect", (local, remote):
                 self._endpoints[socket] = self._network.connect(self._machine, local, remote, receiver)
-            case b"timeouts", (idle_s, interval_s, count, user_ms):
-                self._endpoints[socket].timeouts = Timeouts(idle_s * SECOND, interval_s * SECOND, count, user_ms * MS)
             case b"window", (size_bytes,):
                 self._endpoints[socket].widen_window(size_bytes)
             case b"full", ():

@@ -60,7 +60,7 @@ class MachineClock:
         return self._changed_us + (elapsed_us if self.rate == 1.0 else math.ceil(elapsed_us / self.rate))
 
 
-@dataclass(eq=False, kw_only=True)
+@dataclass(eq=False, kw_only=True, slots=True)
 class Program:
     """A running program. `name` is its node, unless it is an adapter or a probe."""
 
@@ -91,7 +91,7 @@ class Programs:
         self._cwd = cwd
         self._on_turn = on_turn
         self._passwords = sandbox.servers[0].masked
-        self._running: list[Program] = []
+        self._running: tuple[Program, ...] = ()  # replaced, because a turn can change it during `advance`
         sync_ns = SeededRng(setup.seed, "sync").choice(_SYNC_TIMES_US) * NANOS_PER_US
         self._settings = sandbox.settings | {
             "sync_min": sync_ns // 2,
@@ -147,7 +147,7 @@ class Programs:
             label=server.name if server else name,
         )
         host = Host(self._network, machine)
-        self._running.append(Program(name=name, launch=launch, host=host, ports=ports, clock=clock, on_exit=on_exit))
+        self._running += (Program(name=name, launch=launch, host=host, ports=ports, clock=clock, on_exit=on_exit),)
         self.start_count += 1
         return self._running[-1]
 
@@ -177,7 +177,7 @@ class Programs:
         """End a program without calling its `on_exit`."""
         if program not in self._running:
             return
-        self._running.remove(program)
+        self._running = tuple(each for each in self._running if each is not program)
         program.is_paused = True  # `advance` may be about to visit it
         if program.process is not None:
             program.process.close()
@@ -218,7 +218,7 @@ class Programs:
 
     def advance(self) -> None:
         now_us = self._clock.lab_us
-        for program in tuple(self._running):
+        for program in self._running:
             is_due = program.host.inbox or (program.due_us is not None and program.due_us <= now_us)
             if is_due and not program.is_paused:
                 self._run_turn(program)
@@ -243,7 +243,8 @@ class Programs:
     def _handle_output(self, program: Program, turn: Turn) -> None:
         program.due_us = None if turn.wake is None else program.clock.find_time(turn.wake + -turn.wake % _TIMER_TICK_US)
         if program.held_packets is None:
-            program.host.send(turn.lines)
+            if turn.lines:
+                program.host.send(turn.lines)
         elif self._clock.lab_us < self._last_start_us:
             program.held_packets += turn.lines
             program.due_us = min(program.due_us or self._last_start_us, self._last_start_us)

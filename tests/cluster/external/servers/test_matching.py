@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from unittest.mock import Mock
 
 import pytest
 
@@ -29,6 +30,22 @@ def test_long_line_has_the_same_matches(monkeypatch, pattern):
     assert [each.span() for each in matching.find_matches(pattern, text)] == [
         each.span() for each in re.finditer(pattern, text)
     ]
+
+
+@pytest.mark.parametrize("pattern", ["^ab", "^ab*", "^ab{2}", "^a?b", "^ab|b", "^ab(?#note)?", r"^ab (\w+)", "^abb$"])
+def test_anchored_word_has_the_same_matches(pattern):
+    text = "ab ab\nabb\na\nb abb"
+    assert [each.regs for each in matching.find_matches(pattern, text, re.MULTILINE)] == [
+        each.regs for each in re.finditer(pattern, text, re.MULTILINE)
+    ]
+
+
+@pytest.mark.parametrize(("pattern", "is_limited"), [(r"\+PONG", False), (r"\++", True), (r"\\+", True)])
+def test_only_repetition_needs_the_time_limit(monkeypatch, pattern, is_limited):
+    limit = Mock(wraps=matching.call_with_limit)
+    monkeypatch.setattr(matching, "call_with_limit", limit)
+    assert matching.search(pattern, r"\ +PONG")
+    assert limit.called is is_limited
 
 
 @pytest.mark.parametrize(("pattern", "length"), [(r"(\S+) up", 200_000), (".* up", 200_000), ("(x+)+ up", 60)])
