@@ -8,12 +8,15 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from operator import attrgetter
 
+from msgspec.structs import replace
+
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.external.clients.generator import Generator
 from cluster.external.clients.requests import Clients
 from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.setup import PlannedOperation
-from cluster.external.workloads.base import Workload
+from cluster.external.workloads.base import Client, Workload
+from cluster.external.workloads.durable_kv import DurableKv
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.history_line import HistoryLine
 
@@ -47,12 +50,27 @@ class KeyedRng:
         return self._open_stream().sample(population, k)
 
 
+class _RoutingRng(KeyedRng):
+    """Chooses among the leaders. `forced` overrides the choice, and `chosen` is the last one among several."""
+
+    forced: int | None = None
+    chosen: int | None = None
+
+    def randrange(self, stop: int, /) -> int:
+        sampled = super().randrange(stop)  # even if it is overridden, so that the later choices stay the same
+        if stop == 1:
+            return sampled
+        self.chosen = sampled if self.forced is None else self.forced % stop
+        return self.chosen
+
+
 class KeyedRngs:
     """The named streams of one run."""
 
     def __init__(self, seed: int) -> None:
         self._seed = seed
-        self._streams: dict[str, KeyedRng] = {}
+        self.routing = _RoutingRng(seed, "routing")
+        self._streams: dict[str, KeyedRng] = {"routing": self.routing}
 
     def open(self, name: str) -> KeyedRng:
         if name not in self._streams:
@@ -63,7 +81,7 @@ class KeyedRngs:
 class PlannedGenerator(Generator):
     """Starts the planned operations while its rate is not 0.
 
-    `workload_rng` is the workload's random stream. Each operation that is started is appended to `started`.
+    Each operation that is started is appended to `started`.
     `admit` receives an operation's time, and can reject it.
     """
 
@@ -71,7 +89,7 @@ class PlannedGenerator(Generator):
         self,
         planned: Sequence[PlannedOperation],
         started: list[PlannedOperation],
-        workload_rng: KeyedRng,
+        rngs: KeyedRngs,
         workload: Workload,
         clients: Clients,
         nodes: Sequence[NodeId],
@@ -83,7 +101,7 @@ class PlannedGenerator(Generator):
         super().__init__(workload, clients, nodes, client_count, clock, rng)
         self._planned = deque(sorted(planned, key=attrgetter("at_us")))
         self._started = started
-        self._workload_rng = workload_rng
+        self._rngs = rngs
         self._admit = admit
         self._by_number = list(self._idle)
 
@@ -98,9 +116,20 @@ class PlannedGenerator(Generator):
             client = self._by_number[planned.client]
             if client in self._idle and self._admit(planned.at_us):
                 self._idle.remove(client)
-                self._started.append(planned)
-                self._workload_rng.restart(planned.seed)
-                self._clients.invoke(client, self._workload.next_operation(client), partial(self._mark_idle, client))
+                self._start(planned, client)
+
+    def _start(self, planned: PlannedOperation, client: Client) -> None:
+        self._rngs.open("workload").restart(planned.seed)
+        if isinstance(self._workload, DurableKv):
+            planned = replace(planned, skips_slot=planned.skips_slot or not self._workload.is_slot_due)
+            operation = self._workload.next_operation(client, skips_slot=planned.skips_slot)
+        else:
+            operation = self._workload.next_operation(client)
+        routing = self._rngs.routing
+        routing.forced = routing.chosen = planned.leader
+        self._clients.invoke(client, operation, partial(self._mark_idle, client))
+        routing.forced = None
+        self._started.append(replace(planned, leader=routing.chosen))
 
 
 class Invocations:

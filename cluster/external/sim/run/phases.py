@@ -98,7 +98,7 @@ class Run(ABC):
         clock.lab_us = clock.machine_us = _START_US
         self._rngs = KeyedRngs(setup.seed)
         self._started: list[PlannedOperation] = []
-        self._create_generator = partial(PlannedGenerator, setup.operations, self._started, self._rngs.open("workload"))
+        self._create_generator = partial(PlannedGenerator, setup.operations, self._started, self._rngs)
         self._invariants = load_invariants(launcher.state_options.invariant_paths, setup.nodes)
         for invariant in self._invariants:
             invariant.is_in_sweep = launcher.is_in_sweep
