@@ -75,6 +75,7 @@ class Page:
         moments = [*run.violated_at.values(), *(span.end for span in witness)] or [run.end]
         story = build_failure_story(run.records, self.diagnosis)
         parts = [*(self._render_story(story) if story else ()), self._table(self._list_summary(story), "summary")]
+        parts.append('<p>The <a href="#checks">checks, notes and warnings</a> are at the end.</p>')
         if missed:
             parts += [f"<h2>{heading}</h2>", *self._render_missed(missed)]
         if facts:
@@ -85,7 +86,7 @@ class Page:
         parts += ["<h2>Versions</h2>", self._table(self._list_versions())]
         parts += [f"<h2>{self._escape(name)}</h2>{self._pre(text)}" for name, text in self.sources.items() if text]
         parts += self._render_logs(story, witness, moments)
-        parts += ["<h2>Checks</h2>", self._table(self._list_checks())]
+        parts += ['<h2 id="checks">Checks</h2>', self._table(self._list_checks())]
         program = run.view.lab.program.rpartition("/")[2] if run.view.servers else run.view.lab.program
         return Template(resources.files(__package__).joinpath("page.html").read_text("utf-8")).substitute(
             title=self._escape(f"{self.verdict.upper()}: {program}"), body="\n".join(parts)

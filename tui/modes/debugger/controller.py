@@ -371,7 +371,7 @@ class DebuggerController(Controller):
             self._navigator.go_to_end()  # a new query is about the present, not about the previous query's step
         number = selection.selected_message(self._view, self._store.ui)
         # `drop` and `delay` default to the selected message.
-        if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
+        if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith(("m", "fault")):
             line = f"{verb} m{number} {rest}".strip()
         step = selection.selected_step(self._view, self._store.ui)
         self._dashboard.run_in_background(

@@ -69,7 +69,7 @@ class DiagramNavigator:
     def go_to_cause(self) -> None:
         """Select the direct cause of the selected row, or show a notice if there is none."""
         row = selection.selected_row(self._view, self._store.ui)
-        if row is not None and row.kind == FOLD:
+        if row is not None and row.kind == FOLD and not self._view.branch.trace.protocols.server_names:
             # A fold has no single cause, so select the message inside it that caused a later row.
             cause = causality.find_cause_inside_fold(self._view, self._store.ui)
             if cause is None:

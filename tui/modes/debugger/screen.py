@@ -28,7 +28,7 @@ BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output 
 _BARS_HEIGHT = 7
 _BORDERS = 2
 _DIAGRAM_HEIGHT_MIN = 11  # eight rows, above the larger panes
-_STACKED_DIAGRAM_HEIGHT_MIN = 6  # the selected row and its neighbors, above the story on a small terminal
+_STACKED_DIAGRAM_HEIGHT_MIN = 4  # only the selected row, above a long story on a small terminal
 
 
 class DebuggerScreen(ModeScreen):
@@ -48,7 +48,7 @@ class DebuggerScreen(ModeScreen):
     SUMMARY_BAR_ID = "debugger_summary"
     NARRATION_BAR_ID = "debugger_narrator"
     _compared_branches: tuple[Branch, Branch] | None = None
-    _shows_output = _shows_logs = _why_focused = _why_has_entries = False
+    _shows_output = _shows_logs = _why_focused = _why_has_entries = _offers_story = False
     _story_branch: Branch | None = None  # whose story is shown
 
     def body(self) -> ComposeResult:
@@ -78,6 +78,7 @@ class DebuggerScreen(ModeScreen):
         if (branches is None, is_why_wide, story_branch) != before:
             self._layout_key = ()
         self._story_branch = story_branch
+        self._offers_story = view.branch.story is not None and not ui.mode_state(DebuggerState).is_timeline_tab
         self._compared_branches = branches
         self._shows_output = has_output and not view.reasons
         self._shows_logs = ui.mode_state(DebuggerState).shows_logs
@@ -115,10 +116,10 @@ class DebuggerScreen(ModeScreen):
             rows = len(view.branch.rows)
             messages = view.branch.message_count
             noun = "message"
-            hint: Row = ()
+            hint: Row = (("   s ", "key"), ("story", "dim")) if self._offers_story else ()
             if view.branch.trace.protocols.server_names:  # most rows are log lines and operations
                 messages, noun = view.branch.step_count, "step"
-                hint = (("   l ", "key"), ("log lines", "dim"))
+                hint += (("   l ", "key"), ("log lines", "dim"))
             return ((f"  {format_count(rows, 'row')} for {format_count(messages, noun)}", "dim"), *hint)
         return self._why_key_hints() if pane == "debugger_why" and self._why_has_entries else ()
 

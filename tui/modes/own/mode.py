@@ -181,7 +181,7 @@ class ProgramDebuggerMode(DebuggerMode):
     def footer(self, ui: UiState) -> Footer:
         footer = super().footer(ui)
         groups = [{**group, "open-pdb": 2} if "drop-message" in group else group for group in footer.groups]
-        return footer._replace(groups=[{"show-story": 1}, *groups])
+        return footer._replace(groups=groups)
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import TIMELINE_LEGEND

@@ -9,7 +9,8 @@ from cluster.causes.own.run import ObservedRun
 from cluster.causes.own.servers import select_notes
 from cluster.causes.own.story.model import StoryLine
 from cluster.causes.trace import RunTrace
-from cluster.telemetry.events import CheckStatusChanged, FaultBegan, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.input_kinds import START
 
 
 def find_story_step(run: ObservedRun, line: StoryLine) -> int:
@@ -24,6 +25,8 @@ def find_story_step(run: ObservedRun, line: StoryLine) -> int:
         return outcome_step(message)
     # In virtual time, many steps share a timestamp.
     steps = range(run.step_at_host_time(line.at_us - 1) + 1, last + 1)
+    if line.kind == "repair":  # prefer the restart to the end of the fault, which precedes it
+        steps = steps[::-1]
     return next((step for step in steps if any(_compare_records(run.trace, step, line))), last)
 
 
@@ -32,12 +35,12 @@ def _compare_records(trace: RunTrace, step: int, line: StoryLine) -> Iterator[bo
     if line.kind == "operation":
         yield from (each.operation.node in line.nodes for _, each in select_notes(turns, "history") if each.operation)
     elif line.kind in ("role", "state"):
-        yield from (turn.node in line.nodes for turn in turns if turn.changed)
+        yield from (turn.node in line.nodes for turn in turns if turn.changed and turn.input_kind != START)
     for record in trace.events_at(step):
         match line.kind, record.event:
-            case ("fault" | "disk", FaultBegan(id=number)):
+            case ("fault" | "disk", FaultBegan(id=number)) | ("repair", FaultEnded(id=number)):
                 yield number == line.fault
-            case ("repair" | "exit", ProcessChanged(node=node)):
-                yield node in line.nodes
-            case ("check", CheckStatusChanged()):
+            case ("repair" | "exit", ProcessChanged(node=node, state=state)):
+                yield node in line.nodes and (state == "down") == (line.kind == "exit")
+            case ("check" | "state", CheckStatusChanged()):
                 yield True

@@ -12,18 +12,20 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.policy import Policy
-from cluster.server_file.passwords import mask_credentials
+from cluster.server_file.model import Client, Server, ServerFile
+from cluster.server_file.passwords import mask_credentials, mask_source_code
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry.events import CheckStatusChanged, FreezeChanged
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import StateFact, StateViolated
-from cluster.telemetry.traffic import KIND_USER_NODES, StderrLine, StderrLogged
+from cluster.telemetry.traffic import KIND_USER_NODES, PHASE_RUNNING, PhaseChanged, StderrLine, StderrLogged
 from tests.e2e.cli_process import environment
 from tests.programs import needs
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline
 from tui.cli import run
 from tui.cli.own import options
+from tui.cli.own.pages import read_server_file
 
 S = 1_000_000
 ECHO = str(Path(__file__).parents[4] / "cluster/examples/echo.py")
@@ -90,6 +92,68 @@ def test_undeclared_password_is_masked_but_not_a_placeholder(text):
     assert mask_credentials(text % "{password}", ()) == text % "{password}"
 
 
+def test_story_comes_first_and_selects_the_logs():
+    lines = [StderrLine(10 * S + 1, "n1", "starting up")]
+    lines += (StderrLine(12 * S + number * S // 100, "n1", f"line {number}.") for number in range(800))
+    page = render(
+        PhaseChanged(11 * S, PHASE_RUNNING),
+        StderrLogged(20 * S, tuple(lines)),
+        *operation("write", "slot/1", "<img>", 12, "n1"),
+        *operation("read", "slot/1", None, 20, "n2"),
+        CheckStatusChanged(21 * S, "acked", "violated", "lost", 2),
+    )
+    first, *_, last = re.findall("<h2.*?>(.*?)</h2>", page)
+    assert (first, last) == ("An acknowledged write was lost.", "Checks")
+    assert re.findall(r'href="#(story-\d)".*?>(.*?)<', page) == [("story-1", "2.0 s"), ("story-2", "10.0 s")]
+    assert re.findall(r'id="(story-\d)"><td>(.*?)<', page) == [("story-1", "2.0000"), ("story-2", "10.0000")]
+    texts = ("starting up", "line 0.", "line 400.", "line 799.", "<img")
+    assert [text for text in texts if text in page] == ["line 0.", "line 799."]
+
+
+@pytest.mark.parametrize(
+    ("name", "data", "shown"),
+    [
+        ("adapter.py", b"login('hunter22')", "login('***')"),
+        ("adapter", b"#!/bin/sh\n\tcat", "#!/bin/sh\n    cat"),
+        ("adapter", b"\x7fELF\xff", None),
+        ("archive.sh", b"#!/bin/sh\n\0", None),
+        ("client.key", b"c2VjcmV0", None),
+        pytest.param("large.py", b"#" * 50_001, None, id="large"),
+    ],
+)
+def test_only_an_adapters_source_code_is_included(tmp_path, name, data, shown):
+    (tmp_path / name).write_bytes(data)
+    (tmp_path / "db.toml").touch()
+    client = Client(kind="adapter", command=("sh", "-c", f"run '{{dir}}/{name}'"))
+    server = Server(node="n1", name="db", group="db", command=("db",), client=client, password="hunter22")
+    file = ServerFile(path=str(tmp_path / "db.toml"), servers=(server,), constants={"dir": str(tmp_path)})
+    sources = read_server_file(file)
+    assert sources.get(f"Adapter: {name}") == shown
+    assert ("Adapter" in sources) == (shown is None)
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        'API_TOKEN = "%s"',
+        'password := "%s"',
+        "db_password: str = '%s'",
+        '{"Authorization": "Bearer %s"}',
+        'os.getenv("PGPASSWORD", "%s")',
+        'get(url, auth=("root", "%s"))',
+        "-----BEGIN PRIVATE KEY-----\n%s\n-----END PRIVATE KEY-----",
+    ],
+)
+def test_secret_in_source_code_is_masked(code):
+    assert "hunter22" not in mask_source_code(code % "hunter22", ())
+
+
+def test_shipped_adapters_are_not_garbled_by_masking():
+    for name in ("postgres_adapter.py", "socket_raft_adapter.py"):
+        code = Path(ECHO).with_name(name).read_text()
+        assert mask_source_code(code, ()) == code
+
+
 def test_oldest_runs_are_removed_above_the_size_limit(tmp_path, monkeypatch):
     monkeypatch.setattr(options, "state_home", lambda: tmp_path)
     monkeypatch.setattr(options, "KEPT_BYTES_MAX", 25)
@@ -147,6 +211,8 @@ class TestRealTime:
         assert "0" * 500 + "-end" in page
         assert page.count('aria-label="Witness"') == 1 + bool(report["witness"])
         assert "hunter22" not in page
+        assert re.findall("<h2>(.*?)</h2>", page)[0] == "An acknowledged write was lost."
+        assert re.search(r"at 1 crash cache for 100ms  # due at [\d.]+ s of this run", page)
         assert run(["check", report["recording"]]) == 1
         assert " at cache " in capsys.readouterr().out
         run(["check", "--json", report["recording"]])

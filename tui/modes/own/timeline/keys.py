@@ -32,7 +32,6 @@ _DESCRIPTIONS = {
 _NAVIGATION_FOOTER = (
     {"create-partition": 6, "heal-all": 6, "freeze": 2, "final-check": 7},
     {
-        "show-story": 1,
         "search-run": 1,
         "next-match": 3,
         "why-selected": 1,
