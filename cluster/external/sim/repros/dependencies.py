@@ -1,7 +1,8 @@
 """Records what a run of servers depends on, and compares it with a replay's.
 
 Only a change to a *program* file or a parameter can count as a fix. Any file that may differ merely because the machine
-does, such as a library, an interpreter or a shell tool, is a *system* file.
+does, such as a library, an interpreter or a shell tool, is a *system* file. A change from one shipped version of a
+file to another is no fix either, even in a copy.
 """
 
 from __future__ import annotations
@@ -14,9 +15,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache, partial
 from itertools import pairwise
+from pathlib import Path
 
 import msgspec
 
+import cluster
 from cluster.external.sim.runtimes.native.build import describe_machine
 from cluster.external.sim.runtimes.native.settings import is_program_code
 from cluster.external.sim.servers.sandbox import resolve_folder
@@ -33,6 +36,24 @@ _INTERPRETER_FILE = re.compile(
 )
 _SHARED_LIBRARY = re.compile(r"\.so[\d.]*$")
 _BYTECODE = re.compile(r"__pycache__/([^/.]+)\.[^/]*pyc$")
+# The server files and their programs in 0.7.0, whose repros do not record what was shipped.
+_FIRST_SHIPPED = (
+    "bee70035175d713b2a8863c9abcb0e1f",  # consul.toml
+    "81de1985c8c078fa03a67c38d454a0d8",  # etcd-drill.toml
+    "5f062bc110fb5858cafe6b68fedc4713",  # etcd.toml
+    "e78f8f9a63df8fc5c07be1dd4dc78fd9",  # patroni-drill.toml
+    "f9ad45215fe4564e6dd5f4d48c5736f2",  # patroni.toml
+    "fd9dc9f3ac1f76c986c769d974026af9",  # postgres-drill.toml
+    "3a1e99e863b460973f343ab2949332e8",  # postgres.toml
+    "bb86bfc124d6dcbac8886a84925a1d3b",  # postgres_adapter.py
+    "70a89cf585e926c67c55a35ed85fcaa3",  # redis-cluster.toml
+    "b8337153a098f7cd03053ef5b36baa84",  # redis-drill.toml
+    "8cf5542ec8d92d15a69ed56288e29449",  # redis.toml
+    "6889466a88c549c3e39851261d4dc520",  # serf.toml
+    "7391a0268fb37a6a97800730f532a886",  # socket-raft.toml
+    "7bf939bde5bd73f36f4e423fb357d0a1",  # socket_raft.py
+    "764fbe8fdb0abc1763da8b3815d240b0",  # socket_raft_adapter.py
+)
 
 # The hashes of the files with each base name. Without directories, they can be compared between machines.
 Hashes = dict[str, list[str]]
@@ -45,6 +66,7 @@ class Dependencies(msgspec.Struct, frozen=True):
     programs: Hashes
     system: Hashes
     machine: dict[str, str]
+    shipped: tuple[str, ...] = ()  # the hashes of faultline's examples at that time
 
 
 def _hash_file(path: str) -> str:
@@ -56,6 +78,16 @@ def _hash_file(path: str) -> str:
 def _hash_version(path: str, _version: object) -> str:
     with open(path, "rb") as file:
         return hashlib.file_digest(file, partial(hashlib.blake2b, digest_size=16)).hexdigest()
+
+
+def _hash_examples() -> tuple[str, ...]:
+    paths = sorted((Path(cluster.__file__).parent / "examples").iterdir())
+    return tuple(_hash_file(str(path)) for path in paths if path.suffix in (".toml", ".py"))
+
+
+def are_shipped(stored: Dependencies | None, hashes: Iterable[str]) -> bool:
+    """Return whether these versions of a file all came with faultline, either now or when `stored` was recorded."""
+    return set(hashes) <= {*_FIRST_SHIPPED, *_hash_examples(), *(stored.shipped if stored else ())}
 
 
 def list_params(file: ServerFile) -> dict[str, str]:
@@ -79,7 +111,7 @@ def collect_dependencies(file: ServerFile, imports: Iterable[str]) -> Dependenci
         path = shutil.which(executable, path=build_search_path(server, file.constants))
         places[f"the path of {server.group}'s executable"] = resolve_folder(path) if path else ""
     machine = describe_machine() | {name: _to_stored_text(path, secrets) for name, path in places.items()}
-    found = Dependencies(list_params(file), {}, {}, machine)
+    found = Dependencies(list_params(file), {}, {}, machine, _hash_examples())
     named = _find_named_files(file)
     folder = os.path.realpath(os.path.dirname(file.path))
     # Python reads bytecode in place of its source, and bytecode contains the source's modification time.
@@ -110,12 +142,19 @@ def _find_named_files(file: ServerFile) -> dict[str, str]:
 def list_program_changes(stored: Dependencies, current: Dependencies) -> list[str]:
     values = ((name, stored.params.get(name, value), value) for name, value in current.params.items())
     params = [f"--param {name}" for name, before, after in values if before != after and MASK not in before + after]
-    return params + _list_changed_files(stored.programs, current.programs)
+    updated = _list_updated_files(stored, current)
+    return params + [name for name in _list_changed_files(stored.programs, current.programs) if name not in updated]
+
+
+def _list_updated_files(stored: Dependencies, current: Dependencies) -> list[str]:
+    changed = _list_changed_files(stored.programs, current.programs)
+    return [name for name in changed if are_shipped(stored, stored.programs[name] + current.programs[name])]
 
 
 def list_system_changes(stored: Dependencies, current: Dependencies) -> list[str]:
     facts = [name for name, value in current.machine.items() if stored.machine.get(name, value) != value]
-    return facts + _list_changed_files(stored.system, current.system)
+    updated = [f"the shipped {name}" for name in _list_updated_files(stored, current)]
+    return updated + facts + _list_changed_files(stored.system, current.system)
 
 
 def _list_changed_files(stored: Hashes, current: Hashes) -> list[str]:

@@ -22,10 +22,12 @@ from cluster.causes.own.diagnosis import Diagnosis
 from cluster.check.states.raft import NO_CASE_GAPS
 from cluster.core.errors import UsageError
 from cluster.core.types import FRAME_BYTES_MAX
+from cluster.external.server_spec import load_servers
 from cluster.external.sim.disk.machine import list_first
 from cluster.external.sim.plan import SweepPlan, check_plan, narrow_plan
 from cluster.external.sim.repros.dependencies import (
     Dependencies,
+    are_shipped,
     collect_dependencies,
     list_params,
     list_program_changes,
@@ -40,7 +42,7 @@ from cluster.external.sim.servers.variants import apply_params
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.external.targets import kind_of
 from cluster.net.wire import encode_event_frames, encode_history_frames
-from cluster.server_file.model import ServerFile
+from cluster.server_file.model import Server, ServerFile
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
 from cluster.sim.repro import PROGRAM_VERSIONS, read_version
 from cluster.telemetry.check_names import display_check
@@ -153,16 +155,27 @@ class ServerProgram(Program, frozen=True):
         return replace(repro, imports={}, dependencies=self._collect_dependencies(outcome))
 
     def find_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
-        names = ["the server file"] if self.identity.hash != repro.program.hash else []
-        if repro.dependencies:
-            names += list_program_changes(repro.dependencies, self._collect_dependencies(outcome))
+        is_updated = self._is_file_updated(repro)
+        names = ["the server file"] if self.identity.hash != repro.program.hash and not is_updated else []
+        if stored := repro.dependencies:
+            current = self._collect_dependencies(outcome)
+            if is_updated:  # our new parameters and defaults are no fix, but a value that the user gives can be
+                before = list_params(load_servers(self.file.path, "none", None)) | stored.params
+                given = {word.partition("=")[0] for word in self.identity.options}
+                stored = replace(stored, params={name: value for name, value in before.items() if name in given})
+            names += list_program_changes(stored, current)
         return _describe_changes(names)
+
+    def _is_file_updated(self, repro: ProgramRepro) -> bool:
+        hashes = {self.identity.hash, repro.program.hash}
+        return len(hashes) == 2 and are_shipped(repro.dependencies, hashes)
 
     def find_system_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
         if not repro.dependencies:
             return ""
         current = self._collect_dependencies(outcome)
-        return _describe_changes(list_system_changes(repro.dependencies, current))
+        names = ["the shipped server file"] if self._is_file_updated(repro) else []
+        return _describe_changes(names + list_system_changes(repro.dependencies, current))
 
 
 def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
@@ -195,7 +208,7 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
     if file is None or outline is None:
         noun = kind_of(outline).noun
         raise UsageError(f"this repro needs the {noun} {repro.program.command}, not {program.identity.command}")
-    if outline_servers(file) != outline.servers:
+    if len(file.servers) != len(outline.servers) or not all(map(_can_replay, outline_servers(file), outline.servers)):
         raise UsageError(
             f"{file.path} does not match the repro, which needs the servers {', '.join(outline.names)} "
             f"with the ports, clients, role probes and actions that they had in {outline.path}"
@@ -209,6 +222,11 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
                 f"the failure was found with {shlex.join(repro.program.options)}, which a repro never applies by "
                 f"itself; add that to this command, or give {name} another value to test a fix"
             )
+
+
+def _can_replay(server: Server, stored: Server) -> bool:
+    actions = {name: action for name, action in server.actions.items() if name in stored.actions}  # others never run
+    return replace(server, actions=actions) == stored
 
 
 def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> None:
