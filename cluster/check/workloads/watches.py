@@ -41,15 +41,15 @@ _TEMPLATES = {
 }
 
 
-class _Event(NamedTuple):
+class Event(NamedTuple):
     revision: int
     key: str
     value: int | str | None
 
 
-class _Listing(msgspec.Struct):
+class Listing(msgspec.Struct):
     revision: int
-    events: list[_Event]
+    events: list[Event]
 
 
 class _WatchRequest(msgspec.Struct):
@@ -57,9 +57,10 @@ class _WatchRequest(msgspec.Struct):
     start: int = 0
 
 
-class _Delivery(msgspec.Struct):
+class Delivery(msgspec.Struct):
     start: int
-    batches: list[list[_Event]]
+    batches: list[list[Event]]
+    compacted: int
 
 
 def check_watches(operations: Sequence[Operation]) -> Result:
@@ -77,9 +78,9 @@ class _WatchChecker:
     def __init__(self, operations: Sequence[Operation]) -> None:
         self._log = AnomalyLog(_TEMPLATES)
         self._attempts: dict[tuple[str, int | str | None], Operation] = {}  # the first indefinite one, by key and value
-        self._sources: dict[_Event, Operation] = {}  # the first operation that shows each event, preferably its change
-        self._listings: dict[Operation, _Listing] = {}
-        self._streams: dict[int, dict[Operation, _Delivery]] = {}
+        self._sources: dict[Event, Operation] = {}  # the first operation that shows each event, preferably its change
+        self._listings: dict[Operation, Listing] = {}
+        self._streams: dict[int, dict[Operation, Delivery]] = {}
         for each in sorted(operations, key=lambda each: each.f != "change"):
             if each.outcome == "ok":
                 for event in self._read_result(each):
@@ -90,14 +91,14 @@ class _WatchChecker:
         self._events = sorted(self._sources, key=lambda event: event.revision)
         self._revisions = [event.revision for event in self._events]
 
-    def _read_result(self, operation: Operation) -> list[_Event]:
+    def _read_result(self, operation: Operation) -> list[Event]:
         if operation.f == "change":
-            return _parse(operation, operation.result, list[_Event])
+            return _parse(operation, operation.result, list[Event])
         if operation.f == "list":
-            self._listings[operation] = _parse(operation, operation.result, _Listing)
+            self._listings[operation] = _parse(operation, operation.result, Listing)
             return self._listings[operation].events
         deliveries = self._streams.setdefault(_parse(operation, operation.value, _WatchRequest).stream, {})
-        deliveries[operation] = _parse(operation, operation.result, _Delivery)
+        deliveries[operation] = _parse(operation, operation.result, Delivery)
         return [event for batch in deliveries[operation].batches for event in batch]
 
     def check(self) -> Result:
@@ -113,9 +114,9 @@ class _WatchChecker:
         return build_result(self._log.anomalies(), Reason.NO_FINAL_READ if reached < max(acknowledged) else None)
 
     def _check_log(self) -> None:
-        by_revision: dict[int, _Event] = {}
-        by_value: dict[int | str, _Event] = {}
-        by_place: dict[tuple[int, str], _Event] = {}
+        by_revision: dict[int, Event] = {}
+        by_value: dict[int | str, Event] = {}
+        by_place: dict[tuple[int, str], Event] = {}
         for event, source in self._sources.items():
             sibling = by_revision.setdefault(event.revision, event)
             same_put = event if event.value is None else by_value.setdefault(event.value, event)
@@ -130,11 +131,11 @@ class _WatchChecker:
             elif source.f != "change" and (attempt is None or attempt.invoked_at > source.completed_at):
                 self._add("unrequested-event", event)
 
-    def _check_stream(self, deliveries: dict[Operation, _Delivery]) -> int:
+    def _check_stream(self, deliveries: dict[Operation, Delivery]) -> int:
         """Report a stream's first anomaly, and return the highest revision that it has received."""
         opening = next(iter(deliveries))
         start = deliveries[opening].start
-        received: dict[_Event, Operation] = {}
+        received: dict[Event, Operation] = {}
         previous = 0
         for operation, delivery in deliveries.items():
             for batch in delivery.batches:
@@ -155,7 +156,7 @@ class _WatchChecker:
         return previous
 
     def _check_listings(self) -> None:
-        latest: dict[str, _Event] = {}
+        latest: dict[str, Event] = {}
         applied = 0
         for operation, listing in sorted(self._listings.items(), key=lambda item: item[1].revision):
             end = bisect_right(self._revisions, listing.revision)
@@ -167,12 +168,12 @@ class _WatchChecker:
                 if listed.get(key) != event and (key in listed or not may_be_absent):
                     self._add("stale-list", event, operation, current=listing.revision)
 
-    def _add(self, name: str, event: _Event, *operations: Operation, **details: int) -> None:
+    def _add(self, name: str, event: Event, *operations: Operation, **details: int) -> None:
         witness = sorted((self._sources[event], *operations), key=lambda each: each.invoked_at)
         self._log.add(name, *witness, **event._asdict(), **details)
 
 
-def _classify(event: _Event, start: int, previous: int, received: dict[_Event, Operation]) -> str:
+def _classify(event: Event, start: int, previous: int, received: dict[Event, Operation]) -> str:
     """Name the anomaly of a stream that receives `event` after it has completed revision `previous`, or return ""."""
     if event in received:
         return "repeated-event"

@@ -10,15 +10,21 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from cluster.check.workloads.watches import Delivery, Event, Listing
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.external.protocol.message import Body
-from cluster.external.workloads.base import Client, Operation, Workload
+from cluster.external.workloads.base import Client, Operation, Workload, take_field
 from cluster.telemetry.specs import UserNodeOptions
 
 _DEFAULT_KEY_COUNT: Final = 4
 _DELETE_RATIO: Final = 0.4
 _NOW: Final = 0  # as a start revision
 _REWIND_MAX: Final = 30  # revisions; replaying every event on every stream would make the history quadratic
+_RESULT_SHAPES: Final = {
+    "change": (list[Event], "an array of [revision, key, value]"),
+    "list": (Listing, 'an object with "revision" and "events"'),
+    "watch": (Delivery, 'an object with "start", "batches" and "compacted"'),
+}
 
 
 @dataclass(slots=True)
@@ -88,13 +94,13 @@ class Watch(Workload):
         return Operation("watch", value, {"type": "watch", "slot": slot, **value}, is_read=True)
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
-        result = response["result"]
+        result = take_field(response, "result", *_RESULT_SHAPES[operation.f])
         if operation.f == "change" and result:
             self._newest = max(self._newest, result[0][0])
         elif operation.f == "watch":
             assert operation.request is not None
             stream = self._streams[operation.request["slot"]]
-            following = [batch[-1][0] + 1 for batch in result["batches"]]
+            following = [batch[-1][0] + 1 for batch in result["batches"] if batch]
             stream.position = max(stream.position, result["start"], result["compacted"], *following)
             stream.number = 0 if result["compacted"] else operation.value["stream"]
             self._oldest = max(self._oldest, result["compacted"])

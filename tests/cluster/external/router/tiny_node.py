@@ -18,6 +18,8 @@ class Store:
         self.total = 0
         self.logs = {}
         self.committed = {}
+        self.changes = [[]]  # the events of each revision
+        self.streams = {}
 
     def handle(self, body):
         return {"type": body["type"] + "_ok", **(getattr(self, body["type"])(body) or {})}
@@ -87,6 +89,21 @@ class Store:
                 self.values[key] = value if f == "w" else [*self.values.get(key, []), value]
             done.append([f, key, self.values.get(key) if f == "r" else value])
         return {"txn": done}
+
+    def change(self, body):
+        values = body["values"].items()
+        events = [[len(self.changes), key, value] for key, value in values if value or self.values.get(key)]
+        self.values |= {event[1]: event[2] and event for event in events}
+        self.changes += [events] if events else []
+        return {"result": events}
+
+    def list(self, body):
+        return {"result": {"revision": len(self.changes) - 1, "events": [*filter(None, self.values.values())]}}
+
+    def watch(self, body):
+        start, position = self.streams.get(body["stream"]) or [body["start"] or len(self.changes)] * 2
+        self.streams[body["stream"]] = start, max(position, len(self.changes))
+        return {"result": {"start": start, "batches": self.changes[position:], "compacted": 0}}
 
 
 class Node:
