@@ -331,7 +331,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         width = len(str(max(reason.step for reason in reasons)))
         conclusion = conclude(self.run.trace, claims, self._list_injected_bugs() if command.violation else ())
         lines = [conclusion] if conclusion else []
-        if command.violation and isinstance(claims[0], InvariantViolated):
+        if isinstance(claims[0], InvariantViolated):
             for explainer in self.run.trace.protocols.explainers:
                 lines += explainer.describe_failure(claims[0].invariant)
         lines += [f"{each.step:>{width}}  {each.text}" for each in (in_time_order(reasons) if conclusion else reasons)]

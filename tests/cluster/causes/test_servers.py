@@ -42,6 +42,11 @@ def operate(at_s, f, key, value):
     return [HistoryLine(1, kind, f, key, (value,), at_s * SECOND + i, "n2") for i, kind in enumerate(("invoke", "ok"))]
 
 
+def list_evidence(debugger):
+    lines = debugger.execute("why violation").text
+    return lines[lines.index("Evidence, by step:") + 2 :]
+
+
 def test_timeline_names_the_servers_but_leaves_their_logs_unchanged():
     rows = render_all_rows(build_branch(open_run(LOGS, SUSPICION).run), 80)
     heading, *lines = ("".join(text for text, _ in row) for row in rows)
@@ -84,7 +89,7 @@ def test_lost_write_is_cited_rather_than_an_earlier_stale_read():
         *operate(5, "read", "slot/2", None),
         CheckStatusChanged(6 * SECOND, "acked", "violated", "", 2),
     )
-    assert debugger.execute("why violation").text[1:] == (
+    assert list_evidence(debugger) == (
         " 4  c1 write key slot/2 = 2 on copy: ok",
         "10  c1 read key slot/2 = nothing on copy: ok",
     )
@@ -96,7 +101,7 @@ def test_witness_row_is_at_the_end_of_its_operation():
         CheckStatusChanged(4 * SECOND, "linearizable", "violated", "", 3),
         RunChecked(4 * SECOND, witness=("2.0000 to 2.0000 s: c1 read 1 on n2",)),
     )
-    assert debugger.execute("why violation").text[1:] == ("4  2.0000 to 2.0000 s: c1 read 1 on copy",)
+    assert list_evidence(debugger) == ("4  2.0000 to 2.0000 s: c1 read 1 on copy",)
 
 
 def test_packet_cannot_be_dropped():

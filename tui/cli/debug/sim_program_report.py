@@ -88,7 +88,7 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     is_sweep = replay is None or replay.is_swept
     lines = []
     for run, story in zip(runs, stories, strict=True):
-        lines += [*style.format_story(story), *style.format_rows(_run_rows(report, run)), *([""] if runs[1:] else [])]
+        lines += [*style.format_story(story), *style.format_rows(_run_rows(run)), *([""] if runs[1:] else [])]
     rows = _pass_rows(report) if has_passed else []
     if report.page and all(report.page != each.page for each in totals.violations):
         rows.append(("page", report.page))
@@ -113,13 +113,19 @@ def format_preview(found: Sequence[FailureGroup]) -> TerminalText:
     style = ReportStyle(sys.stderr)
     failure = group_by_seed(found)[0][0]
     story = build_group_story(failure)
-    names = kind_of(failure.first.setup.options.servers).names
-    rows = [] if story else [("found", substitute_names(names, failure.finding.evidence))]
+    rows = [] if story else [("found", _name_servers(failure, failure.finding.evidence))]
     rows.append(("saved", f"{failure.repro} (seed {failure.first.setup.seed}, not yet shrunk)"))
     return TerminalText("\n".join([*(style.format_story(story) if story else ()), *style.format_rows(rows)]))
 
 
+def _name_servers(failure: FailureGroup, text: str) -> str:
+    """Use the failure's own names, because `--explore` can give each seed other servers."""
+    return substitute_names(kind_of(failure.smallest.setup.options.servers).names, text)
+
+
 def _describe_system(report: ProgramReport) -> str:
+    if report.plan.exploration:
+        return f"{report.program.command}, with varied settings"
     nodes = format_count(len(report.plan.nodes), kind_of(report.plan.options.servers).node_noun)
     return f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
 
@@ -138,7 +144,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
     return rows + _state_check_rows(totals.state_checks)
 
 
-def _run_rows(report: ProgramReport, run: Sequence[FailureGroup]) -> list[Row]:
+def _run_rows(run: Sequence[FailureGroup]) -> list[Row]:
     failure, *others = run
     outcome = failure.smallest
     size = f"{format_count(len(outcome.started), 'operation')}, {format_count(len(outcome.injected), 'fault')}"
@@ -155,7 +161,7 @@ def _run_rows(report: ProgramReport, run: Sequence[FailureGroup]) -> list[Row]:
         if other.finding.check == "linearizable" and other.repro:  # its evidence says little without the witness
             rows.append(("also", f"{check} fails too: {other.repro}"))
         else:
-            rows += [("also", f"{check}: {report.name_servers(other.finding.evidence)}"), ("", other.repro)]
+            rows += [("also", f"{check}: {_name_servers(other, other.finding.evidence)}"), ("", other.repro)]
         if Path(other.page).stem != Path(other.repro).stem:  # `--page` named it
             rows.append(("page", other.page))
     return [(label, text) for label, text in rows if text]
@@ -231,6 +237,7 @@ def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) 
         *([format_count(outcome.messages, "message")] if has_messages else []),
     ]
     settings = [
+        *(setup.list_settings() if setup.is_explored else ()),
         f"{setup.options.latency_distribution} latency of {latency_ms:g} ms" if latency_ms else "no latency",
         *(["thread stalls"] if setup.stalls_threads else []),
         f"final reads from {outcome.ended_us / SECOND:.2f} s",
@@ -245,6 +252,7 @@ def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) 
         *_capped_rows(witness_label, finding.witness, _WITNESS_LINES_MAX),
         *_cause_rows(failure),
     ]
+    rows = [(label, _name_servers(failure, text)) for label, text in rows]
     outdated = " (an earlier version, which could not be replaced)" if failure.is_repro_outdated else ""
     return [*rows, ("  repro", (failure.repro or "not written") + outdated)] if is_sweep else rows
 

@@ -47,8 +47,8 @@ def build_failure_story(
     # A server can restart and be killed again at the same instant, and then the IDs of the faults give the order.
     lines = sorted([*lines, *proof], key=lambda line: (line.at_us, not line.fault, line.fault))
     remarks = [*story.remark.splitlines(), _describe_omissions(context, story.lines, lines)]
-    if diagnosis.runs and not diagnosis.causes:
-        remarks.append(f"Reruns: {summarize_experiments(diagnosis)}.")
+    if (diagnosis.runs or diagnosis.untested) and not diagnosis.causes:
+        remarks.append(f"Cause: {summarize_experiments(diagnosis)}.")
 
     def display(text: str) -> str:
         return mask_controls(name_servers(context.view, " ".join(text.splitlines())))

@@ -390,7 +390,7 @@ def test_report_says_which_repro_could_not_be_written(sim, monkeypatch, successe
 
     monkeypatch.setattr("cluster.external.sim.search.sweep_repros.write_atomically", write_until_full)
     monkeypatch.setattr(shrink, "RUNS_MAX", 3)
-    code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0")
+    code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--details")
     assert (code, err.count("faultline: saved "), "No space left" in err) == (1, successes, True)
     assert ("(an earlier version" if successes else "not written") in out
     assert "experiment 1" not in out

@@ -50,7 +50,7 @@ def failed_sweep(tmp_path_factory):
     folder = tmp_path_factory.mktemp("sweep")
     (folder / "cache.toml").write_text(CACHE)
     variables = environment(folder, CACHE_TOKEN=TOKEN)
-    command = [*SIM, "cache.toml", *POWER, *LOSSY, "--out", str(folder)]
+    command = [*SIM, "cache.toml", *POWER, *LOSSY, "--out", str(folder), "--details"]
     done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
     assert done.returncode == 1, done.stderr
     return done

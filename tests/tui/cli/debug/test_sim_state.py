@@ -98,7 +98,7 @@ def test_watched_leader_that_keeps_its_role_in_a_new_term_is_found(cli):
 
 def test_repro_runs_no_expression_or_file_by_itself(cli):
     options = ("--watch", "served=self.served", "--invariant", "rules.py")
-    code, out, _ = cli("sim", *NODE, *SMALL, *options)
+    code, out, _ = cli("sim", *NODE, *SMALL, *options, "--details")
     rows = dict(line.strip().split(None, 1) for line in out.splitlines() if line.startswith(("recheck", "  repro")))
     assert code == 1
     assert "violation  invariant few_requests: four requests" in out
