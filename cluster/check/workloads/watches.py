@@ -105,13 +105,22 @@ class _WatchChecker:
         self._check_log()
         if self._log.anomalies():  # without one true log, every stream would seem to miss events
             return build_result(self._log.anomalies())
-        reached = max(map(self._check_stream, self._streams.values()), default=0)
+        reached: dict[str, int] = {}  # the highest revision of each node's final streams
+        for deliveries in self._streams.values():
+            revision = self._check_stream(deliveries)
+            if (last := next(reversed(deliveries))).is_final:
+                reached[last.node] = max(revision, reached.get(last.node, 0))
         self._check_listings()
-        acknowledged = [event.revision for event, source in self._sources.items() if source.f == "change"]
-        if not acknowledged:
-            return build_result(self._log.anomalies(), Reason.NO_WRITE)
-        # etcd promises no deadline for an event, so only a later event proves that a stream has skipped one.
-        return build_result(self._log.anomalies(), Reason.NO_FINAL_READ if reached < max(acknowledged) else None)
+        return build_result(self._log.anomalies(), self._explain_incomplete(reached))
+
+    def _explain_incomplete(self, reached: dict[str, int]) -> Reason | None:
+        written = [event.revision for event, each in self._sources.items() if each.f == "change" and not each.is_final]
+        if not written:
+            return Reason.NO_WRITE
+        if not reached:
+            return Reason.NO_FINAL_READ
+        # etcd promises no deadline for an event, so a stream that stays behind is no violation.
+        return Reason.FINAL_READ_FAILED if min(reached.values()) < max(written) else None
 
     def _check_log(self) -> None:
         by_revision: dict[int, Event] = {}

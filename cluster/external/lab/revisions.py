@@ -99,6 +99,8 @@ class RevisionCheck:
         elif (pending := self._pending.pop(line.process, None)) and line.revisions:
             request, newest_before = pending
             self._check(_Response(request, line, line.revisions), newest_before.get(line.revisions.cluster))
+        elif line.error and not line.revisions and any(each.is_attached for each in self._servers.values()):
+            self._forget(line.at_us)  # an error is the only sign that such a server has stopped
 
     def _check(self, response: _Response, preceding: _Response | None) -> None:
         self.checked += 1

@@ -78,10 +78,10 @@ class Watch(Workload):
             starts.append(self._oldest)
         return starts[self._rng.randrange(len(starts))]
 
-    def _build_change(self) -> Operation:
+    def _build_change(self, delete_ratio: float = _DELETE_RATIO) -> Operation:
         self._last_value += 1
         keys = self._rng.sample(self._keys, min(len(self._keys), max(1, self._rng.randrange(4))))
-        values = {key: None if self._rng.random() < _DELETE_RATIO else self._last_value for key in keys}
+        values = {key: None if self._rng.random() < delete_ratio else self._last_value for key in keys}
         return Operation("change", values, {"type": "change", "values": values})
 
     def _build_watch(self, slot: int) -> Operation:
@@ -110,9 +110,10 @@ class Watch(Workload):
         """List the keys, drain the node's open streams, and replay all events that are not compacted."""
         yield _build_list()
         if client not in self._slots:
-            for slot in [slot for each, slot in self._slots.items() if each.node == client.node]:
-                yield from (self._build_watch(each) for each in (slot, slot + 1) if self._streams[each].number)
             self._final_streams[client.node] = self._streams[self._find_slot(client)] = _Stream(1)
+            yield self._build_change(delete_ratio=0)  # only a later event shows that a stream has missed the last one
+        for slot in [slot for each, slot in self._slots.items() if each.node == client.node and each is not client]:
+            yield from (self._build_watch(each) for each in (slot, slot + 1) if self._streams[each].number)
         yield self._build_watch(self._slots[client])
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:

@@ -16,6 +16,7 @@ import psutil
 import pytest
 
 import faultline
+from cluster.external.sim.repros import dependencies
 from cluster.external.sim.search import determinism
 from tests.cluster.supervisor.labs import ProcessWatcher
 from tests.cluster.sweep.test_dask_engine import farm
@@ -161,6 +162,22 @@ def test_missed_failure_passes_only_if_a_program_has_changed(repro, sim, part, n
     Path(repro).write_text(json.dumps(stored))
     report = sim("--repro", repro, "cache.toml", *LOSSY, "--seeds", "0..0")
     assert (report["exit_code"], report["replay"]["difference"]) == (code, f"{name} has changed")
+
+
+@pytest.mark.parametrize(
+    ("is_shipped", "params", "code"),
+    [(True, (), 3), (True, ("--param", "new=1"), 3), (True, ("--param", "new=2"), 0), (False, (), 0)],
+)
+def test_new_version_of_a_shipped_file_is_no_fix(repro, sim, monkeypatch, is_shipped, params, code):
+    stored = json.loads(Path(repro).read_text())
+    stored["setup"]["faults"] = stored["plan"]["fault_kinds"] = []
+    stored["dependencies"]["shipped"].append(stored["program"]["hash"])
+    Path(repro).write_text(json.dumps(stored))
+    action = "\n[server.cache.action.new]\ncommand = ['true']\n"
+    Path("cache.toml").write_text(CACHE.replace("[param]", "[param]\nnew = 1") + action)
+    if is_shipped:
+        monkeypatch.setattr(dependencies, "_hash_examples", lambda: (dependencies._hash_file("cache.toml"),))
+    assert sim("--repro", repro, "cache.toml", *LOSSY, *params, "--seeds", "0..0")["exit_code"] == code
 
 
 def test_replay_needs_the_same_servers_and_its_parameters(repro, capsys):

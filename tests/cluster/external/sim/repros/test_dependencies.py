@@ -36,3 +36,13 @@ def test_changed_file_belongs_to_the_program_or_to_the_system(tmp_path, monkeypa
     assert dependencies.list_program_changes(*runs) == [path.name] * is_program
     assert dependencies.list_system_changes(*runs) == [path.name] * (not is_program)
     assert "null" not in runs[0].system
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "is_fix"), [("old", "new", False), ("old", "edited", True), ("edited", "new", True)]
+)
+def test_new_version_of_a_shipped_adapter_is_no_fix(monkeypatch, before, after, is_fix):
+    monkeypatch.setattr(dependencies, "_hash_examples", lambda: ("new",))
+    runs = [dependencies.Dependencies({}, {"adapter.py": [each]}, {}, {}, ("old",)) for each in (before, after)]
+    assert dependencies.list_program_changes(*runs) == (["adapter.py"] if is_fix else [])
+    assert dependencies.list_system_changes(*runs) == ([] if is_fix else ["the shipped adapter.py"])
