@@ -61,6 +61,17 @@ async def test_etcd_majority_serves_etcdctl_during_a_partition(labs, monkeypatch
 
 
 @needs("etcd")
+async def test_etcd_watches_resume_after_a_crash(labs, tmp_path):
+    (tmp_path / "etcd.toml").write_text(ETCD_FILE.read_text().replace('workload = "lin-kv"', 'workload = "watch"'))
+    lab = await start(labs, tmp_path / "etcd.toml")
+    await wait_for_successes(lab, 50)
+    await lab.order("crash etcd2 for 100ms")
+    await wait_for_successes(lab, 50)
+    view = await finish(lab)
+    assert (view.checks["watch"].state, view.checks["revisions"].state) == ("ok", "ok")
+
+
+@needs("etcd")
 async def test_overlapping_partitions_both_block_traffic(labs):
     lab = await start(labs, ETCD_FILE)
     await lab.order("isolate etcd1")

@@ -283,7 +283,7 @@ def test_parameters_and_constants_are_expanded_once(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize(("members", "names"), [("1", ["etcd"]), ("2", ["etcd1", "etcd2"])])
 def test_parameter_sets_the_number_of_instances(members, names):
-    file = parse_server_file((EXAMPLES / "etcd.toml").read_text(), "etcd.toml", WORKLOADS, {"members": members})
+    file = load_server_file(str(EXAMPLES / "etcd.toml"), WORKLOADS, {"members": members})
     assert [server.name for server in file.servers] == names
 
 
