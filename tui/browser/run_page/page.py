@@ -199,7 +199,8 @@ class Page:
         logs = (line._replace(text=mask_passwords(line.text, self.secrets)) for line in run.logs)
         lines = sorted([*logs, *events], key=lambda span: span.end)
         times = [line.end for line in lines]
-        shown: set[int] = set()
+        is_short = len(lines) <= 2 * _CONTEXT_LINES  # no longer than one excerpt, so nothing is worth omitting
+        shown = set(range(len(lines)) if is_short else ())
         for at in moments:
             # The lines before an early fault would be those from startup.
             first = bisect_left(times, run.workload_start) if story and at > run.workload_start else 0
