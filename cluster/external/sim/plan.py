@@ -60,10 +60,11 @@ _KINDS_REPLACED_BY_STRIKES = ("partition", "latency")
 _FAULT_DURATIONS_MS = (500, 2_000, 5_000, 8_000)
 _FAULT_GAPS_MS = (300, 1_000, 3_000)
 _POWER_CYCLE_MS = 400
+_PARTITION_CHANCE = 0.8  # only a partition leaves a node serving clients while it falls behind
 # Short runs try more mixes, and long ones reach more states. High rates keep requests in flight when a fault strikes.
-_EXPLORED_DURATIONS_S = (10, 10, 15, 20, 40)
+_EXPLORED_DURATIONS_S = (10, 10, 10, 15, 15, 30)
 _EXPLORED_RATES = (10, 20, 40, 40, 100)
-_EXPLORED_OPERATIONS_MAX = 1_600  # a long and busy run would take the time of ten others
+_EXPLORED_OPERATIONS_MAX = 1_000  # a long and busy run would take the time of ten others
 _KIND_CHANCE = 0.5  # every mix is as likely, because one kind can keep another from finding its bug
 _MEMBER_ACTION_CHANCE = 0.15  # they need long calm stretches, which leave little time for anything else
 _EPISODE_SHARES = {LabKind.SERVERS: 0.8, LabKind.MESSAGE_NODES: 0.3}  # strikes at messages already overlap
@@ -246,6 +247,7 @@ def _choose_explored_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
 def _choose_kinds(plan: SweepPlan, exploration: Exploration, rng: SeededRng) -> tuple[str, ...]:
     """Return some of the plan's faults and actions, with an outage among them if possible."""
     chances = dict.fromkeys(exploration.member_actions, _MEMBER_ACTION_CHANCE if len(plan.nodes) > 1 else 0)
+    chances["partition"] = _PARTITION_CHANCE
     possible = {*_list_possible(plan.fault_kinds, plan.nodes), *kind_of(plan.options.servers).actions}
     offered = [kind for kind in plan.fault_kinds if kind in possible]
     outage = rng.choice([kind for kind in offered if kind in OUTAGE_KINDS] or offered or [""])
@@ -365,7 +367,7 @@ def _time_faults(plan: SweepPlan, rng: SeededRng, omitted: Sequence[str] = ()) -
         for kind in _list_possible(plan.fault_kinds, plan.nodes)
         if kind in list_random_kinds(LabKind.MESSAGE_NODES) + SERVER_KINDS
     ]
-    kinds = [kind for kind in possible if rng.chance(0.8 if kind == "partition" else 0.3)]
+    kinds = [kind for kind in possible if rng.chance(_PARTITION_CHANCE if kind == "partition" else 0.3)]
     timed: list[tuple[int, str]] = []
     duration_ms = plan.duration_us // MS
     for kind in kinds or ([rng.choice(possible)] if possible else []):

@@ -48,6 +48,10 @@ class EpisodePlanner:
         self._target = target
         self._rng = rng
         self._outages = [kind for kind in kinds if kind in OUTAGE_KINDS]
+        if (
+            "partition" in kinds
+        ):  # half of the outages, because most aftershocks and all crash points are of other kinds
+            self._outages += ["partition"] * (len(self._outages) - 2)
         self._aftershocks = [kind for kind in kinds if kind in OUTAGE_KINDS + _SLOWING_KINDS]
         actions = [kind for kind in target.omit_undos(kinds) if kind in target.actions]
         self._costly = [name for name in actions if name in exploration.costly_actions]

@@ -241,6 +241,8 @@ class PointStriker:
         """Return the category of this visit to a point, and the chance of a strike."""
         node, after, _ = place
         is_ready = self._fleet.is_ready(node)
+        if self._setup.point_kinds and visits.count == 1 and after.startswith(_DESTRUCTIVE_CALLS):
+            return after, aim.rare  # it may never come again, so no other strike takes its place
         if self._setup.point_kinds and visits.count <= _RARE_VISITS_MAX and node in self._acting:
             return "action", aim.rare * _HARMLESS_SHARE
         # In a recovery, only what the server has never done is rare, such as installing a snapshot.
