@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -11,6 +10,7 @@ from msgspec.structs import replace
 
 from cluster.causes.own.story.records import StoryRecords
 from cluster.commands import display_command
+from cluster.commands.script import ScriptLine
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import fold
@@ -80,12 +80,10 @@ class Timeline:
     def to_seconds(self, at_us: int) -> float:
         return (lab_us(self.view, at_us) - (self.view.lab.at_us if self.view.lab else 0)) / 1e6
 
-    def format_script_line(self, line: str) -> str:
+    def format_script_line(self, line: ScriptLine) -> str:
         """Add a comment with the line's time on this scale, because a script counts from the workload's start."""
-        text = name_servers(self.view, display_command(line))
-        if timed := re.match(r"at ([\d.]+) ", line):
-            text += f"  # due at {self.workload_start + float(timed[1]):.3f} s of this run"
-        return text
+        text = name_servers(self.view, display_command(line.text))
+        return f"{text}  # due at {self.workload_start + line.at_us / 1e6:.3f} s of this run"
 
     def _add_event(self, event: e.Event) -> None:
         at = self.to_seconds(event.at_us)

@@ -12,7 +12,7 @@ from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.report import ProgramReport
-from cluster.external.sim.setup import ProgramSetup
+from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
@@ -77,7 +77,7 @@ def _build_page(
         *(("crash", text) for text in outcome.crash_details),
     ]
     run = Timeline(recorded)
-    lines = map(run.format_script_line, outcome.setup.script)
+    lines = map(run.format_script_line, parse_lines(outcome.setup, outcome.setup.script))
     script = {"Script (its times count from the workload's start)": "\n".join(lines)}
     sources = {"Command": command, **script, **read_server_file(file)}
     return Page(run, outcome.verdict, details, sources, secrets, diagnosis)

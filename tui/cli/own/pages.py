@@ -164,7 +164,7 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
     assert run.view.lab is not None
     command = format_command(["own", f"--seed={run.view.lab.seed}", *["--script=-"] * bool(steps), *words], secrets)
     if steps:
-        script = "\n".join(run.format_script_line(step.text) for step in steps)
+        script = "\n".join(map(run.format_script_line, steps))
         command += f" <<'END'\n# A script counts from the workload's start.\n{script}\nEND"
     caveat = "# Real-time runs vary, and this does not repeat commands that were typed during the run."
     sources = {"Command": f"{caveat}\n{command}", **read_server_file(file)}
