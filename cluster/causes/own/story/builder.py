@@ -114,7 +114,8 @@ def _add_causes(lines: list[StoryLine], causes: Sequence[Cause]) -> list[StoryLi
         if cause.kind == "unsynced-write" and losses:  # the cause has the time of the write, and not of its loss
             loss = min(losses, key=attrgetter("at_us"))
             lines.remove(loss)
-            line = replace(loss, text=event)
+            change = event[event.find("'") : event.rfind("'") + 1]
+            line = replace(loss, text=f"{cause.node} loses the unsynced {change}")
         lines.append(replace(line, rerun=mask_controls(rerun if cause.kind == "thread-switch" else f"if {rerun}")))
     return lines
 

@@ -24,6 +24,8 @@ from cluster.text.phrases import join_words, pluralize
 
 DURABILITY: Final = "acked"
 _LINEARIZABILITY = "linearizable"
+_LOST = "An acknowledged write was lost."
+_STALE = "A read was stale: it missed an acknowledged write."
 _CLOCK_ERROR_US = 50 * MS  # the checker measures a freeze with its own clock
 _UNCITED_WRITES_MAX = 3  # a counter's witness is only a read, but a shrunk run has few enough writes to show all
 _TRANSACTION_NAME = re.compile(r"\s*(T\d+)\s")
@@ -62,6 +64,8 @@ def _describe_result(result: HistoryLine, action: str = "", *, is_wrong: bool = 
     """Describe the end of an operation. `action` replaces its name and values."""
     value = " → ".join("no value" if each is None else each for each in result.value)
     key = result.key if result.key.startswith(SINGLE_WRITER_KEY_PREFIX) else f"key {result.key}"
+    if not action and not result.is_json and len(result.value) == 2:
+        action = f"the write {key} = {result.value[1]} (a cas from {result.value[0] or 'no value'})"
     action = action or (f"{result.f} {value}" if result.is_json else f"the {result.f} {key} = {value}")
     if result.kind == "info":
         text = f"is sent {action}, with an unknown outcome"
@@ -121,7 +125,7 @@ def _describe_missed_write(status: CheckStatusChanged, operations: Sequence[Oper
         nodes = tuple(sorted({read.node for read in misses}))
         text = f"{join_words(nodes)} {pluralize(len(nodes), 'has', 'have')} no value for {write.key}"
         wrong = replace(wrong, nodes=nodes, text=text)
-    headline = "A read was stale: it missed an acknowledged write." if hits else "An acknowledged write was lost."
+    headline = _STALE if hits else _LOST
     lines = (_describe_result(write), wrong, *map(_describe_result, hits[-1:]))
     return FailureStory(DURABILITY, headline, lines, f"In total, {status.evidence}." if missed[1:] else "")
 
@@ -153,9 +157,10 @@ def _describe_register(cited: _Cited, operations: Sequence[Operation]) -> Failur
     history = [each for each in operations if each.request.key == culprit.request.key]
     wrong = _describe_operation(culprit, is_wrong=True)
     if write := _find_missed_write(culprit, history):
-        # One key's history rarely shows whether the write is gone, or the node only lags. The headline fits both.
-        headline = f"A {culprit.request.f} missed an acknowledged write."
-        return FailureStory(_LINEARIZABILITY, headline, (_describe_operation(write), wrong))
+        headline, hits = _classify_miss(write, culprit, history)
+        return FailureStory(
+            _LINEARIZABILITY, headline, (_describe_operation(write), wrong, *map(_describe_result, hits))
+        )
     lines = [_describe_operation(operation) for _, operation in cited if operation is not culprit]
     lines.append(replace(wrong, text=f"{wrong.text}, which no order of the operations allows"))
     return FailureStory(_LINEARIZABILITY, f"Key {culprit.request.key} is not linearizable.", tuple(lines))
@@ -172,6 +177,21 @@ def _find_missed_write(culprit: Operation, history: Sequence[Operation]) -> Oper
     sources = [each.result for each in writes if each.request.value[-1:] == seen and each.request.at_us <= result.at_us]
     is_older = all(each.kind == "ok" and each.at_us < earlier[-1].request.at_us for each in sources)
     return earlier[-1] if is_older and (sources or seen == (None,)) else None
+
+
+def _classify_miss(write: Operation, culprit: Operation, history: Sequence[Operation]) -> tuple[str, list[HistoryLine]]:
+    """Return the headline, and for a stale read, a read which shows that the write survived."""
+    value = write.request.value[-1:]
+    others = [each for each in history if each.request.is_write and each.result.kind != "fail" and each is not write]
+    reads = [result for request, result in history if result.kind == "ok" and not request.is_write]
+    reads = [read for read in reads if read.is_final or read.at_us >= culprit.result.at_us]
+    hits = [read for read in reads if read.value == value]
+    if hits and culprit.request.f == "read" and all(each.request.value[-1:] != value for each in others):
+        return _STALE, hits[:1]
+    is_last = all(each.result.kind == "ok" and each.result.at_us < write.request.at_us for each in others)
+    if is_last and not hits and any(read.is_final and read.node == write.result.node for read in reads):
+        return _LOST, []
+    return f"A {culprit.request.f} missed an acknowledged write.", []  # a later write hides which of the two it was
 
 
 def _describe_anomaly(

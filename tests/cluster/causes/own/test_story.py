@@ -93,6 +93,22 @@ def test_read_missed_a_write_only_if_its_value_is_older(value, first_outcome, he
     assert tell("linearizable", *writes, *operation(3, "n2", "read", value, "0"), result)[0].endswith(headline)
 
 
+@pytest.mark.parametrize(
+    ("node", "value", "later", "word"),
+    [
+        ("n1", None, (), "was lost"),
+        ("n1", "1", (), "was stale"),
+        ("n2", None, (), "read missed"),
+        ("n1", "2", operation(4, "n1", "write", "2", "0"), "read missed"),
+    ],
+)
+def test_final_reads_decide_whether_a_register_lost_its_write(node, value, later, word):
+    miss = (*operation(1, "n1", "write", "1", "0"), *operation(3, "n2", "read", None, "0"))
+    final = [replace(line, is_final=True) for line in operation(5, node, "read", value, "0")]
+    result = traffic.RunChecked(9 * MS, witness=("",), cited=(traffic.CitedOperation(0, "c3", "n2", 3, 0, 0, True),))
+    assert word in tell("linearizable", *miss, *later, *final, result)[0]
+
+
 def test_power_loss_names_its_point_and_the_lost_change():
     texts = ("[disk] stopped between writing `a` and syncing it", "[disk] lost: write a, from 5.7000 s")
     log = traffic.StderrLogged(6000 * MS, tuple(traffic.StderrLine(6000 * MS, "n1", text) for text in texts))
