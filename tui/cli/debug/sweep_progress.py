@@ -17,6 +17,7 @@ from tui.cli.exits import GOOD, print_error
 
 _PROGRESS_INTERVAL_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2
+_QUIET_INTERVAL_S = 60.0  # in a log, more frequent lines would bury the story of a failure
 _REPEATED_SIGNAL_S = 1.0
 _RESEND_DELAY_S = 0.1  # long enough for the main thread to leave the finalizer
 # Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. Even at 1.15 times the speed,
@@ -32,14 +33,13 @@ class Progress:
         self._shown_s = time.monotonic()
         self._line_shown = False
         self._preview_height = 0  # the lines above the progress line that the report will replace
+        self._log_interval_s = _PROGRESS_INTERVAL_S * 5
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
         self._lock = threading.Lock()  # `refresh` writes from another thread
 
     def _is_due(self) -> bool:
-        return time.monotonic() - self._shown_s >= (
-            _TERMINAL_INTERVAL_S if self._is_terminal else _PROGRESS_INTERVAL_S * 5
-        )
+        return time.monotonic() - self._shown_s >= (_TERMINAL_INTERVAL_S if self._is_terminal else self._log_interval_s)
 
     def show(self, totals: BaseTotals) -> None:
         if not self._is_due():
@@ -80,6 +80,7 @@ class Progress:
         """Print text that fits the terminal's width. There, it stays only until the next message or the end."""
         with self._lock:
             self._erase()
+            self._log_interval_s = _QUIET_INTERVAL_S
             print(text, file=sys.stderr, flush=True)
             if self._is_terminal and os.environ.get("TERM") != "dumb":
                 self._preview_height = text.count("\n") + 1

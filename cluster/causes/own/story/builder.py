@@ -58,7 +58,7 @@ def build_failure_story(
     match shown:
         # The final reads wait until one leader remains, so these two are one moment.
         case [*_, StoryLine(kind="role") as role, last] if check == DURABILITY and role.time == last.time:
-            shown[-2:] = [replace(last, nodes=(*last.nodes, *role.nodes), text=f"{role.text}, and {last.text}")]
+            shown[-2:] = [replace(last, nodes=last.nodes + role.nodes, text=f"{role.text}, and {last.text}")]
     return FailureStory(check, display(story.headline), tuple(shown), "\n".join(map(display, filter(None, remarks))))
 
 

@@ -24,6 +24,8 @@ from cluster.text.phrases import join_words, pluralize
 
 DURABILITY: Final = "acked"
 _LINEARIZABILITY = "linearizable"
+_NO_CRASHES = "no crashes"
+_COMMIT_QUORUM = "commit quorum"
 _LOST = "An acknowledged write was lost."
 _STALE = "A read was stale: it missed an acknowledged write."
 _CLOCK_ERROR_US = 50 * MS  # the checker measures a freeze with its own clock
@@ -52,7 +54,7 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         return FailureStory(check, f"{display_check(check)}: {status.evidence}", lines)
     nodes = status.detail.nodes if status.detail else ()
     line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
-    if check == "no crashes" and nodes:
+    if check == _NO_CRASHES and nodes:
         return FailureStory(check, f"{nodes[0]} crashed.", (replace(line, kind="exit"),))
     if check == "recovery":
         writes = [each.result for each in operations if each.result.kind == "ok" and each.result.is_write]
@@ -103,7 +105,7 @@ def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> F
         lines.append(StoryLine(at_us, "state", nodes, f"{', '.join(nodes)}: {text}", is_wrong=is_wrong))
     # Log entries are opaque, so the operation behind a wrong commit is known only if no other one was open.
     results = [result for request, result in operations if request.at_us <= proof.at_us <= result.at_us]
-    if proof.check_name == "commit quorum" and len(results) == 1:
+    if proof.check_name == _COMMIT_QUORUM and len(results) == 1:
         lines.append(_describe_result(results[0]))
     return FailureStory(proof.check_name, f"{display_check(proof.check_name)}: {proof.evidence}", tuple(lines))
 
