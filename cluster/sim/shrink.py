@@ -3,8 +3,6 @@
 The search runs *candidates*: copies of the setup with fewer simulation steps, fewer faults, a uniform network or fewer
 clients. One run is smaller than another if it has fewer faults, or as many faults and an earlier violation.
 
-`Search` works with any kind of setup, and also shrinks the runs of users' programs.
-
 Invariants:
 - The result violates the same invariant. A different violation found during the search is another bug, and is ignored.
 - The number of runs and the steps of each run are bounded.
@@ -13,7 +11,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Generic, Protocol, TypeVar
 
@@ -57,10 +55,6 @@ class Search(Generic[RunT]):
     def is_finished(self) -> bool:
         return self._runs_left <= 0
 
-    def finish(self) -> None:
-        """Give up the remaining runs."""
-        self._runs_left = 0
-
     def try_changes(self, **changes: object) -> bool:
         """Run the best setup with `changes`. Keep the outcome, and return True, if it still fails and is no larger."""
         if self.is_finished:
@@ -81,19 +75,15 @@ class Search(Generic[RunT]):
                 simplify(self)
             is_shrinking = self._size(self.best) < before
 
-    def remove_items(self, field: str, spared: Container[object] = ()) -> None:
-        """Try removing each half of a tuple in the setup, then each quarter, down to single items (delta debugging).
-
-        The `spared` items are probably needed, so they are removed only one at a time.
-        """
+    def remove_items(self, field: str) -> None:
+        """Try removing each half of a tuple in the setup, then each quarter, down to single items."""
         size = len(getattr(self.best.setup, field))
         while (count := len(getattr(self.best.setup, field))) and not self.is_finished:
             size = (min(size, count) + 1) // 2
             # Later items are first, because removing one leaves the run before it unchanged.
             for start in reversed(range(0, count, size)):
                 items = getattr(self.best.setup, field)
-                kept = tuple(item for item in items[start : start + size] if size > 1 and item in spared)
-                rest = items[:start] + kept + items[start + size :]
+                rest = items[:start] + items[start + size :]
                 if len(rest) < len(items):
                     self.try_changes(**{field: rest})
             if size == 1:

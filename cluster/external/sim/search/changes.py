@@ -84,6 +84,13 @@ class RunChanges:
             script=tuple(self._resolve_faults(outcome.setup.script)),
         )
 
+    @property
+    def is_exact(self) -> bool:
+        """Whether `setup` only names the targets of the faults, so that no rerun has to show that it still fails."""
+        original = self._outcome.setup
+        begun = tuple(line.text for line in self._outcome.injected)
+        return self.setup == replace(original, faults=begun)
+
     def list_families(self) -> list[list[Change]]:
         """Return the changes in families of similar ones. Within a family, the likeliest cause is first."""
         return [

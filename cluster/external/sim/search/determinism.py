@@ -47,9 +47,12 @@ class Divergence(msgspec.Struct, frozen=True):
 
 
 def find_divergence(
-    launcher: Launcher, outcome: ProgramOutcome, listener: RunListener | None = None
+    launcher: Launcher, outcome: ProgramOutcome, listener: RunListener | None = None, is_thorough: bool = True
 ) -> Divergence | None:
-    """Compare two runs in fresh processes. `listener` receives the events of the first repetition."""
+    """Compare two runs in fresh processes. `listener` receives the events of the first repetition.
+
+    Unless `is_thorough`, one fresh run that matches `outcome` is enough, even if the nodes of `outcome` were forked.
+    """
     fresh = launcher._replace(is_fresh=True)
     setup = outcome.setup
     first: list[Output] = []
@@ -60,7 +63,7 @@ def find_divergence(
     if hang := repeated.find((UNKNOWN, HANG)):
         raise EnvironmentFailed(format_hang(setup.seed, hang))
     is_same = repeated.trace_hash == outcome.trace_hash
-    if is_same and not launcher.kind.may_be_forked:  # the original run was fresh too
+    if is_same and not (is_thorough and launcher.kind.may_be_forked):
         return None
     for other in (fresh,) if is_same else (fresh, launcher):
         second: list[Output] = []

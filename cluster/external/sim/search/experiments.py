@@ -121,7 +121,7 @@ class _Experiments:
             for changes in self._changes.list_families()
         )
         families = [_Family(changes) for changes in sorted(candidates, key=len) if changes]
-        if families and self._runs_max > 2 and self._rerun(()).has_failure:
+        if families and self._runs_max > 2 and (self._changes.is_exact or self._rerun(()).has_failure):
             # Each family gets an equal share of the remaining budget, and then whatever the others have left.
             for index, family in enumerate(families):
                 self._search(family, self._runs + (self._runs_max - self._runs) // (len(families) - index))

@@ -4,50 +4,64 @@ The shrinker edits the setup, runs this *candidate* from the start, and keeps it
 because random choices are keyed (see `KeyedRng`): removing one operation does not change the delays of unrelated
 messages. Each candidate starts real processes, so guesses that remove much in one run come before delta debugging.
 
-For example, a broadcast node that never retries loses values in a run of 10 s, with 106 operations and 7 faults:
+For example, a cluster loses a write that it acknowledged at 12 s, in a run of 20 s with 400 operations and 7 faults:
 
-1. `_keep_cited` tries only the operation in the checker's witness. Its value is still lost, so one run removes 105.
-2. `_remove_fault_kinds` tries no faults, and then no partitions. Neither candidate fails, so both are discarded.
-3. `_remove_faults` removes ever smaller groups of faults, which leaves 4, then 2, and then one partition.
-4. `_start_earlier` removes 2 s of idle time before that partition.
-5. One removal can allow another, so the steps repeat. `_shorten` now ends the workload after its operation, at 0.49 s.
+1. `_end_sooner` drops everything after 13 s. The write is still lost.
+2. `_keep_nearest_faults` keeps only the partition that began at 11.6 s, and moves it to 0.6 s. Runs are now short.
+3. `_keep_cited` tries only the operation in the checker's witness, so one run removes all others.
+4. `_remove_faults` tries no fault. That run passes, and is discarded.
+5. `finish` rounds the partition's times, and runs the result to its end.
 
-The search ends when a round makes the run no smaller, or the budget is spent. The result is at best a local minimum.
+The steps repeat until a round makes the run no smaller, or the budget is spent. The result is at best a local minimum.
+Check any change with `faultline bench shrink`.
 
 Invariants:
-- The result has the same kind of finding, and no more operations, faults or messages than the original.
+- The result is a complete run with the same kind of finding, and no more operations or faults than the original.
 - The budget counts runs and steps, not time, so the result is the same on every machine.
 """
 
 from __future__ import annotations
 
-import itertools
 from collections import Counter
-from collections.abc import Callable
-from typing import Final
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from contextlib import closing
+from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
-from cluster.core.errors import EnvironmentFailed
-from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.checkers import RECOVERY
-from cluster.external.sim.driver import run_program
+from cluster.commands.script import ScriptLine
+from cluster.core.types import MS, SECOND, Micros
+from cluster.external.lab.checkers import NO_CRASHES, RECOVERY
+from cluster.external.lab.durability import DurabilityCheck
 from cluster.external.sim.messages.loops import LOOP
-from cluster.external.sim.run.launcher import Launcher
-from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped, TurnWatcher
-from cluster.external.sim.runtimes.turns import Turn
-from cluster.external.sim.setup import ProgramSetup, parse_lines
-from cluster.sim.shrink import Search
+from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.search import edits
+from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
+from cluster.external.sim.setup import PlannedOperation, ProgramSetup
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 RUNS_MAX: Final = 250
-COST_MAX: Final = 150_000  # over all runs
+COST_MAX: Final = 150_000  # over all runs; about 30 CPU seconds
+_RUNS_WANTED = 12  # enough for the guesses
+_SCALE_MAX = 3
 _EXTRA_TURNS_MAX = 2_000
 # After this time, a few syncs have ended. A crash that must come sooner is better explained by its point.
 _PAST_POINT_US: Micros = 100 * MS
-_TOO_LONG = "too-long"
+_WAIT_US: Micros = 2 * SECOND  # for a violation after the workload: a request's timeout, or a usual election
+_LEAD_US: Micros = 300 * MS  # before the first fault, for a few writes
+_FEW_FAULTS = 4  # most bugs need no more
+
+_Item = TypeVar("_Item")
+
+
+def scale_budget(outcome: ProgramOutcome) -> int:
+    """Return the factor for the budgets of a failure. The usual ones would allow a long run only a few attempts."""
+    if RECOVERY in outcome.violated_us:  # no edit shortens the wait for a recovery
+        return _SCALE_MAX + 1
+    return min(_SCALE_MAX, 1 + _RUNS_WANTED * outcome.cost // COST_MAX) if outcome.findings else 1
 
 
 def shrink(
@@ -56,180 +70,314 @@ def shrink(
     kind: tuple[str, str],
     progress: Callable[[ProgramOutcome], None],
     effort: int = 1,
-) -> Search[ProgramOutcome]:
+    runner: CandidateRunner | None = None,
+    seeds: Container[int] = (),
+) -> Shrinker:
     """Search for the smallest run with a finding of this kind, with `effort` times the usual budget.
 
-    Before each attempt, pass the best run so far to `progress`.
+    `progress` receives each better run, which may be cut short. One bug often fails several checks, so the search
+    continues from the runs of `seeds` that `runner` already knows, and shares their budget.
     """
-    cost_left = effort * COST_MAX
-    tried: list[ProgramSetup] = []
-
-    def run_candidate(setup: ProgramSetup) -> ProgramOutcome | None:
-        nonlocal cost_left
-        if setup in tried:
-            return None
-        tried.append(setup)
-        progress(search.best)
-        try:
-            outcome = run_program(launcher, setup, watch=_limit_growth(search.best))
-        except EnvironmentFailed:  # a node that fails to start has another bug
-            return None
-        cost_left -= outcome.cost
-        if cost_left <= 0:
-            search.finish()
-        # A hang is another bug, and nothing would stop the replay of a long candidate at the same point.
-        unwanted = {(UNKNOWN, HANG), (UNKNOWN, _TOO_LONG)} - {kind}
-        is_same_failure = outcome.find(kind) and not any(map(outcome.find, unwanted))
-        # Without a fault or latency, the nodes can send many more messages, and the clients more requests.
-        return outcome if is_same_failure and _is_no_larger(outcome, failing) else None
-
-    search: Search[ProgramOutcome] = Search(failing, run_candidate, _size, effort * RUNS_MAX)
+    search = Shrinker(runner or CandidateRunner(launcher), failing, kind, progress, effort, seeds)
     if kind == (UNKNOWN, LOOP):
-        search.try_changes(loop_stop="at-once")
+        search.try_first([replace(search.setup, loop_stop="at-once")])
     if kind == (UNKNOWN, HANG):  # the last operation is the likeliest trigger
-        search.try_changes(operations=failing.started[-1:], faults=())
+        search.try_first([replace(search.setup, operations=failing.started[-1:], faults=())])
     elif kind[0] == UNKNOWN:
-        _keep_first(search)
+        search.try_operations(search.best.started[:count] for count in (0, 1, 4, 16, None))
     elif kind[0] == RECOVERY:  # the budget allows few such long runs, and the faults matter most
         _keep_cited(search)
         _remove_faults(search)
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
-        search.repeat(_simplify_conditions, _remove_fault_kinds, _remove_faults, _remove_points)
+        search.repeat(_simplify_conditions, _remove_faults, _remove_points)
     else:
-        _end_at_violation(search, kind[0])
         # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
-        guesses = (_shorten, _simplify_conditions, _keep_cited, _remove_fault_kinds)
-        search.repeat(*guesses, _remove_faults, _remove_points, _keep_cited, _remove_operations, _start_earlier)
+        _end_sooner(search)
+        if launcher.kind.has_messages:  # most of the work of message nodes is for operations
+            _simplify_conditions(search)
+            _keep_cited(search)
+        _keep_nearest_faults(search)
+        search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
+    search.finish()
     return search
 
 
-def _is_no_larger(outcome: ProgramOutcome, other: ProgramOutcome) -> bool:
-    return (
-        len(outcome.started) <= len(other.started)
-        and len(outcome.injected) <= len(other.injected)
-        and outcome.messages <= other.messages
-    )
+class Shrinker:
+    """The smallest failing run so far, and the remaining budget. The arguments are those of `shrink`.
+
+    Attributes:
+        setup: The setup of `best`, without the parts that are known to have no effect on its violation.
+    """
+
+    def __init__(
+        self,
+        runner: CandidateRunner,
+        failing: ProgramOutcome,
+        kind: tuple[str, str],
+        progress: Callable[[ProgramOutcome], None],
+        effort: int,
+        seeds: Container[int],
+    ) -> None:
+        self.kind = kind
+        self._runner = runner
+        self._failing = failing
+        self._progress = progress
+        finding = failing.find(kind)
+        # These checks run all the time, and have only one kind of finding.
+        self.is_live = bool(finding and finding.is_of_state) or kind[0] in ("linearizable", NO_CRASHES)
+        self._turns_max = 2 * failing.turns + _EXTRA_TURNS_MAX  # so that one run cannot use up the budget
+        self._earlier_runs = len(runner.known)
+        self._runs_max = effort * RUNS_MAX
+        earlier = [outcome for _, outcome in runner.known if outcome and outcome.setup.seed in seeds]
+        cost_left = effort * scale_budget(failing) * COST_MAX - sum(each.cost for each in earlier)
+        self._cost_max = max(cost_left, effort * COST_MAX // 2)
+        self._too_few: list[set[int]] = [set()] if kind[0] == DurabilityCheck.name else []  # see `try_operations`
+        self.needs_fault = False
+        self._complete = failing
+        self._keep(min([failing, *filter(self._fails, earlier)], key=lambda each: _size(self._trim(each))))
+
+    @property
+    def is_finished(self) -> bool:
+        """Whether the budget is spent."""
+        runs = self._runner.known[self._earlier_runs :]
+        return len(runs) >= self._runs_max or sum(outcome.cost for _, outcome in runs if outcome) >= self._cost_max
+
+    @property
+    def violated_us(self) -> Micros:
+        return self.best.violated_us.get(self.kind[0], self.best.virtual_us - self.best.began_us)
+
+    def try_first(self, setups: Iterable[ProgramSetup]) -> int | None:
+        """Keep the first of these setups that still fails, and return its index."""
+        if self.is_finished:
+            return None
+        late_us = max(0, self.violated_us - self.setup.duration_us)
+        cutoff = Cutoff(self.kind[0], _WAIT_US + 2 * late_us) if self.is_live else None
+        indexes = []
+
+        def list_candidates() -> Iterator[Candidate]:
+            for index, setup in enumerate(setups):
+                if setup != self.setup:
+                    indexes.append(index)
+                    yield Candidate(setup, cutoff, self._turns_max)
+
+        with closing(self._runner.run_each(list_candidates())) as outcomes:
+            for position, outcome in enumerate(outcomes):
+                if outcome and self._fails(outcome):
+                    self._keep(outcome)
+                    return indexes[position]
+                if self.is_finished:
+                    break
+        return None
+
+    def try_operations(self, choices: Iterable[Sequence[PlannedOperation]]) -> int | None:
+        """Like `try_first`, but assume that a part of some operations passes if all of them did."""
+        tried: list[set[int]] = []
+
+        def build(operations: Sequence[PlannedOperation]) -> ProgramSetup:
+            tried.append({each.seed for each in operations})
+            is_hopeless = any(tried[-1] <= each for each in self._too_few)
+            return self.setup if is_hopeless else replace(self.setup, operations=tuple(operations))
+
+        count = len({each.seed for each in self.setup.operations})
+        index = self.try_first(map(build, choices))
+        self._too_few += [each for each in tried[:index] if len(each) < count]
+        # A failure with fewer operations disproves the assumption.
+        left = {each.seed for each in self.setup.operations}
+        self._too_few = [each for each in self._too_few if not left <= each]
+        return index
+
+    def repeat(self, *steps: Callable[[Shrinker], None]) -> None:
+        """Apply the steps in turn, until a whole round removes nothing but time."""
+        before = None
+        while before != _size(self.setup)[:-1] and not self.is_finished:
+            before = _size(self.setup)[:-1]
+            for step in steps:
+                step(self)
+
+    def finish(self) -> None:
+        """Make `best` a complete run, with the tidiest faults that still fail."""
+        setups = [self.setup, self.best.setup, self._complete.setup]
+        if self.kind[0] != UNKNOWN:
+            rounded = edits.tidy_faults(self.setup, rounds=len(self.setup.faults) <= _FEW_FAULTS)
+            setups[:0] = [rounded, edits.tidy_faults(self.setup, rounds=False)]
+        self.best = self._failing
+        for index, setup in enumerate(setups):
+            if setup == self._failing.setup:
+                return
+            if setup not in setups[:index]:
+                outcome = self._runner.run_alone(Candidate(setup, None, self._turns_max))
+                if outcome and self._fails(outcome):
+                    self.best = outcome
+                    return
+
+    def _fails(self, outcome: ProgramOutcome) -> bool:
+        # A hang is another bug, and nothing would stop the replay of a long candidate at the same point.
+        unwanted = {(UNKNOWN, HANG), (UNKNOWN, TOO_LONG)} - {self.kind}
+        if not outcome.find(self.kind) or any(map(outcome.find, unwanted)):
+            return False
+        # Without a fault or latency, the clients can send more requests, and the nodes many more messages. Nobody has
+        # to read the packets of servers.
+        return (
+            len(outcome.started) <= len(self._failing.started)
+            and len(outcome.injected) <= len(self._failing.injected)
+            and (outcome.messages <= self._failing.messages or outcome.setup.options.servers is not None)
+        )
+
+    def _keep(self, outcome: ProgramOutcome) -> None:
+        self.best = outcome
+        self.setup = self._trim(outcome)
+        if not outcome.find((UNKNOWN, CUT_SHORT)):
+            self._complete = outcome
+        self._progress(outcome)
+
+    def _trim(self, outcome: ProgramOutcome) -> ProgramSetup:
+        if self.kind[0] == UNKNOWN:  # the limits that stop a run depend on its planned size
+            return outcome.setup
+        end_us = outcome.ended_us
+        if self.is_live and outcome.began_us:
+            end_us = min(end_us, outcome.violated_us[self.kind[0]] + MS)
+        return edits.end_at(replace(outcome.setup, operations=outcome.started), end_us)
 
 
-def _limit_growth(original: ProgramOutcome) -> TurnWatcher:
-    """Return a watcher that stops a run once it is much longer than `original`, so that it cannot use up a budget."""
-    turns = itertools.count()
-    turns_max = 2 * original.turns + _EXTRA_TURNS_MAX
-
-    def watch(_now_us: Micros, _node: NodeId, _turn: Turn) -> None:
-        if next(turns) > turns_max:
-            raise RunStopped("the run is much longer than the original", _TOO_LONG)
-
-    return watch
+def _size(setup: ProgramSetup) -> tuple[int, int, Micros]:
+    conditions = setup.stalls_threads + bool(setup.options.latency_us) + len(setup.crash_points)
+    return len(setup.faults), len(setup.operations) + conditions, setup.duration_us
 
 
-def _size(outcome: ProgramOutcome) -> tuple[int, int]:
-    setup = outcome.setup
-    inputs = len(setup.operations) + len(setup.faults) + setup.stalls_threads + bool(setup.options.latency_us)
-    return inputs + len(setup.crash_points), outcome.messages
+# ---- time and conditions --------------------------------------------------------------------------------------------
 
 
-def _end_at_violation(search: Search[ProgramOutcome], check: str) -> None:
-    setup = search.best.setup
-    end_us = search.best.violated_us.get(check, setup.duration_us) + MS
-    if end_us < search.best.ended_us and not setup.script:
-        search.try_changes(duration_us=end_us)
+def _end_sooner(search: Shrinker) -> None:
+    """Drop the end of the run. No other edit is as safe for a bug that depends on timing."""
+    setup = search.setup
+    ends_us = [search.violated_us + MS]
+    if search.best.cited:  # the fault that loses a write comes after it
+        ends_us += [search.best.cited[-1].at_us + margin_us for margin_us in (SECOND, 4 * SECOND)]
+    elif search.violated_us > setup.duration_us:
+        ends_us += [setup.duration_us * quarters // 4 for quarters in (1, 2, 3)]
+    search.try_first(edits.end_at(setup, end_us) for end_us in ends_us if end_us < setup.duration_us - SECOND)
 
 
-def _shorten(search: Search[ProgramOutcome]) -> None:
-    """Drop the operations and faults that never began, and then end the run soon after the last remaining one."""
-    best = search.best
-    faults = best.setup.faults[
-        : sum(line.at_us <= best.ended_us for line in parse_lines(best.setup, best.setup.faults))
-    ]
-    if (best.started, faults) != (best.setup.operations, best.setup.faults):
-        search.try_changes(operations=best.started, faults=faults)
-    best = search.best
-    if best.setup.script:
-        return
-    last_us = max([each.at_us for each in best.started] + [line.at_us for line in best.injected], default=0)
-    for margin_us in (10 * MS, SECOND, 4 * SECOND):
-        if last_us + margin_us >= best.setup.duration_us or search.try_changes(duration_us=last_us + margin_us):
-            return
+def _shorten(search: Shrinker) -> None:
+    """Remove the idle time after the last input, and before the first. The nodes may need some, as for an election."""
+    setup = search.setup
+    times_us = [each.at_us for each in setup.operations] + [line.at_us for line in edits.list_faults(setup)]
+    last_us = max(times_us + [line.at_us for line in search.best.injected], default=0)
+    ends_us = (last_us + margin_us for margin_us in (10 * MS, SECOND, 4 * SECOND))
+    search.try_first(edits.end_at(setup, end_us) for end_us in ends_us if end_us < setup.duration_us - SECOND)
+    search.try_first(edits.start_at(search.setup, min(times_us, default=0) - idle_us) for idle_us in (0, 5 * SECOND))
 
 
-def _start_earlier(search: Search[ProgramOutcome]) -> None:
-    """Remove the idle time before the first input. The nodes may need a few seconds of it, as for an election."""
-    setup = search.best.setup
-    faults = parse_lines(setup, setup.faults)
-    first_us = min([each.at_us for each in setup.operations] + [line.at_us for line in faults], default=0)
-    for idle_s in () if setup.script else (0, 5):
-        shift_us = (first_us // SECOND - idle_s) * SECOND
-        if shift_us <= 0 or search.try_changes(
-            operations=tuple(replace(each, at_us=each.at_us - shift_us) for each in setup.operations),
-            faults=tuple(replace(line, at_us=line.at_us - shift_us).text for line in faults),
-            crash_points=tuple(replace(each, at_us=each.at_us - shift_us) for each in setup.crash_points),
-            duration_us=setup.duration_us - shift_us,
-        ):
-            return
+def _simplify_conditions(search: Shrinker) -> None:
+    """Try without thread stalls and latency, and then without one of them."""
+    setup = instant = search.setup
+    if setup.options.latency_us:
+        instant = replace(setup, options=replace(setup.options, latency_us=0, latency_distribution="constant"))
+    search.try_first([replace(instant, stalls_threads=False), replace(setup, stalls_threads=False), instant])
 
 
-def _keep_first(search: Search[ProgramOutcome]) -> None:
-    started = search.best.started
-    for count in (0, 1, 4, 16):
-        if count >= len(started) or search.try_changes(operations=started[:count]):
-            return
+# ---- faults ---------------------------------------------------------------------------------------------------------
 
 
-def _keep_cited(search: Search[ProgramOutcome]) -> None:
+def _keep_nearest_faults(search: Shrinker) -> None:
+    """Try only the few faults that are nearest to the violation. For servers, also drop the time around them."""
+    setup, best = search.setup, search.best
+    cited_us = [each.at_us for each in best.cited] or [min(search.violated_us, setup.duration_us)]
+    # With fewer faults, the violation may come a little later, so the guesses include what `setup` omits.
+    whole = replace(setup, operations=best.started, duration_us=best.ended_us)
+
+    def find_distance_us(line: ScriptLine) -> Micros:
+        return max(0, line.at_us - cited_us[-1], cited_us[-1] - edits.find_end_us(setup, line))
+
+    faults = sorted(edits.list_faults(setup), key=lambda line: (find_distance_us(line), -line.at_us))
+    guesses = []
+    for kept in filter(None, (faults[:1], faults[1:2], faults[:2], faults[:_FEW_FAULTS])):
+        guess = edits.with_faults(setup, kept)
+        if setup.options.servers:  # unlike that of message nodes, their workload begins after the first election
+            first_us = min(cited_us[0], *(line.at_us for line in kept))
+            last_us = max(cited_us[-1], *(edits.find_end_us(whole, line) for line in kept))
+            guess = edits.start_at(edits.end_at(edits.with_faults(whole, kept), last_us + SECOND), first_us - _LEAD_US)
+        guesses.append(guess)
+        if len(kept) < len(faults) and best.has_changed_leader:  # the others may only have decided who leads
+            guesses += edits.rotate_partition(guess)
+    search.try_first(guess for guess in guesses if _size(guess) < _size(setup))
+
+
+def _remove_faults(search: Shrinker) -> None:
+    """Try without any fault, then without all faults of one kind, and then without ever smaller groups."""
+
+    def try_faults(choices: Iterable[Sequence[ScriptLine]]) -> int | None:
+        return search.try_first(edits.with_faults(search.setup, each) if each else search.setup for each in choices)
+
+    def list_faults() -> list[ScriptLine]:
+        return edits.list_faults(search.setup)
+
+    if not search.needs_fault:
+        search.needs_fault = search.try_first([edits.with_faults(search.setup, ())]) is None
+    faults = list_faults()
+    verbs = [verb for verb, count in Counter(line.command.verb for line in faults).most_common() if count > 2]
+    _remove_groups([[line for line in faults if line.command.verb == verb] for verb in verbs], list_faults, try_faults)
+    _remove_items(list_faults, try_faults)
+
+
+def _remove_points(search: Shrinker) -> None:
+    """Try a plain crash in place of each one at a crash point: some time before the point, or else after it."""
+    for point in search.setup.crash_points:
+        setup = search.setup
+        guesses = [replace(setup, crash_points=tuple(each for each in setup.crash_points if each != point))]
+        later = (line for line in search.best.injected if line.at_us >= point.at_us)
+        if struck := next((line for line in later if point.holds(replace(line, at_us=point.at_us))), None):
+            plain = replace(struck, at_us=struck.at_us + _PAST_POINT_US)
+            lines = [plain if point.holds(line) else line for line in edits.list_faults(setup)]
+            guesses.append(
+                replace(edits.with_faults(setup, lines), duration_us=max(setup.duration_us, plain.at_us + MS))
+            )
+        search.try_first(guesses)
+
+
+# ---- operations -----------------------------------------------------------------------------------------------------
+
+
+def _keep_cited(search: Shrinker) -> None:
     """Try only the operations of the witness, and then ever larger sets. This often saves a long search."""
-    best = search.best
-    operations = best.setup.operations
+    best, operations = search.best, search.setup.operations
     guesses = [best.cited, best.related]
     if best.cited:
         earlier = tuple(each for each in operations if each.at_us <= best.cited[-1].at_us)
         guesses += [tuple(each for each in earlier if each.at_us >= best.cited[0].at_us), earlier]
-    for guess in dict.fromkeys(guesses):
-        if len(guess) < len(operations) and search.try_changes(operations=guess):
-            return
+    elif search.is_live:  # the last ones have probably triggered the violation
+        guesses += [operations[-count:] for count in (1, 4, 16)]
+    search.try_operations([each for each in operations if each in guess] for guess in map(set, guesses))
 
 
-def _simplify_conditions(search: Search[ProgramOutcome]) -> None:
-    if search.best.setup.stalls_threads:
-        search.try_changes(stalls_threads=False)
-    options = search.best.setup.options
-    if options.latency_us:
-        search.try_changes(options=replace(options, latency_us=0, latency_distribution="constant"))
+def _remove_operations(search: Shrinker) -> None:
+    _keep_cited(search)
+    _remove_items(lambda: search.setup.operations, search.try_operations, spared=search.best.cited)
 
 
-def _remove_fault_kinds(search: Search[ProgramOutcome]) -> None:
-    """Try without any fault, and then without all faults of one kind, for each kind."""
-    setup = search.best.setup
-    if not setup.faults or search.try_changes(faults=()):
-        return
-    verbs = {text: parse_lines(setup, [text])[0].command.verb for text in setup.faults}
-    for verb, count in Counter(verbs.values()).most_common():
-        faults = search.best.setup.faults
-        if 2 < count < len(faults):
-            search.try_changes(faults=tuple(text for text in faults if verbs[text] != verb))
+# ---- delta debugging ------------------------------------------------------------------------------------------------
 
 
-def _remove_faults(search: Search[ProgramOutcome]) -> None:
-    search.remove_items("faults")
+def _remove_items(
+    list_items: Callable[[], Sequence[_Item]],
+    try_items: Callable[[Iterable[Sequence[_Item]]], int | None],
+    spared: Container[_Item] = (),
+) -> None:
+    """Try removing each half of the items, then each quarter, and so on. Remove the `spared` ones only singly."""
+    size = len(list_items()) + 1
+    while size > 1 and (items := list_items()):
+        size = (min(size, len(items)) + 1) // 2
+        removable = [item for item in items if size == 1 or item not in spared]
+        # Later items are first, because removing one leaves the run before it unchanged.
+        starts = reversed(range(0, len(removable), size))
+        _remove_groups([removable[start : start + size] for start in starts], list_items, try_items)
 
 
-def _remove_points(search: Search[ProgramOutcome]) -> None:
-    """Try a plain crash in place of each one at a crash point: some time before the point, or else after it."""
-    for point in search.best.setup.crash_points:
-        setup = search.best.setup
-        others = tuple(each for each in setup.crash_points if each != point)
-        later = (line for line in search.best.injected if line.at_us >= point.at_us)
-        struck = next((line for line in later if point.holds(replace(line, at_us=point.at_us))), None)
-        if search.try_changes(crash_points=others) or struck is None:
-            continue
-        plain = replace(struck, at_us=struck.at_us + _PAST_POINT_US)
-        lines = [plain if point.holds(line) else line for line in parse_lines(setup, setup.faults)]
-        search.try_changes(
-            crash_points=others,
-            faults=tuple(line.text for line in sorted(lines, key=lambda line: line.at_us)),
-            duration_us=max(setup.duration_us, plain.at_us + MS),
-        )
-
-
-def _remove_operations(search: Search[ProgramOutcome]) -> None:
-    search.remove_items("operations", spared=search.best.cited)
+def _remove_groups(
+    groups: Sequence[Sequence[_Item]],
+    list_items: Callable[[], Sequence[_Item]],
+    try_items: Callable[[Iterable[Sequence[_Item]]], int | None],
+) -> None:
+    while groups:
+        index = try_items([item for item in list_items() if item not in group] for group in map(set, groups))
+        groups = [] if index is None else groups[index + 1 :]

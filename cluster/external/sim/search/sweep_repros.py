@@ -8,14 +8,15 @@ from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
-from cluster.external.lab.checkers import RECOVERY
-from cluster.external.sim.driver import record_into
+from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro
+from cluster.external.sim.run.launcher import CUT_SHORT
 from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
-from cluster.external.sim.search.shrink import shrink
+from cluster.external.sim.search.shrink import scale_budget, shrink
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
 from cluster.external.targets import kind_of
 from cluster.telemetry.check_names import display_check
@@ -74,10 +75,12 @@ class SweepRepros:
     def finish(self) -> None:
         """Shrink and explain each group. After an interrupt, only save what has been achieved."""
         totals = self._totals
-        waiting = list(totals.groups.values())
+        # The runs that show a late violation usually have the earlier ones too, which are then nearly shrunk as well.
+        waiting = sorted(totals.groups.values(), key=lambda group: -group.first.violated_us.get(group.kind[0], 0))
         try:
-            while waiting and not totals.interrupted and not totals.divergence:
-                self._refine(waiting.pop(0), self._effort)
+            with CandidateRunner(self._program.launcher, self._jobs) as runner:
+                while waiting and not totals.interrupted and not totals.divergence:
+                    self._refine(waiting.pop(0), runner)
         except KeyboardInterrupt:
             totals.interrupted = True
         for group in waiting:
@@ -89,6 +92,9 @@ class SweepRepros:
     def _save_interrupted(self, group: FailureGroup) -> None:
         """Recording a run means repeating it. For servers, that can take a minute, which is too long after Ctrl-C."""
         if self._program.launcher.kind.is_quick:
+            if group.smallest.find((UNKNOWN, CUT_SHORT)):
+                complete = run_program(self._program.launcher, group.smallest.setup)
+                group.smallest = complete if complete.find(group.kind) else group.first
             if recorded := self._record(group.smallest):
                 self._save(group, recorded, skip_experiments(group.finding))
         elif group.saved is None:
@@ -97,7 +103,7 @@ class SweepRepros:
             group.is_minimized &= group.smallest is group.saved[0]
             group.smallest, group.diagnosis = group.saved
 
-    def _refine(self, group: FailureGroup, effort: int) -> None:
+    def _refine(self, group: FailureGroup, runner: CandidateRunner) -> None:
         totals = self._totals
         launcher = self._program.launcher
         seed = group.smallest.setup.seed
@@ -117,11 +123,9 @@ class SweepRepros:
         def count_rerun(number: int, runs_max: int) -> None:
             totals.detail = f"rerun {number}/{runs_max}"
 
-        if group.finding.check == RECOVERY:
-            effort *= 4  # the wait for a recovery makes each run several times as long as usual
         if group.finding.code != VACUOUS:  # any run becomes vacuous when its operations are removed
             totals.begin(f"shrinking seed {seed}")
-            search = shrink(launcher, group.smallest, group.kind, keep, effort)
+            search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, group.seeds)
             group.smallest = search.best
             group.is_budget_spent = search.is_finished
             group.is_minimized = True
@@ -130,13 +134,18 @@ class SweepRepros:
         self._save(group, recorded, skip_experiments(group.finding))
         if group.finding.code not in (VACUOUS, HANG):
             totals.begin(f"explaining seed {seed}")
+            effort = self._effort * scale_budget(group.smallest)
             diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
             self._save(group, recorded, diagnosis)
 
     def _record(self, outcome: ProgramOutcome) -> list[Event | HistoryLine]:
         """Return the events of a run. If it does not repeat exactly, set the sweep's divergence and return none."""
+        saved = [(group.saved[0], group.recorded) for group in self._totals.groups.values() if group.saved]
+        if known := next((events for other, events in saved if other == outcome), None):
+            return list(known)
         recorded: list[Event | HistoryLine] = []
-        self._totals.divergence = find_divergence(self._program.launcher, outcome, record_into(recorded))
+        is_first = not saved
+        self._totals.divergence = find_divergence(self._program.launcher, outcome, record_into(recorded), is_first)
         return [] if self._totals.divergence else recorded
 
     def _save(self, group: FailureGroup, recorded: Sequence[Event | HistoryLine], diagnosis: Diagnosis) -> None:

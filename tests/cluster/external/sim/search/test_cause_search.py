@@ -49,7 +49,7 @@ def diagnose(monkeypatch):
             return program(undone)
 
         changes = SimpleNamespace(
-            setup=set(), list_families=lambda: families, list_variants=lambda whole: [whole, *variants]
+            setup=set(), is_exact=False, list_families=lambda: families, list_variants=lambda whole: [whole, *variants]
         )
         monkeypatch.setattr(experiments, "RunChanges", lambda *_: changes)
         monkeypatch.setattr(experiments, "run_program", rerun)
