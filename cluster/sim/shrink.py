@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Generic, Protocol, TypeVar
 
 import msgspec
 
@@ -23,15 +22,7 @@ from cluster.sim.setup import Setup
 RUNS_MAX = 150
 
 
-class _Run(Protocol):
-    @property
-    def setup(self) -> Any: ...
-
-
-RunT = TypeVar("RunT", bound=_Run)
-
-
-class Search(Generic[RunT]):
+class Search:
     """The smallest failing outcome so far, and the remaining budget of runs.
 
     Args:
@@ -41,9 +32,9 @@ class Search(Generic[RunT]):
 
     def __init__(
         self,
-        failing: RunT,
-        run_candidate: Callable[[Any], RunT | None],
-        size: Callable[[RunT], tuple[int, ...]],
+        failing: Outcome,
+        run_candidate: Callable[[Setup], Outcome | None],
+        size: Callable[[Outcome], tuple[int, ...]],
         runs_max: int,
     ) -> None:
         self.best = failing
@@ -66,7 +57,7 @@ class Search(Generic[RunT]):
         self.best = outcome
         return True
 
-    def repeat(self, *simplifications: Callable[[Search[RunT]], None]) -> None:
+    def repeat(self, *simplifications: Callable[[Search], None]) -> None:
         """Apply the simplifications in turn, until a whole round makes the outcome no smaller."""
         is_shrinking = True
         while is_shrinking and not self.is_finished:
@@ -112,7 +103,7 @@ def _size(outcome: Outcome) -> tuple[int, int]:
     return len(outcome.schedule), outcome.at_step
 
 
-def _reduce_steps(search: Search[Outcome]) -> None:
+def _reduce_steps(search: Search) -> None:
     """Cut `Setup.steps`, the length of the phase with faults, to end at the violation.
 
     If the violation occurs only after that phase, when all faults are healed, halve the phase repeatedly for as long as
@@ -126,20 +117,20 @@ def _reduce_steps(search: Search[Outcome]) -> None:
             break
 
 
-def _reduce_faults(search: Search[Outcome]) -> None:
+def _reduce_faults(search: Search) -> None:
     if search.best.schedule != search.best.setup.schedule:
         # Drop the faults that were not applied.
         search.try_changes(schedule=search.best.schedule)
     search.remove_items("schedule")
 
 
-def _try_uniform_environment(search: Search[Outcome]) -> None:
+def _try_uniform_environment(search: Search) -> None:
     """Try a fast, uniform network and fast disks instead of random ones (`Setup.uniform_environment`)."""
     if not search.best.setup.uniform_environment:
         search.try_changes(uniform_environment=True)
 
 
-def _reduce_clients(search: Search[Outcome]) -> None:
+def _reduce_clients(search: Search) -> None:
     for clients in (1, 2, 3):
         if 0 < search.best.setup.clients <= clients or search.try_changes(clients=clients):
             return

@@ -22,7 +22,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import closing
 from typing import Final, TypeVar
@@ -93,10 +93,8 @@ def shrink(
     else:
         # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
         _end_sooner(search)
-        if launcher.kind.has_messages:  # most of the work of message nodes is for operations
-            _simplify_conditions(search)
-            _keep_cited(search)
-        _keep_nearest_faults(search)
+        if not launcher.kind.has_messages:  # message nodes hold their first election during the workload
+            _keep_nearest_faults(search)
         search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
     search.finish()
     return search
@@ -107,6 +105,7 @@ class Shrinker:
 
     Attributes:
         setup: The setup of `best`, without the parts that are known to have no effect on its violation.
+        needs_fault: Whether a run without faults has passed.
     """
 
     def __init__(
@@ -131,7 +130,7 @@ class Shrinker:
         earlier = [outcome for _, outcome in runner.known if outcome and outcome.setup.seed in seeds]
         cost_left = effort * scale_budget(failing) * COST_MAX - sum(each.cost for each in earlier)
         self._cost_max = max(cost_left, effort * COST_MAX // 2)
-        self._too_few: list[set[int]] = [set()] if kind[0] == DurabilityCheck.name else []  # see `try_operations`
+        self._too_few = defaultdict[tuple[str, ...], list[set[PlannedOperation]]](list)  # by the faults
         self.needs_fault = False
         self._complete = failing
         self._keep(min([failing, *filter(self._fails, earlier)], key=lambda each: _size(self._trim(each))))
@@ -147,7 +146,7 @@ class Shrinker:
         return self.best.violated_us.get(self.kind[0], self.best.virtual_us - self.best.began_us)
 
     def try_first(self, setups: Iterable[ProgramSetup]) -> int | None:
-        """Keep the first of these setups that still fails, and return its index."""
+        """Keep the first of these setups that still fails, and return its index. Skip any that is equal to `setup`."""
         if self.is_finished:
             return None
         late_us = max(0, self.violated_us - self.setup.duration_us)
@@ -170,20 +169,22 @@ class Shrinker:
         return None
 
     def try_operations(self, choices: Iterable[Sequence[PlannedOperation]]) -> int | None:
-        """Like `try_first`, but assume that a part of some operations passes if all of them did."""
-        tried: list[set[int]] = []
+        """Like `try_first`. For servers, assume that a part of some operations passes if all of them did.
+
+        That is wrong for some races, so the quicker runs of message nodes do not rely on it.
+        """
+        setup = self.setup
+        too_few = self._too_few[setup.faults] if setup.options.servers else []
+        tried: list[set[PlannedOperation]] = []
 
         def build(operations: Sequence[PlannedOperation]) -> ProgramSetup:
-            tried.append({each.seed for each in operations})
-            is_hopeless = any(tried[-1] <= each for each in self._too_few)
-            return self.setup if is_hopeless else replace(self.setup, operations=tuple(operations))
+            tried.append(set(operations))
+            lacks_write = self.kind[0] == DurabilityCheck.name and not operations
+            is_hopeless = lacks_write or any(tried[-1] <= each for each in too_few)
+            return setup if is_hopeless else replace(setup, operations=tuple(operations))
 
-        count = len({each.seed for each in self.setup.operations})
         index = self.try_first(map(build, choices))
-        self._too_few += [each for each in tried[:index] if len(each) < count]
-        # A failure with fewer operations disproves the assumption.
-        left = {each.seed for each in self.setup.operations}
-        self._too_few = [each for each in self._too_few if not left <= each]
+        too_few += [each for each in tried[:index] if len(each) < len(setup.operations)]
         return index
 
     def repeat(self, *steps: Callable[[Shrinker], None]) -> None:
@@ -280,7 +281,7 @@ def _simplify_conditions(search: Shrinker) -> None:
 
 
 def _keep_nearest_faults(search: Shrinker) -> None:
-    """Try only the few faults that are nearest to the violation. For servers, also drop the time around them."""
+    """Try only the few faults that are nearest to the violation, and only the time around them."""
     setup, best = search.setup, search.best
     cited_us = [each.at_us for each in best.cited] or [min(search.violated_us, setup.duration_us)]
     # With fewer faults, the violation may come a little later, so the guesses include what `setup` omits.
@@ -292,11 +293,9 @@ def _keep_nearest_faults(search: Shrinker) -> None:
     faults = sorted(edits.list_faults(setup), key=lambda line: (find_distance_us(line), -line.at_us))
     guesses = []
     for kept in filter(None, (faults[:1], faults[1:2], faults[:2], faults[:_FEW_FAULTS])):
-        guess = edits.with_faults(setup, kept)
-        if setup.options.servers:  # unlike that of message nodes, their workload begins after the first election
-            first_us = min(cited_us[0], *(line.at_us for line in kept))
-            last_us = max(cited_us[-1], *(edits.find_end_us(whole, line) for line in kept))
-            guess = edits.start_at(edits.end_at(edits.with_faults(whole, kept), last_us + SECOND), first_us - _LEAD_US)
+        first_us = min(cited_us[0], *(line.at_us for line in kept))
+        last_us = max(cited_us[-1], *(edits.find_end_us(whole, line) for line in kept))
+        guess = edits.start_at(edits.end_at(edits.with_faults(whole, kept), last_us + SECOND), first_us - _LEAD_US)
         guesses.append(guess)
         if len(kept) < len(faults) and best.has_changed_leader:  # the others may only have decided who leads
             guesses += edits.rotate_partition(guess)
@@ -312,7 +311,7 @@ def _remove_faults(search: Shrinker) -> None:
     def list_faults() -> list[ScriptLine]:
         return edits.list_faults(search.setup)
 
-    if not search.needs_fault:
+    if not (search.needs_fault and search.setup.options.servers):  # a second attempt rarely pays for a slow run
         search.needs_fault = search.try_first([edits.with_faults(search.setup, ())]) is None
     faults = list_faults()
     verbs = [verb for verb, count in Counter(line.command.verb for line in faults).most_common() if count > 2]

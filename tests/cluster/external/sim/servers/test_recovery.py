@@ -127,5 +127,5 @@ def test_shrinking_keeps_the_fault_although_reads_of_missing_keys_always_fail(tm
     with open_sweep(path, for_s=3, rate=10, faults="none") as (launcher, plan):
         failing = run_program(launcher, replace(choose_setup(plan, 0), faults=("at 1 pause db for 10ms", CRASH)))
         best = shrink(launcher, failing, ("recovery", ""), lambda _: None).best
-    assert best.setup.faults == (CRASH,)
+    assert best.setup.faults == ("at 2 crash n1 for 100ms",)
     assert len(best.started) < 5 < len(failing.started)

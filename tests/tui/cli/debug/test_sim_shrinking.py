@@ -1,0 +1,113 @@
+"""Shrinking a real server's failure, in one process and in several."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import psutil
+import pytest
+
+from cluster.external.sim.run.launcher import CUT_SHORT
+from cluster.external.sim.search import candidates
+from tests.e2e.cli_process import environment
+from tests.programs import needs
+from tui.cli import run
+
+pytestmark = [pytest.mark.exhaustive, needs("native", "redis-server")]
+CACHE = """
+[server.cache]
+ports = ["client"]
+client = "redis://127.0.0.1:{client}"
+command = ["redis-server", "--bind", "127.0.0.1", "--port", "{client}", "--dir", "{data}"]
+"""
+SWEEP = ("--faults", "crash,pause", "--for", "6s", "--rate", "20", "--seeds", "0..9")
+# Stops for good once a worker has finished a run.
+STALLED_MAIN = """
+import sys, threading
+from cluster.external.sim.search import candidates
+from tui.cli import main
+
+def stall(*arguments, speculate=candidates.CandidateRunner._speculate):
+    if future := speculate(*arguments):
+        future.result()
+        speculate(*arguments)
+        print("stalled", file=sys.stderr, flush=True)
+        threading.Event().wait()
+
+candidates._SERIAL_S = 0
+candidates.CandidateRunner._speculate = stall
+main()
+"""
+
+
+@pytest.fixture
+def sim(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("cache.toml").write_text(CACHE)
+
+    def run_sim(*arguments):
+        run(["sim", "--json", "cache.toml", *arguments])
+        return json.loads(capsys.readouterr().out)
+
+    return run_sim
+
+
+@pytest.fixture
+def runs(monkeypatch):
+    """Collect the outcomes of the candidates that this process runs."""
+    outcomes = []
+    run_program = candidates.run_program
+
+    def record(*arguments, **options):
+        outcomes.append(run_program(*arguments, **options))
+        return outcomes[-1]
+
+    monkeypatch.setattr(candidates, "run_program", record)
+    return outcomes
+
+
+def test_each_kind_gets_a_small_complete_repro_whatever_the_number_of_jobs(sim, runs, monkeypatch):
+    monkeypatch.setattr(candidates, "_SERIAL_S", 0)
+    failures = sim(*SWEEP, "--jobs", "1")["violations"]
+    sizes = {each["monitor"]: (each["operations"], len(each["faults"]), len(each["causes"])) for each in failures}
+    assert sizes == {"acked": (1, 1, 1), "linearizable": (1, 1, 1)}
+    stopped = [each for each in runs if each.findings and each.find(("unknown", CUT_SHORT))]
+    assert stopped
+    assert all(each.findings[0].witness for each in stopped)
+    for failure in failures:
+        replay = sim("--repro", failure["repro"])["replay"]
+        assert (replay["same"], replay["reproduced"]) == (True, True)
+
+    serial = [each.setup for each in runs]
+    runs.clear()
+    assert sim(*SWEEP, "--jobs", "3")["violations"] == failures
+    local = [each.setup for each in runs]
+    assert any(setup not in local for setup in serial), "a worker ran some of the candidates"
+
+
+def test_no_shrink_saves_the_run_as_it_was_found(sim, runs):
+    failure = sim(*SWEEP, "--no-shrink")["violations"][0]
+    assert (runs, failure["minimized"], failure["causes"]) == ([], False, [])
+    assert sim("--repro", failure["repro"])["replay"]["same"]
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("ending", [signal.SIGKILL, signal.SIGTERM])
+def test_ended_search_keeps_a_repro_and_leaves_no_process_or_file(sim, tmp_path, ending):
+    temporary = tmp_path / "tmp"
+    temporary.mkdir()
+    command = [sys.executable, "-P", "-c", STALLED_MAIN, "sim", "cache.toml", *SWEEP, "--jobs", "2"]
+    variables = environment(tmp_path) | {"TMPDIR": str(temporary)}
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, env=variables, stdout=pipe, stderr=pipe, text=True, start_new_session=True) as sweep:
+        assert "stalled\n" in sweep.stderr
+        descendants = psutil.Process(sweep.pid).children(recursive=True)
+        (os.kill if ending == signal.SIGKILL else os.killpg)(sweep.pid, ending)
+        _, err = sweep.communicate()
+    assert (sweep.returncode, "Traceback" in err) == (-ending if ending == signal.SIGKILL else 130, False)
+    assert not psutil.wait_procs(descendants, timeout=120)[1]
+    assert not list(temporary.glob("faultline-sim-*"))
+    assert sim("--repro", str(next(Path().glob("repro-*.json"))))["replay"]["same"]
