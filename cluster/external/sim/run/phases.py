@@ -68,6 +68,7 @@ _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
 _TICKS_PER_REPORT = 10
 _HANG_COST = 40_000
+_JVM_COST_FACTOR = 5  # such a server spends most of a short run on loading and compiling its classes
 _HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
@@ -394,7 +395,10 @@ class Run(ABC):
 
     def _estimate_cost(self, *, has_hung: bool) -> int:
         steps = max(self._turns, self._events.view.traffic.counts.messages)
-        return steps + self._nodes.start_count * self._launcher.runtime.start_cost + (_HANG_COST if has_hung else 0)
+        cost = steps + self._nodes.start_count * self._launcher.runtime.start_cost
+        if self._launcher.servers and any(path.endswith(".jar") for path in self._imports):
+            cost *= _JVM_COST_FACTOR
+        return cost + (_HANG_COST if has_hung else 0)
 
     def _find_undecided(self, result: FinalResult) -> Finding | None:
         if result.status.state != UNKNOWN or result.vacuous_reason:
@@ -413,7 +417,7 @@ class Run(ABC):
             if check.state != VIOLATED or name in of_states or name == revisions.name:
                 continue
             if result is not None and name in ("linearizable", self._setup.options.workload):
-                witness = self._events.view.traffic.result.witness if self._events.view.traffic.result else ()
+                witness = (self._events.view.traffic.result or result).witness
                 findings.append(Finding(name, result.anomaly, check.evidence, witness))
                 continue
             problems = [
