@@ -103,11 +103,15 @@ def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> F
         nodes = tuple(fact.node for fact in facts)
         is_wrong = at_us >= proof.at_us and is_culprit
         lines.append(StoryLine(at_us, "state", nodes, f"{', '.join(nodes)}: {text}", is_wrong=is_wrong))
-    # Log entries are opaque, so the operation behind a wrong commit is known only if no other one was open.
-    results = [result for request, result in operations if request.at_us <= proof.at_us <= result.at_us]
-    if proof.check_name == _COMMIT_QUORUM and len(results) == 1:
-        lines.append(_describe_result(results[0]))
-    return FailureStory(proof.check_name, f"{display_check(proof.check_name)}: {proof.evidence}", tuple(lines))
+    story = FailureStory(proof.check_name, f"{display_check(proof.check_name)}: {proof.evidence}", tuple(lines))
+    if proof.check_name != _COMMIT_QUORUM:
+        return story
+    # Log entries are opaque, so only the timing links a wrong commit to the write that it may put at risk.
+    for request, result in operations:
+        if result.kind == "ok" and result.is_write and request.at_us <= proof.at_us <= result.at_us:
+            line = _describe_result(result)
+            return replace(story, lines=(*lines, replace(line, text=f"{line.text}, pending at that commit")))
+    return replace(story, remark="No acknowledged write was pending at that commit." if operations else "")
 
 
 def _describe_missed_write(status: CheckStatusChanged, operations: Sequence[Operation]) -> FailureStory | None:

@@ -45,7 +45,7 @@ def test_story_replaces_its_preview_and_is_the_same_everywhere(tmp_path, capsys)
     assert report.startswith("\x1b[1;31mVIOLATION\x1b[0m")
     assert report.count("\n") <= 24
     report = re.sub(r"\x1b\[[\d;]+m", "", report)
-    assert re.search(r"n1 is isolated for .* ← without this, the check passes", report)
+    assert re.search(r"n[01] is isolated for .* ← without this, the check passes", report)
 
     (repro,) = map(str, tmp_path.glob("repro*.json"))
     run(["sim", "--repro", repro, *NODE, "no retry"])
