@@ -55,22 +55,25 @@ class CandidateRunner(ExitStack):
         self._workers_max = jobs - 1
         self._pool: ProcessPoolExecutor | None = None
         self._futures: set[Future[ProgramOutcome | None]] = set()
+        self._rejected = 0  # in a row
         self._began_s = time.monotonic()
 
     def run_each(self, candidates: Iterator[Candidate]) -> Generator[ProgramOutcome | None, None, None]:
         """Yield the outcomes in order. Close the generator to cancel the runs that began early."""
         ahead = deque[tuple[Candidate, "Future[ProgramOutcome | None] | None"]]()
         with NamedTemporaryFile(dir=self._launcher.work_dir or None) as lease:
-            for rejected in itertools.count():
+            while True:
                 if not ahead:
-                    # Each rejection makes another one likelier. This width also wastes fewer runs than were needed.
+                    # Each rejection makes another one likelier. This width never wastes more runs than were needed.
                     is_worthwhile = time.monotonic() - self._began_s >= _SERIAL_S
-                    width = min(self._workers_max, rejected) if is_worthwhile else 0
+                    width = min(self._workers_max, self._rejected) if is_worthwhile else 0
                     for each in itertools.islice(candidates, 1 + width):
                         ahead.append((each, self._speculate(each, lease.name) if ahead else None))
                 if not ahead:
                     return
+                rejected, self._rejected = self._rejected, 0
                 yield self._take(*ahead.popleft())
+                self._rejected = rejected + 1  # the caller has asked for another
 
     def run_alone(self, candidate: Candidate) -> ProgramOutcome | None:
         """Run a candidate while the workers are idle, in case the program's runs share a file."""

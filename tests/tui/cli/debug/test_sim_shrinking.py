@@ -5,11 +5,16 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import closing
+from itertools import islice
 from pathlib import Path
 
 import psutil
 import pytest
+from msgspec.structs import replace
 
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.plan import choose_setup
 from cluster.external.sim.run.launcher import CUT_SHORT
 from cluster.external.sim.search import candidates
 from tests.e2e.cli_process import environment
@@ -59,7 +64,6 @@ def sim(tmp_path, monkeypatch, capsys):
 def runs(monkeypatch):
     """Collect the outcomes of the candidates that this process runs."""
     outcomes = []
-    run_program = candidates.run_program
 
     def record(*arguments, **options):
         outcomes.append(run_program(*arguments, **options))
@@ -81,11 +85,25 @@ def test_each_kind_gets_a_small_complete_repro_whatever_the_number_of_jobs(sim, 
         replay = sim("--repro", failure["repro"])["replay"]
         assert (replay["same"], replay["reproduced"]) == (True, True)
 
-    serial = [each.setup for each in runs]
-    runs.clear()
     assert sim(*SWEEP, "--jobs", "3")["violations"] == failures
-    local = [each.setup for each in runs]
-    assert any(setup not in local for setup in serial), "a worker ran some of the candidates"
+
+
+def test_workers_run_candidates_without_changing_the_result(runs, monkeypatch):
+    monkeypatch.setattr(candidates, "_SERIAL_S", 0)
+    results = []
+    with open_planted() as program:
+        whole = run_program(program.launcher, choose_setup(make_plan(faults="partition"), 0))
+        queue = [
+            candidates.Candidate(replace(whole.setup, operations=whole.started[:n]), None, 10**6) for n in range(7)
+        ]
+        for jobs in (1, 3):
+            with candidates.CandidateRunner(program.launcher, jobs) as runner:
+                for _ in range(2):  # the second pass must not run anything
+                    with closing(runner.run_each(iter(queue))) as outcomes:
+                        taken = list(islice(outcomes, 5))
+                results.append((taken, runner.known))
+    assert results[0] == results[1]
+    assert [len(each.setup.operations) for each in runs] == [0, 1, 2, 3, 4, 0, 1, 3]
 
 
 def test_no_shrink_saves_the_run_as_it_was_found(sim, runs):
