@@ -17,6 +17,7 @@ from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from cluster.external.sim.run.launcher import CUT_SHORT
 from cluster.external.sim.search import candidates
+from tests.cluster.external.sim.test_driver import make_plan, open_planted
 from tests.e2e.cli_process import environment
 from tests.programs import needs
 from tui.cli import run
