@@ -17,7 +17,7 @@ Invariants:
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass
 from functools import lru_cache, partial
@@ -41,15 +41,21 @@ _Place = tuple[NodeId, str, str]  # a server and a point
 
 
 class _Aim(NamedTuple):
-    """The chance of a strike at a rare point, at a common point in each second, and in each recovery."""
+    """The chance of a strike at a rare point, at a common point in each second, and in each recovery.
+
+    `novel` is the chance after a destructive operation that is new to the server, and gives that during an action.
+    """
 
     rare: float
     common: float
     recovery: float
+    novel: float = 0
 
 
 # A high chance never reaches the end of a long sequence, and frequent crashes keep a server from doing anything rare.
 _AIMS: Final = (_Aim(0.6, 0, 0), _Aim(0.4, 0.2, 0.6), _Aim(0.4, 0.1, 0.2), _Aim(0.2, 0, 0.6))
+_OVERLAPPING_AIMS: Final = (_Aim(0, 0, 0, 0.7), _Aim(0, 0.1, 0, 0.5), _Aim(0.2, 0, 0.2, 0.5), _Aim(0.4, 0.2, 0.6, 0.2))
+_NOVEL_VISITS_MAX: Final = 3  # a server repeats an interrupted step, and must also get through it
 _AIMING_SHARE: Final = 0.6  # the other seeds of a cluster spend all their time on failovers
 _RARE_VISITS_MAX: Final = 6  # a compaction comes about this often in a run, and a commit far more often
 # Most bugs destroy the old data before the new data is in place. Other rare points get only a share of the chance.
@@ -60,7 +66,7 @@ _ALL_CHANCE: Final = 0.25  # for a power loss to reach the peers too, which coul
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a shrunk run
 _ROUND_US: Final[Micros] = 3 * SECOND  # with `point_kinds`; enough for a usual recovery and election
 # A rare step, such as receiving a snapshot, is often followed by common operations whose order now matters.
-_FUSES_MAX: Final = (0, 4, 16)
+_FUSES_MAX: Final = (1, 4, 12)
 # Without `point_kinds`, strikes do not overlap these: a system may tolerate only one failure, and an action would fail.
 _EXCLUSIVE_VERBS: Final = ("partition", "isolate", "pause", "crash", "power", "stop", "action")
 # The parts of a name that differ between files of one kind: numbers, hashes and the random letters of temporary files
@@ -114,7 +120,8 @@ class PointStriker:
         self._fuses: dict[NodeId, int] = {}  # how many more points each server passes before its strike
         self._kinds = [kind for kind in setup.point_kinds or setup.strike_kinds if kind in ("crash", "power")]
         is_aiming = self._rng.chance(_AIMING_SHARE) or len(setup.nodes) == 1 or setup.point_kinds
-        self._aim = self._rng.choice(_AIMS) if self._kinds and is_aiming else None
+        aims = _OVERLAPPING_AIMS if setup.point_kinds else _AIMS
+        self._aim = self._rng.choice(aims) if self._kinds and is_aiming else None
         lines = parse_lines(setup, setup.faults)
         self._planned = [_Crash(line, point) for point in setup.crash_points for line in lines if point.holds(line)]
         self._waiting = list(self._planned)
@@ -122,6 +129,7 @@ class PointStriker:
         self._used_slots: set[tuple[int, str]] = set()
         self._struck: _Crash | None = None
         self._visits = defaultdict[_Place, _Visits](_Visits)
+        self._operation_counts = Counter[tuple[NodeId, str]]()
         self._startup_places = defaultdict[NodeId, set[_Place]](set)
         self._began_us: Micros | None = None
         self.fault_points: dict[int, str] = {}
@@ -169,6 +177,8 @@ class PointStriker:
         place = (node, generalize_names(str(previous or "")), generalize_names(str(operation)))
         visits = self._visits[place]
         visits.count += 1
+        # What a server did at its first start is never novel.
+        self._operation_counts[place[:2]] += _NOVEL_VISITS_MAX if self._began_us is None else 1
         if not self._fleet.is_ready(node):
             self._startup_places[node].add(place)
         if self._began_us is None:
@@ -241,10 +251,11 @@ class PointStriker:
         """Return the category of this visit to a point, and the chance of a strike."""
         node, after, _ = place
         is_ready = self._fleet.is_ready(node)
-        if self._setup.point_kinds and visits.count == 1 and after.startswith(_DESTRUCTIVE_CALLS):
-            return after, aim.rare  # it may never come again, so no other strike takes its place
-        if self._setup.point_kinds and visits.count <= _RARE_VISITS_MAX and node in self._acting:
-            return "action", aim.rare * _HARMLESS_SHARE
+        count = self._operation_counts[node, after]
+        if aim.novel and count <= _NOVEL_VISITS_MAX and after.startswith(_DESTRUCTIVE_CALLS):
+            return f"{after} {count}", aim.novel  # it may never come again, so no other strike takes its place
+        if aim.novel and visits.count <= _RARE_VISITS_MAX and node in self._acting:
+            return "action", aim.novel * _HARMLESS_SHARE
         # In a recovery, only what the server has never done is rare, such as installing a snapshot.
         if visits.count <= (_RARE_VISITS_MAX if is_ready else 1):
             return "rare", aim.rare * (1 if after.startswith(_DESTRUCTIVE_CALLS) else _HARMLESS_SHARE)
