@@ -97,6 +97,7 @@ class UserNodeCheckers(Checkers):
         self._overlaps = LeaderOverlaps()
         self.leader_warning = ""  # about the first two leaders without a term
         self.election_failure = ""  # why state lines alone prove nothing; the caller can set it
+        self.allows_idle_partitions = False  # the caller sets it if partitions can strike nodes that are down
         self._first_bypass = ""
         self._opened_us: Micros = 0
         self._last_line_us: Micros = 0
@@ -375,7 +376,7 @@ class UserNodeCheckers(Checkers):
             return f"partition #{number} blocked no traffic; {CLIENT_ADVICE}"
         if self._traffic.node_messages:
             effect = "blocked no traffic between servers" if self._servers else "dropped no message between nodes"
-            return "" if number is None else f"partition #{number} {effect}"
+            return "" if number is None or self.allows_idle_partitions else f"partition #{number} {effect}"
         if (file := self._options.servers) and self._partitions.has_partitions:
             if self._is_simulated:  # every port is reachable
                 return "no server connected to another"

@@ -13,17 +13,19 @@ from tui.cli.script_report import Row, list_rows
 
 _ROW_WIDTH = 66  # what the labels leave of 80 columns
 _PROGRESS_WIDTH = 44  # what the seeds and the time leave
+_MORE_SEEDS = 1_000_000  # so that the time ends first
 _PAGE_S = 3  # long enough to read one page of the progress line
 
 
 def coverage_rows(report: ProgramReport) -> list[Row]:
     if (coverage := report.coverage) is None:
         return []
-    actions = coverage.list_actions()
+    actions, first = coverage.list_actions(), coverage.next_seed
     return [
         *list_rows("reached", wrap_items(coverage.list_reached(), _ROW_WIDTH)),
         *list_rows("actions", wrap_items([*actions[:-1], *(f"{each} succeeded" for each in actions[-1:])], _ROW_WIDTH)),
         *list_rows("never", wrap_items(coverage.list_missed(), _ROW_WIDTH)),
+        *([("continue", f"with --seeds {first}..{first + _MORE_SEEDS}")] if report.totals.is_late else []),
     ]
 
 

@@ -244,7 +244,7 @@ def _sweep(
         print_error(f"--page: {options['page']} was not written", GOOD)
     if totals.strict_seed is not None and not options["repro"]:
         report.strict_command = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
-    is_early = totals.seed_count < len(seeds) and totals.wall_s < wall_max_s
+    is_early = totals.seed_count < len(seeds) and not totals.is_late
     if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and is_early:
         report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report

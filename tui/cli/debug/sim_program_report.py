@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 import sys
-import textwrap
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
@@ -26,7 +25,7 @@ from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
-from tui.cli.debug.sim_coverage import coverage_rows
+from tui.cli.debug.sim_coverage import coverage_rows, wrap_items
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own.options import remove_options
@@ -210,9 +209,7 @@ def _summary_rows(totals: ProgramTotals, *, has_messages: bool, is_adaptive: boo
 
 
 def _state_check_rows(checks: Sequence[str]) -> list[Row]:
-    names = [display_check(check).replace(" ", "\0") for check in checks]  # a name stays on one line
-    lines = textwrap.wrap(", ".join(names), _CHECKS_WIDTH, break_on_hyphens=False)
-    return list_rows("checks", (line.replace("\0", " ") for line in lines))
+    return list_rows("checks", wrap_items([display_check(check) for check in checks], _CHECKS_WIDTH))
 
 
 def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) -> list[Row]:

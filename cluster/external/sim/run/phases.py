@@ -10,6 +10,7 @@ Invariants:
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import sys
 from abc import ABC, abstractmethod
@@ -28,7 +29,7 @@ from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.checkers import PROTOCOL, UserNodeCheckers
+from cluster.external.lab.checkers import NO_CRASHES, PROTOCOL, UserNodeCheckers
 from cluster.external.lab.final_result import FinalResult
 from cluster.external.lab.revisions import RevisionCheck
 from cluster.external.protocol import control
@@ -70,6 +71,8 @@ _TICKS_PER_REPORT = 10
 _HANG_COST = 40_000
 _JVM_COST_FACTOR = 5  # such a server spends most of a short run on loading and compiling its classes
 _HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
+_CRASH_WORDS = 5  # enough to get past a prefix such as "panic: runtime error"
+_CRASH_CHARS_MAX = 60  # the code becomes a part of a file name
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
 
@@ -109,6 +112,7 @@ class Run(ABC):
         )
         # The setup only outlines the servers, without the effects of their actions.
         self._checkers.revisions = RevisionCheck(launcher.kind.servers, is_simulated=True)
+        self._checkers.allows_idle_partitions = setup.is_explored
         self._events.listen(self._checkers.handle_event)
         self._events.listen(self._record_violation)
         file = launcher.servers
@@ -425,7 +429,8 @@ class Run(ABC):
                 for (kind, code), text in self._problems.items()
                 if name == PROTOCOL and kind is control.ProblemKind.VIOLATION
             ]
-            findings += problems or [Finding(name, "", check.evidence)]
+            code = _name_crash(check.evidence) if name == NO_CRASHES and self._setup.is_explored else ""
+            findings += problems or [Finding(name, code, check.evidence)]
         if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
             findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))
         return tuple(findings)
@@ -442,6 +447,13 @@ class Run(ABC):
 def _name_state_check(check: str) -> str:
     """Return the code of a state check's finding. It names the repro file, if the check's stored name is unsuitable."""
     return "" if display_check(check) == check else display_check(check).replace(" ", "-")
+
+
+def _name_crash(evidence: str) -> str:
+    """Return the first words of a server's error, so that a long search can tell a rare crash from a common one."""
+    # IDs, numbers and paths differ between runs of one bug.
+    words = [word for word in re.findall(r"[\w/]+", evidence.partition(": ")[2]) if word.isalpha()]
+    return " ".join(["crash", *words[:_CRASH_WORDS]])[:_CRASH_CHARS_MAX]
 
 
 def _index_remarks(texts: Iterable[str], known_keys: dict[str, str]) -> dict[str, str]:

@@ -152,9 +152,12 @@ class ProgramTotals(BaseTotals):
     def is_mostly_vacuous(self) -> bool:
         return Verdict.VACUOUS in self.verdicts and 2 * self.verdicts[Verdict.VACUOUS].count >= self.seed_count
 
+    @property
+    def is_late(self) -> bool:
+        return self.wall_s >= self.wall_max_s
+
     def should_stop(self, stop_after: int) -> bool:
-        is_late = self.wall_s >= self.wall_max_s
-        return bool(self.hang or self.divergence) or is_late or 0 < stop_after <= self.failing_seeds
+        return bool(self.hang or self.divergence) or self.is_late or 0 < stop_after <= self.failing_seeds
 
     @property
     def violations(self) -> list[FailureGroup]:

@@ -52,7 +52,7 @@ def sim(tmp_path, monkeypatch, capsys):
 def test_finds_a_crash_inside_an_action_and_its_repro_is_ordinary(sim):
     assert sim("store.toml", "--faults", "crash,compact", "--param", "method=in-place")["exit_code"] == 0
     [failure] = sim(*EXPLORE, "--seeds", "0..99", "--stop", "1")["violations"]
-    assert "the state is empty" in failure["evidence"]
+    assert failure["code"] == "crash fatal the state is empty"
     assert failure["conditions"]["params"]["method"] == "in-place"
     assert [line.split()[2] for line in failure["faults"]] == ["action", "crash"]
     assert "between truncating `state` and writing it" in failure["crash_details"][0]
