@@ -60,7 +60,7 @@ class CandidateRunner(ExitStack):
 
     def run_each(self, candidates: Iterator[Candidate]) -> Generator[ProgramOutcome | None, None, None]:
         """Yield the outcomes in order. Close the generator to cancel the runs that began early."""
-        ahead = deque[tuple[Candidate, "Future[ProgramOutcome | None] | None"]]()
+        ahead: deque[tuple[Candidate, Future[ProgramOutcome | None] | None]] = deque()
         with NamedTemporaryFile(dir=self._launcher.work_dir or None) as lease:
             while True:
                 if not ahead:

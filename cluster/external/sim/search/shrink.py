@@ -108,6 +108,9 @@ class Shrinker:
         needs_fault: Whether a run without faults has passed.
     """
 
+    best: ProgramOutcome
+    setup: ProgramSetup
+
     def __init__(
         self,
         runner: CandidateRunner,
@@ -121,6 +124,7 @@ class Shrinker:
         self._runner = runner
         self._failing = failing
         self._progress = progress
+        self._effort = effort
         finding = failing.find(kind)
         # These checks run all the time, and have only one kind of finding.
         self.is_live = bool(finding and finding.is_of_state) or kind[0] in ("linearizable", NO_CRASHES)
@@ -135,11 +139,12 @@ class Shrinker:
         self._complete = failing
         self._keep(min([failing, *filter(self._fails, earlier)], key=lambda each: _size(self._trim(each))))
 
+    def is_budget_spent(self) -> bool:
+        return len(self._runner.known) - self._earlier_runs >= self._runs_max or self._cost >= self._cost_max
+
     @property
-    def is_finished(self) -> bool:
-        """Whether the budget is spent."""
-        runs = self._runner.known[self._earlier_runs :]
-        return len(runs) >= self._runs_max or sum(outcome.cost for _, outcome in runs if outcome) >= self._cost_max
+    def _cost(self) -> int:
+        return sum(outcome.cost for _, outcome in self._runner.known[self._earlier_runs :] if outcome)
 
     @property
     def violated_us(self) -> Micros:
@@ -147,7 +152,7 @@ class Shrinker:
 
     def try_first(self, setups: Iterable[ProgramSetup]) -> int | None:
         """Keep the first of these setups that still fails, and return its index. Skip any that is equal to `setup`."""
-        if self.is_finished:
+        if self.is_budget_spent():
             return None
         late_us = max(0, self.violated_us - self.setup.duration_us)
         cutoff = Cutoff(self.kind[0], _WAIT_US + 2 * late_us) if self.is_live else None
@@ -164,7 +169,7 @@ class Shrinker:
                 if outcome and self._fails(outcome):
                     self._keep(outcome)
                     return indexes[position]
-                if self.is_finished:
+                if self.is_budget_spent():
                     break
         return None
 
@@ -190,7 +195,7 @@ class Shrinker:
     def repeat(self, *steps: Callable[[Shrinker], None]) -> None:
         """Apply the steps in turn, until a whole round removes nothing but time."""
         before = None
-        while before != _size(self.setup)[:-1] and not self.is_finished:
+        while before != _size(self.setup)[:-1] and not self.is_budget_spent():
             before = _size(self.setup)[:-1]
             for step in steps:
                 step(self)
@@ -229,6 +234,8 @@ class Shrinker:
         self.setup = self._trim(outcome)
         if not outcome.find((UNKNOWN, CUT_SHORT)):
             self._complete = outcome
+        if len(self.setup.faults) <= 1 and scale_budget(outcome) == 1:  # a larger budget has served its purpose
+            self._cost_max = min(self._cost_max, self._cost + self._effort * COST_MAX)
         self._progress(outcome)
 
     def _trim(self, outcome: ProgramOutcome) -> ProgramSetup:

@@ -127,7 +127,7 @@ class SweepRepros:
             totals.begin(f"shrinking seed {seed}")
             search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, group.seeds)
             group.smallest = search.best
-            group.is_budget_spent = search.is_finished
+            group.is_budget_spent = search.is_budget_spent()
             group.is_minimized = True
         if not (recorded := self._record(group.smallest)):
             return

@@ -306,7 +306,7 @@ def test_single_node_gets_no_network_fault_by_default(sim):
 
 @pytest.mark.exhaustive
 def test_spent_budgets_are_reported_and_effort_raises_them(sim, monkeypatch):
-    monkeypatch.setattr(shrink, "COST_MAX", 500)
+    monkeypatch.setattr(shrink, "COST_MAX", 150)
     monkeypatch.setattr(experiments, "COST_MAX", 500)
     arguments = (*NODE, "no retry", *SMALL, "--seeds", "0..0")
     _, out, _ = sim(*arguments)
