@@ -55,6 +55,13 @@ _SECRET_LITERAL = re.compile(
     (?P<quote> "{3} | '{3} | ["'`] ) (?: \\. | [^\\\n] )*? (?P=quote)
     | -----BEGIN [A-Z ]+ PRIVATE\ KEY----- [^-]+ (?: -----END [A-Z ]+ ----- )?"""
 )
+# In a shell's variable or an HTTP header, the value has no quotes of its own.
+_BARE_TOKEN = re.compile(
+    r"""(?x)
+    ( (?: TOKEN | PASS | (?:API|ACCESS|SECRET|PRIVATE)_?KEY | -token ) =
+      | (?i: -token: | -api-key: | \bbearer | authorization:\ basic ) \ )
+    [\w+/] [^\s"'`;]*"""
+)
 _SQL_EXCERPT = re.compile(r"^(LINE \d+: \.\.\.).*")  # psql can start it in the middle of a password
 _URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
 
@@ -124,6 +131,7 @@ def mask_credentials(text: str, passwords: Sequence[str] = ()) -> str:
 
 def mask_source_code(text: str, passwords: Sequence[str]) -> str:
     """Mask the credentials in a program, including its tokens and private keys."""
+    text = _BARE_TOKEN.sub(rf"\1{MASK}", text)
     return mask_credentials(_SECRET_LITERAL.sub(rf"\g<name>\g<quote>{MASK}\g<quote>", text), passwords)
 
 

@@ -136,6 +136,9 @@ def test_only_an_adapters_source_code_is_included(tmp_path, name, data, shown):
     "code",
     [
         'API_TOKEN = "%s"',
+        "export CONSUL_HTTP_TOKEN=%s",
+        'curl -H "X-Consul-Token: %s" "$url"',
+        "curl -H 'Authorization: Bearer %s'",
         'password := "%s"',
         "db_password: str = '%s'",
         '{"Authorization": "Bearer %s"}',
