@@ -107,13 +107,14 @@ def build_plan(
         faults: "all", "none" or a list such as "partition,crash". With a script, the default is "none".
         script: The result of `parse_commands`.
     """
+    largest = exploration.find_largest_cluster(nodes) if exploration else nodes
     if faults is not None:
-        kinds = _parse_faults(faults, options, nodes)
+        kinds = _parse_faults(faults, options, largest)
     elif exploration and options.servers and not options.availability:
-        kinds = (*_parse_faults("all", options, nodes), *exploration.actions)
+        kinds = (*_parse_faults("all", options, largest), *exploration.actions)
     else:
         # No node can respond while it is paused, so a pause would violate any availability requirement.
-        defaults = _list_possible(list_random_kinds(kind_of(options.servers).lab_kind, only_defaults=True), nodes)
+        defaults = _list_possible(list_random_kinds(kind_of(options.servers).lab_kind, only_defaults=True), largest)
         kinds = tuple(kind for kind in defaults if kind not in _MACHINE_KINDS or not options.availability)
     plan = SweepPlan(
         nodes=nodes,
@@ -122,7 +123,7 @@ def build_plan(
         duration_us=duration_us or (_choose_duration_us(script, rate) if script else DEFAULT_DURATION_US),
         # Longer faults would lower a correct system's availability.
         is_adaptive=bool(options.servers) and not (duration_us or script or options.availability),
-        rate=rate if options.workload else 0,
+        rate=rate if options.workload or (exploration and exploration.workloads) else 0,
         varies_latency=varies_latency,
         fault_kinds=() if script and faults is None else kinds,
         script=tuple(line.text for line in script),

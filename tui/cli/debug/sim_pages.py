@@ -73,6 +73,7 @@ def _build_page(
         command = f"# Repeat this run exactly:\n{replay}\n# Without the repro file, find it again:\n{command}"
     details = [
         ("reason", "\n".join((outcome.reason, *(outcome.undecided.witness if outcome.undecided else ())))),
+        ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
         ("runtime", f"{identity.runtime} {identity.runtime_version}"),
         *(("crash", text) for text in outcome.crash_details),
     ]

@@ -138,10 +138,12 @@ def _choose_stop(ctx: click.Context, program: Program) -> int:
 
 
 def _build_exploration(ctx: click.Context, file: ServerFile | None) -> Exploration:
-    """Vary whatever the user has not set."""
+    """Vary whatever the user has not set. A script is written for one workload and one set of servers."""
+    script = ctx.params["script"]
+    varies_workload = not (script or _is_given(ctx, "workload"))
     return replace(
-        read_exploration(file, varies_workload=not _is_given(ctx, "workload")) if file else Exploration(),
-        varies_duration=not (ctx.params["for_us"] or ctx.params["script"]),
+        read_exploration(file, varies_workload=varies_workload, varies_servers=not script) if file else Exploration(),
+        varies_duration=not (ctx.params["for_us"] or script),
         varies_clients=not _is_given(ctx, "clients"),
     )
 
@@ -160,8 +162,9 @@ def _build_plan(ctx: click.Context, file: ServerFile | None = None) -> tuple[Swe
     own.warn_about_unused_options(options, node_options)
     if _is_given(ctx, "latency_dist") and not _is_given(ctx, "latency"):
         print_error("ignoring --latency-dist: it needs --latency", GOOD)
+    exploration = _build_exploration(ctx, file) if options["explore"] else None
     for name in ("rate", "clients"):
-        if _is_given(ctx, name) and not node_options.workload:
+        if _is_given(ctx, name) and not (node_options.workload or (exploration and exploration.workloads)):
             print_error(f"ignoring --{name}: there is no workload", GOOD)
     script = []
     if options["script"]:
@@ -176,7 +179,7 @@ def _build_plan(ctx: click.Context, file: ServerFile | None = None) -> tuple[Swe
         duration_us=options["for_us"],
         faults=options["faults"],
         script=script,
-        exploration=_build_exploration(ctx, file) if options["explore"] else None,
+        exploration=exploration,
     )
     return plan, script
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
+from cluster.core.types import NodeId
 from cluster.server_file.model import Server
 
 
@@ -24,3 +27,7 @@ class Exploration(msgspec.Struct, frozen=True, kw_only=True):
     member_actions: tuple[str, ...] = ()
     varies_duration: bool = True
     varies_clients: bool = True
+
+    def find_largest_cluster(self, default: Sequence[NodeId]) -> Sequence[NodeId]:
+        variants = ([server.node for server in servers] for servers in self.layouts.values())
+        return max([default, *variants], key=len)

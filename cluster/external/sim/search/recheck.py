@@ -12,12 +12,14 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from cluster.commands.model import Action
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, build_program_report
 from cluster.external.sim.search.totals import ProgramTotals
+from cluster.external.sim.setup import parse_lines
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
@@ -80,6 +82,13 @@ def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> Program
     if report.verdict.code is ExitCode.PASS and repro.finding.is_of_state and check not in checks:
         reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
         report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
+    if report.verdict.code is ExitCode.PASS and repro.setup.is_explored:  # such seeds pass even if their actions fail
+        commands = (line.command for line in parse_lines(repro.setup, repro.setup.faults))
+        names = (each.name for each in commands if isinstance(each, Action))
+        failed = report.totals.action_failures
+        if name := next((each for each in names if each in failed and not report.totals.faults[each]), ""):
+            reason = f"the repro's action {name} never succeeded, so the fix is untested; repair the action"
+            report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
     return report
 
 

@@ -108,7 +108,7 @@ class ProgramReport(Report, kw_only=True):
 def build_program_report(
     program: ProgramIdentity, plan: SweepPlan, totals: ProgramTotals, seeds_planned: int
 ) -> ProgramReport:
-    verdict = _derive_sweep_verdict(totals)
+    verdict = _derive_sweep_verdict(plan, totals)
     warnings = _list_warnings(plan, totals, verdict)
     verdict = totals.apply_interrupt(verdict, 0 if plan.exploration else seeds_planned)
     if verdict.code is ExitCode.INTERRUPTED:
@@ -154,7 +154,7 @@ def _advise_on_failover(plan: SweepPlan, totals: ProgramTotals) -> str:
     return f"to test failover, use {'longer faults and ' if plan.script else ''}a longer --for"
 
 
-def _derive_sweep_verdict(totals: ProgramTotals) -> RunVerdict:
+def _derive_sweep_verdict(plan: SweepPlan, totals: ProgramTotals) -> RunVerdict:
     if totals.divergence is not None:
         reason = f"the program is not deterministic: two runs of seed {totals.divergence.seed} differ"
         return RunVerdict(Verdict.UNKNOWN, reason)
@@ -167,6 +167,9 @@ def _derive_sweep_verdict(totals: ProgramTotals) -> RunVerdict:
     elif totals.is_mostly_vacuous:  # harsh conditions make some seeds vacuous even for a correct program
         is_vacuous = True
         reason = _describe_seeds(totals, Verdict.VACUOUS)
+    elif plan.exploration and plan.fault_kinds and not totals.faults.total():
+        is_vacuous = True
+        reason = "no fault was injected, and no action succeeded"
     checks = [group.finding.check for group in totals.violations]
     verdict = derive_verdict(
         totals.script_results, violated=bool(checks), inconclusive_reason=reason, is_vacuous=is_vacuous

@@ -19,9 +19,10 @@ from cluster.server_file.config import NO_WORKLOAD
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.loading import require_programs
 from cluster.server_file.model import ServerFile
+from cluster.server_file.placeholders import list_passwords
 
 
-def read_exploration(file: ServerFile, *, varies_workload: bool) -> Exploration:
+def read_exploration(file: ServerFile, *, varies_workload: bool, varies_servers: bool) -> Exploration:
     """Raise `UsageError` if one of the file's choices is invalid, which a seed might otherwise show much later."""
     workloads = file.explore.workloads if varies_workload else ()
     for workload in workloads:
@@ -31,6 +32,9 @@ def read_exploration(file: ServerFile, *, varies_workload: bool) -> Exploration:
         for value in dict.fromkeys(values):
             variant = _reload(file, file.workload, {name: value})
             require_programs(variant)
+            if list_passwords(variant) != list_passwords(file):
+                reason = "it changes a password, which reports would show; set it with --param instead"
+                raise ServerFileError(file.path, f"explore.param.{name}", reason)
             if outline_servers(variant) != outline_servers(file):
                 layouts[f"{name}={value}"] = outline_servers(variant)
     if len(names := dict.fromkeys(setting.partition("=")[0] for setting in layouts)) > 1:
@@ -39,8 +43,8 @@ def read_exploration(file: ServerFile, *, varies_workload: bool) -> Exploration:
     undos = {action.undo for action in file.actions.values()}
     return Exploration(
         workloads=workloads,
-        params=file.explore.params,
-        layouts=layouts,
+        params={name: values for name, values in file.explore.params.items() if varies_servers or name not in names},
+        layouts=layouts if varies_servers else {},
         actions=tuple(name for name, each in file.actions.items() if each.effect != "damage" and name not in undos),
         costly_actions=file.explore.costly_actions,
         member_actions=tuple(name for name, each in file.actions.items() if each.effect in ("retire", "rejoin")),

@@ -32,6 +32,7 @@ command = ["sh", "-c", '''
 ''']
 action.compact = { effect = "maintain", command = ["sh", "-c", "kill -USR1 {pid}; sleep 0.2"] }
 """
+BROKEN_ACTION = STORE.replace("kill -USR1 {pid}", "exit 1")
 EXPLORE = ("store.toml", "--explore", "1h", "--faults", "crash,compact", "--jobs", "1")
 EXAMPLES = Path(__file__).parents[4] / "cluster/examples"
 
@@ -65,6 +66,11 @@ def test_finds_a_crash_inside_an_action_and_its_repro_is_ordinary(sim):
     assert (fixed["exit_code"], fixed["replay"]["swept"]) == (0, True)
     assert "method=in-place" not in fixed["coverage"]["settings"]
     assert fixed["coverage"]["situations"]["crashes_in_an_action"]
+
+    Path("broken.toml").write_text(BROKEN_ACTION)
+    untested = sim("--repro", failure["repro"], "broken.toml", "--seeds", str(failure["seed"]))
+    assert (untested["exit_code"], "compact" in untested["reason"]) == (3, True)
+    assert "method=in-place" in Path(failure["page"]).read_text()
 
     # A value that the file does not list never reaches the command.
     marker = Path("marker").absolute()
@@ -131,3 +137,38 @@ def test_a_bad_choice_is_rejected_before_the_first_seed(sim, capsys, line, error
     Path("store.toml").write_text(STORE.replace("param.copies = [1, 2]", line))
     assert run(["sim", *EXPLORE]) == 2
     assert error in capsys.readouterr().err
+
+
+def test_a_script_keeps_the_servers_that_it_names(sim):
+    Path("store.toml").write_text(STORE.replace("copies = 1,", "copies = 2,"))
+    Path("script").write_text("at 1 pause store2 for 1s")
+    report = sim("store.toml", "--explore", "1h", "--script", "script", "--seeds", "0..3", "--jobs", "1")
+    assert (report["exit_code"], report["faults"]) == (0, {"pause": 4})
+    assert list(report["coverage"]["settings"]) == ["method=rename", "method=in-place"]
+
+
+def test_network_faults_are_explored_if_only_a_variant_has_peers(sim):
+    coverage = sim("store.toml", "--explore", "1h", "--seeds", "0", "--no-shrink")["coverage"]
+    assert "partition" in coverage["faults"]
+    assert "failovers" in coverage["situations"]
+
+
+def test_a_search_without_any_fault_or_successful_action_proves_nothing(sim):
+    Path("store.toml").write_text(BROKEN_ACTION)
+    report = sim("store.toml", "--explore", "1h", "--faults", "compact", "--seeds", "0")
+    assert (report["exit_code"], report["reason"]) == (3, "no fault was injected, and no action succeeded")
+
+
+def test_an_explored_workload_runs_if_the_file_has_no_default(sim):
+    text = STORE.replace("[explore]", '[explore]\nworkloads = ["echo"]')
+    Path("store.toml").write_text(f'{text}client = ["{{python}}", "{EXAMPLES}/echo.py"]')
+    assert sim("store.toml", "--explore", "1h", "--faults", "none", "--for", "2s", "--seeds", "0")["succeeded"]
+
+
+def test_a_password_cannot_be_explored(sim, capsys):
+    client = 'ports = ["client"]\nclient = "redis://:{param.method}@127.0.0.1:{client}"'
+    Path("store.toml").write_text(STORE + client)
+    code = run(["sim", *EXPLORE, "--seeds", "0", "--no-shrink"])
+    output = "".join(capsys.readouterr())
+    assert "in-place" not in output
+    assert (code, "explore.param.method: it changes a password" in output) == (2, True)
