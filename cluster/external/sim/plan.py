@@ -169,6 +169,8 @@ def check_plan(plan: SweepPlan) -> None:
             raise UsageError(f"--faults: {reason}")
     if plan.exploration and not all(plan.exploration.params.values()):
         raise UsageError("an explored parameter has no values")
+    if plan.exploration and not plan.duration_us:
+        raise UsageError("an explored run must last longer than 0s")
     if plan.options.is_ordered:
         check_ordered_verbs(plan.fault_kinds)
     rate = max(_RATES) if plan.rate is None else plan.rate

@@ -79,6 +79,18 @@ def test_finds_a_crash_inside_an_action_and_its_repro_is_ordinary(sim):
     assert not sim(*replay, "--seeds", "0")["replay"]["reproduced"]
     assert not marker.exists()
 
+    repro.write_text(re.sub(r'"duration_us": \d+', '"duration_us": 0', repro.read_text()))
+    assert run(["sim", *replay]) == 2
+
+
+def test_a_repeated_crash_is_the_same_kind_as_a_single_one(sim):
+    Path("store.toml").write_text(STORE.replace("echo compacted", "echo fatal: broken; exit 1"))
+    Path("script").write_text("at 1 action compact store1\nat 2 action compact store2")
+    options = ("--explore", "1h", "--param", "copies=2", "--script", "script", "--seeds", "0", "--no-shrink")
+    [failure] = sim("store.toml", *options)["violations"]
+    assert failure["evidence"].endswith("(and 1 more)")
+    assert failure["code"] == "crash fatal broken"
+
 
 def test_counts_agree_with_the_log_and_the_report_names_what_never_happened(sim, capsys):
     calm = ("store.toml", "--explore", "1h", "--faults", "compact", "--param", "copies=1", "--seeds", "0")
