@@ -9,6 +9,7 @@ from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.search.coverage import measure_coverage
 from cluster.external.sim.search.report import ProgramReport
 from cluster.external.sim.search.totals import ProgramTotals
+from cluster.text.phrases import format_count
 from tui.cli.script_report import Row, list_rows
 
 _ROW_WIDTH = 66  # what the labels leave of 80 columns
@@ -21,11 +22,16 @@ def coverage_rows(report: ProgramReport) -> list[Row]:
     if (coverage := report.coverage) is None:
         return []
     actions, first = coverage.list_actions(), coverage.next_seed
+    missed = wrap_items(coverage.list_missed(), _ROW_WIDTH)
+    if spared := [point for point, count in coverage.risky_points.items() if not count]:
+        share = f"{len(spared):,} of {format_count(len(coverage.risky_points), 'risky point')}"
+        missed.append(f"a crash at {share}, such as between {spared[0]}")
+    is_unfinished = report.totals.is_late or report.totals.interrupted
     return [
         *list_rows("reached", wrap_items(coverage.list_reached(), _ROW_WIDTH)),
         *list_rows("actions", wrap_items([*actions[:-1], *(f"{each} succeeded" for each in actions[-1:])], _ROW_WIDTH)),
-        *list_rows("never", wrap_items(coverage.list_missed(), _ROW_WIDTH)),
-        *([("continue", f"with --seeds {first}..{first + _MORE_SEEDS}")] if report.totals.is_late else []),
+        *list_rows("never", missed),
+        *([("continue", f"with --seeds {first}..{first + _MORE_SEEDS}")] if is_unfinished else []),
     ]
 
 

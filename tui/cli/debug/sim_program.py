@@ -37,7 +37,7 @@ from cluster.sweep.engines import Engine
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.text.input_files import read_input, read_script
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, join_words
 from tui.cli.debug.sim_coverage import describe_coverage
 from tui.cli.debug.sim_pages import save_failure_pages, save_rerun_page
 from tui.cli.debug.sim_pdb import stop_at_breakpoints
@@ -247,6 +247,13 @@ def _sweep(
         print_error(f"--page: {options['page']} was not written", GOOD)
     if totals.strict_seed is not None and not options["repro"]:
         report.strict_command = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
+    maintenance = [name for name, action in program.launcher.kind.actions.items() if action.is_maintenance]
+    if (
+        report.verdict.code == GOOD
+        and maintenance
+        and not (plan.exploration or plan.script or options["faults"] or options["repro"])
+    ):
+        report.notes.append(f"{join_words(maintenance)} did not run; to test maintenance, add --explore 10m")
     is_early = totals.seed_count < len(seeds) and not totals.is_late
     if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and is_early:
         report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")

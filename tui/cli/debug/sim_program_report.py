@@ -55,7 +55,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     if is_sweep and totals.seed_count:
         rows += _summary_rows(totals, has_messages=kind.has_messages, is_adaptive=report.plan.is_adaptive)
         rows += coverage_rows(report)
-    if kind.servers or totals.seed_count == 1:
+    if (kind.servers or totals.seed_count == 1) and not report.coverage:  # overlapping faults must cause outages
         rows += [("outage", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:
         rows += _state_check_rows(totals.state_checks)
@@ -93,8 +93,8 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
         rows.append(("page", report.page))
     steps = _next_step_rows(report, runs[0][0].repro if runs else "", argv, log_dir)
     rows += [(label, text) for label, text in steps if label != "logs" or log_dir]
-    rows += _replay_rows(replay, is_checked=True) if replay else []
-    remarks = coverage_rows(report) if is_sweep else []
+    remarks = _replay_rows(replay, is_checked=True) if replay else []
+    remarks += coverage_rows(report) if is_sweep else []
     for failure in totals.unknowns:
         remarks += _failure_rows(failure, is_sweep, has_messages=not report.plan.options.servers)
     remarks += unchecked_rows(report, is_brief=True)
@@ -133,7 +133,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
     totals = report.totals
     rows = [("PASS", f"No check failed on {_describe_system(report)}.")]
     rows += [row for row in _summary_rows(totals, has_messages=False, is_adaptive=False) if row[1] != totals.trace_hash]
-    if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1):
+    if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1) and not report.coverage:
         outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
         length = format_duration(outage.ended_us - outage.began_us)
         faults = format_count(len(outage.faults), "fault")

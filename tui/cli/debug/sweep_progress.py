@@ -135,7 +135,8 @@ def interrupt_on_termination() -> Iterator[None]:
         # Python discards an exception in a finalizer, and one runs for each asyncio task of the servers' clients.
         if unraisable.exc_type is KeyboardInterrupt:
             threading.Timer(_RESEND_DELAY_S, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
-        else:
+        # An interrupt can abandon one of those tasks halfway, and its finalizer then complains.
+        elif "ignored GeneratorExit" not in str(unraisable.exc_value):
             previous_hook(unraisable)
 
     sys.unraisablehook = resend_interrupt

@@ -109,10 +109,11 @@ class Program(msgspec.Struct, frozen=True):
     def encode_repro(self, repro: ProgramRepro, outcome: ProgramOutcome, items: Sequence[Event | HistoryLine]) -> bytes:
         """Add the run's dependencies and its recorded `items` to a repro, and encode it without secrets."""
         redact = Redactor(self.launcher.kind.list_secrets()).redact
-        if repro.plan.exploration:  # a fix is tested with the failure's settings, and a bounded number of seeds
-            (first, last), seed = repro.seeds, repro.setup.seed
-            seeds = (first, min(last, max(seed, first + SERVER_SEEDS - 1)))
-            repro = replace(repro, plan=narrow_plan(repro.plan, seed), seeds=seeds)
+        if repro.plan.exploration:
+            # A fix is tested with the failure's settings: first with its seed, and then with as many as led up to it.
+            seed = repro.setup.seed
+            count = max(SERVER_SEEDS, seed - repro.seeds[0] + 1)
+            repro = replace(repro, plan=narrow_plan(repro.plan, seed), seeds=(seed, seed + count - 1))
         repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(redact(items)))
         return encode_program_repro(redact(repro))
 

@@ -94,6 +94,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         actions: How often each named action succeeded.
         action_failures: Why each attempt at an action failed, by the action's name.
         situations, milestones: See `ReachCounter`.
+        risky_points: See `PointStriker.count_strikes`.
     """
 
     setup: ProgramSetup
@@ -141,6 +142,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     action_failures: dict[str, list[str]] = {}
     situations: dict[Situation, int] = {}
     milestones: dict[str, int] = {}
+    risky_points: dict[str, int] = {}
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""

@@ -17,6 +17,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         actions, failed_actions: The attempts that succeeded, and the others.
+        risky_points: The crashes between two file operations, of which the first removes, renames or truncates.
         settings: The number of seeds with each workload and each value of a parameter, as "NAME=VALUE".
     """
 
@@ -26,6 +27,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     actions: dict[str, int]
     failed_actions: dict[str, int]
     settings: dict[str, int]
+    risky_points: dict[str, int]
     next_seed: int
 
     def list_reached(self) -> list[str]:
@@ -65,5 +67,6 @@ def measure_coverage(plan: SweepPlan, totals: ProgramTotals) -> Coverage | None:
         actions={kind: count for kind, count in counts.items() if kind in target.actions},
         failed_actions={name: failures.count for name, failures in totals.action_failures.copy().items()},
         settings={setting: totals.settings[setting] for setting in settings},
+        risky_points=dict(totals.risky_points),
         next_seed=totals.next_seed,
     )

@@ -71,7 +71,12 @@ def recheck(
         if searched.verdict.code is ExitCode.UNKNOWN and totals.violations:  # the replay found another failure
             return report
         return replace(searched, replay=replace(replay, is_swept=True))
-    return replace(_confirm_fix(program, repro, sweep), replay=replay) if is_swept else report
+    if not is_swept:
+        return report
+    report = replace(_confirm_fix(program, repro, sweep), replay=replay)
+    if missed := outcome.notes.get("missed point"):  # the replay has then tested less than it seems
+        report.notes.append(f"in the replay, {missed}")
+    return report
 
 
 def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> ProgramReport:
@@ -81,6 +86,10 @@ def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> Program
     checks = (*report.totals.state_checks, *program.launcher.state_options.invariant_names)
     if report.verdict.code is ExitCode.PASS and repro.finding.is_of_state and check not in checks:
         reason = f"the check that failed ({display_check(check)}) no longer runs; report the same state as before"
+        report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
+    needed = repro.seeds[1] - repro.seeds[0] + 1
+    if report.verdict.code is ExitCode.PASS and report.totals.is_late and report.totals.seed_count < needed:
+        reason = f"a fix needs {needed:,} seeds, but the time ended after {report.totals.seed_count:,}; omit --explore"
         report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
     if report.verdict.code is ExitCode.PASS and repro.setup.is_explored:  # such seeds pass even if their actions fail
         commands = (line.command for line in parse_lines(repro.setup, repro.setup.faults))

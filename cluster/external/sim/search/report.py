@@ -24,6 +24,7 @@ from cluster.telemetry.skips import RunWarning
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
 
+_BROKEN_ATTEMPTS = 10  # faults interrupt up to half of the attempts, but hardly so many in a row
 _INCONCLUSIVE = {Verdict.VACUOUS: "proved nothing", Verdict.UNKNOWN: "could not be checked"}
 
 
@@ -170,11 +171,19 @@ def _derive_sweep_verdict(plan: SweepPlan, totals: ProgramTotals) -> RunVerdict:
     elif plan.exploration and plan.fault_kinds and not totals.faults.total():
         is_vacuous = True
         reason = "no fault was injected, and no action succeeded"
+    elif plan.exploration and _are_actions_broken(plan, totals):
+        is_vacuous = True
+        reason = f"no action succeeded: {next(iter(totals.action_failures.values())).text}"
     checks = [group.finding.check for group in totals.violations]
     verdict = derive_verdict(
         totals.script_results, violated=bool(checks), inconclusive_reason=reason, is_vacuous=is_vacuous
     )
     return replace(verdict, reason=totals.describe_violations(checks)) if verdict.kind is Verdict.VIOLATION else verdict
+
+
+def _are_actions_broken(plan: SweepPlan, totals: ProgramTotals) -> bool:
+    has_succeeded = any(totals.faults[name] for name in kind_of(plan.options.servers).actions)
+    return not has_succeeded and sum(each.count for each in totals.action_failures.values()) >= _BROKEN_ATTEMPTS
 
 
 def _describe_seeds(totals: ProgramTotals, verdict: Verdict) -> str:
@@ -252,7 +261,7 @@ def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) 
         warnings += [
             RunWarning("node_warning", f"the action {name} never succeeded: {each.text} (seed {each.first_seed})")
             for name, each in totals.action_failures.items()
-            if not totals.faults[name]
+            if not totals.faults[name] and not totals.violations
         ]
     elif missing and verdict.code is ExitCode.PASS:
         warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))

@@ -135,6 +135,7 @@ class ProgramTotals(BaseTotals):
     milestones: Counter[str] = msgspec.field(default_factory=Counter)
     action_failures: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     settings: Counter[str] = msgspec.field(default_factory=Counter)
+    risky_points: Counter[str] = msgspec.field(default_factory=Counter)
     next_seed: int = 0
     wall_max_s: float = math.inf
     activity: str = ""
@@ -230,6 +231,7 @@ class ProgramTotals(BaseTotals):
         self.next_seed = setup.seed + 1
         self.situations.update(outcome.situations)
         self.milestones.update(outcome.milestones)
+        self.risky_points.update(outcome.risky_points)
         self.settings.update(setup.list_settings())
         for name, reasons in outcome.action_failures.items():
             self.action_failures.setdefault(name, SeedsWith(setup.seed, reasons[0])).count += len(reasons)
@@ -258,7 +260,9 @@ class ProgramTotals(BaseTotals):
             group.count += 1
             group.seeds += [outcome.setup.seed] * (group.count <= FAILURES_MAX)
             # The verdict quotes the first vacuous seed.
-            if finding.code != VACUOUS and outcome.messages <= group.first.messages:
+            if finding.code != VACUOUS and outcome.setup.is_explored:  # tangled faults are the hardest to shrink
+                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.injected))
+            elif finding.code != VACUOUS and outcome.messages <= group.first.messages:
                 group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
 
 

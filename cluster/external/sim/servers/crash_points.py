@@ -130,6 +130,7 @@ class PointStriker:
         self._struck: _Crash | None = None
         self._visits = defaultdict[_Place, _Visits](_Visits)
         self._operation_counts = Counter[tuple[NodeId, str]]()
+        self._risky: set[tuple[str, str]] = set()
         self._startup_places = defaultdict[NodeId, set[_Place]](set)
         self._began_us: Micros | None = None
         self.fault_points: dict[int, str] = {}
@@ -160,6 +161,11 @@ class PointStriker:
             lines = [*parse_lines(setup, setup.faults), *(crash.line for crash in self._chosen)]
             setup = replace(setup, faults=tuple(line.text for line in sorted(lines, key=lambda line: line.at_us)))
         return replace(setup, point_kinds=(), crash_points=tuple(crash.point for crash in self._planned + self._chosen))
+
+    def count_strikes(self) -> dict[str, int]:
+        """Return how often each point after a destructive operation was struck, if the seed could strike it."""
+        struck = Counter((crash.point.after, crash.point.before) for crash in self._chosen)
+        return {f"'{after}' and '{before}'": struck[after, before] for after, before in sorted(self._risky)}
 
     @property
     def _now_us(self) -> Micros:
@@ -206,6 +212,8 @@ class PointStriker:
         node, after, before = place
         if self._aim is None or _FILLING_LOCK_FILE.fullmatch(after):
             return None
+        if self._setup.point_kinds and after.startswith(_DESTRUCTIVE_CALLS):
+            self._risky.add((after, before))
         if node not in self._fuses and not self._light_fuse(place, visits, self._aim):
             return None
         if self._fuses[node]:

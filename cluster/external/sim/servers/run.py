@@ -125,6 +125,7 @@ class ServerRun(Run):
             setup=replace(resolved, operations=outcome.started) if setup.duration_max_us else resolved,
             failovers=len(pacer.failovers_us),
             extensions=pacer.list_extensions(),
+            risky_points=self._points.count_strikes(),
             fault_points=self._points.fault_points,
             situations=outcome.situations | {Situation.FILE_CRASH: len(self._points.fault_points)},
             notes=notes,

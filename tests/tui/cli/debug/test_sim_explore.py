@@ -66,6 +66,9 @@ def test_finds_a_crash_inside_an_action_and_its_repro_is_ordinary(sim):
     assert (fixed["exit_code"], fixed["replay"]["swept"]) == (0, True)
     assert "method=in-place" not in fixed["coverage"]["settings"]
     assert fixed["coverage"]["situations"]["crashes_in_an_action"]
+    assert any(point.startswith("'rename new to state'") for point in fixed["coverage"]["risky_points"])
+    assert any("its crash point, before 'write state', never came" in note for note in fixed["notes"])
+    assert sim(*replay, "--param", "method=rename", "--explore", "1us", "--jobs", "1")["exit_code"] == 3
 
     Path("broken.toml").write_text(BROKEN_ACTION)
     untested = sim("--repro", failure["repro"], "broken.toml", "--seeds", str(failure["seed"]))
@@ -112,6 +115,13 @@ def test_an_action_that_never_succeeds_is_a_warning_and_damage_is_not_explored(s
     report = sim("store.toml", "--explore", "1h", "--seeds", "0..7", "--jobs", "1", "--param", "copies=1")
     assert list(report["coverage"]["actions"]) == ["compact", "broken"]
     assert any("broken never succeeded: broken on store exited with 1" in each["text"] for each in report["warnings"])
+
+
+def test_search_is_vacuous_if_its_only_action_is_broken(sim):
+    Path("store.toml").write_text(STORE.replace("kill -USR1 {pid}; sleep 0.2", "exit 7"))
+    report = sim(*EXPLORE, "--seeds", "0..7")
+    assert report["faults"]["crash"]
+    assert report["exit_code"] == 3
 
 
 def test_workers_explore_the_same_runs(sim, tmp_path):
