@@ -111,7 +111,10 @@ def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> F
         if result.kind == "ok" and result.is_write and request.at_us <= proof.at_us <= result.at_us:
             line = _describe_result(result)
             return replace(story, lines=(*lines, replace(line, text=f"{line.text}, pending at that commit")))
-    return replace(story, remark="No acknowledged write was pending at that commit." if operations else "")
+    unanswered = [each for each in operations if each.result.kind == "info" and each.request.is_write]
+    lines += [_describe_operation(each) for each in unanswered if each.request.at_us <= proof.at_us][-1:]
+    remark = "No client was told that a write pending at that commit had succeeded."
+    return replace(story, lines=tuple(lines), remark=remark if operations else "")
 
 
 def _describe_missed_write(status: CheckStatusChanged, operations: Sequence[Operation]) -> FailureStory | None:

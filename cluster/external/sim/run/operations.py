@@ -159,6 +159,9 @@ class Invocations:
         keys = {self._keys.get(request) for request in requests}
         return {request for request in self._writes if self._keys[request] in keys}
 
+    def list_writes(self) -> tuple[PlannedOperation, ...]:
+        return self.select(self._writes)
+
     def select(self, requests: set[int]) -> tuple[PlannedOperation, ...]:
         """Return the planned operations of these requests, in time order. Final reads have none."""
         times_us = [operation.at_us for operation in self._started]

@@ -75,6 +75,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         started: The planned operations that were started.
         cited: Those of them that the witness shows.
         related: The cited ones, and the other writes to their keys that may have taken effect.
+        writes: All writes that may have taken effect.
         violated_us: When each check was first violated, on the setup's time scale.
         injected: The faults that began, with their targets resolved to nodes.
         warnings, notes: The first text of each kind, by a code for that kind.
@@ -115,6 +116,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     started: tuple[PlannedOperation, ...]
     cited: tuple[PlannedOperation, ...]
     related: tuple[PlannedOperation, ...] = ()
+    writes: tuple[PlannedOperation, ...] = ()
     violated_us: dict[str, Micros] = {}
     injected: tuple[ScriptLine, ...]
     script_results: tuple[LineResult, ...]

@@ -371,6 +371,7 @@ class Run(ABC):
             started=tuple(self._started),
             cited=self._invocations.select(cited),
             related=self._invocations.select(cited | self._invocations.find_writes(cited)),
+            writes=self._invocations.list_writes(),
             violated_us=self._violated_us,
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),

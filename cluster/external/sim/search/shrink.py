@@ -30,6 +30,7 @@ from typing import Final, TypeVar
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import HANG
+from cluster.check.states.quorums import CommitQuorum
 from cluster.check.violation import UNKNOWN
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros
@@ -88,6 +89,8 @@ def shrink(
     elif kind[0] == RECOVERY:  # the budget allows few such long runs, and the faults matter most
         _keep_cited(search)
         _remove_faults(search)
+    elif kind[0] == CommitQuorum.name and launcher.servers:  # reads can be entries too, but only a write can be lost
+        search.try_first([replace(search.best.setup, operations=search.best.writes)])
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
         search.repeat(_simplify_conditions, _remove_faults, _remove_points)
     else:
