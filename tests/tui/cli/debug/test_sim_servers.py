@@ -327,7 +327,7 @@ def test_page_dates_the_decisive_fault_on_the_history_scale_and_has_no_secret(fa
     page = path.read_text()
     causes = json.loads(path.with_suffix(".json").read_text())["diagnosis"]["causes"]
     fault = next(cause for cause in causes if cause["kind"] == "fault")
-    assert f"{fault['at_us'] / 1e6:.4f} s</td><td>fault #{fault['number']}: power cache" in page
+    assert f"{fault['at_us'] / 1e6:.1f} s</a></td><td>cache loses power <b class=fault>← without this" in page
     assert "acknowledged by cache" in page
     assert "logged Redis version=" in page
     assert "[server.cache]" in page
