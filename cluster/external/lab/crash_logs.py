@@ -19,6 +19,8 @@ _RECORD_TEXT = re.compile(r'"(?:msg|@?message|err|error)": ?"((?:[^"\\]|\\.)+)')
 _LOGGED_ERROR = re.compile(r'\b(?:ERROR|FATAL|PANIC)\b|\[(?:ERR|FTL)\]|level(?:=|": ?")(?:error|fatal)')
 _REDIS_CONFIG_ERROR = "*** FATAL CONFIG FILE ERROR"
 SEARCHED_LINES_MAX = 200
+DUMP_LINES_MAX = 5_000  # the stacks of a few hundred goroutines
+_GO_FRAME = re.compile(r"\s+\S+\.go:\d+")
 _SHUTDOWN_LINES_MAX = 10  # a server survives most errors that it logs, so only one just before its exit is quoted
 _TAIL_BYTES = 256 * 1024
 _LINE_CHARS_MAX = 16 * 1024
@@ -26,9 +28,18 @@ _NODE_HEADING = re.compile(r"(?:file://|(?=/))(.+?):(\d+)")  # the only location
 _VERSION_TIMEOUT_S = 10
 
 
+def _select_tail(lines: Sequence[str]) -> Sequence[str]:
+    """Return the last lines or, if Go has printed the stacks of all goroutines, the lines from its error."""
+    if lines and _GO_FRAME.match(lines[-1]):
+        for number in reversed(range(len(lines) - SEARCHED_LINES_MAX)):
+            if lines[number].startswith("fatal error: ") and not any(map(ERROR_LINE.match, lines[number + 1 :])):
+                return lines[number : number + SEARCHED_LINES_MAX]
+    return lines[-SEARCHED_LINES_MAX:]
+
+
 def find_error(lines: Sequence[str]) -> str:
     """Return the last error message in `lines`, without its stack trace. If there is none, return the last line."""
-    lines = [line[:_LINE_CHARS_MAX] for line in lines[-SEARCHED_LINES_MAX:] if line.strip()]
+    lines = [line[:_LINE_CHARS_MAX] for line in _select_tail(lines) if line.strip()]
     for number in reversed(range(len(lines))):
         if _FATAL_RECORD.match(lines[number]) and (message := _extract_message(lines[number])):
             return message
@@ -46,7 +57,7 @@ def find_error(lines: Sequence[str]) -> str:
 def trace_error(lines: Sequence[str], command: Sequence[str] = ()) -> LastError:
     """Return the stack trace of the error that `find_error` returns. It is empty if that error has none."""
     error = LastError(command)
-    for line in lines[-SEARCHED_LINES_MAX:]:
+    for line in _select_tail(lines):
         error.feed(line)
     return error if error.message in find_error(lines) else LastError()
 

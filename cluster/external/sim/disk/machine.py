@@ -7,6 +7,7 @@ Invariant: a random choice depends on the time of its step, not on earlier steps
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -26,6 +27,8 @@ _TEAR_CHANCE: Final = 0.75
 _RARE_STEP_CHANCE: Final = 0.2
 _ROUTINE_CALLS: Final = ("write", "fsync", "sql")
 _NAMES_MAX: Final = 3
+# Servers such as PostgreSQL deliberately leave an empty lock file to the operator. That failure would hide all others.
+FILLING_LOCK_FILE = re.compile(r"(create|write) .*\.(pid|lock)")
 _PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
 
 
@@ -65,6 +68,7 @@ class Machine:
         self._node = node
         self._seed = setup.seed
         self._is_server = setup.options.servers is not None
+        self._keeps_lock_files = self._is_server and setup.is_explored  # its power losses also strike during a start
         self._clock = clock
         self._kept = {change.number for change in setup.kept_changes if change.node == node}
         self._operation_count = 0
@@ -151,7 +155,9 @@ class Machine:
         self._operation_count += 1
         self._first_numbers.setdefault(now_us, self._operation_count)
         self.disk.finish(operation, FileChange(self._node, self._operation_count, now_us, str(operation)))
-        if self._operation_count in self._kept:
+        if self._operation_count in self._kept or (
+            self._keeps_lock_files and FILLING_LOCK_FILE.fullmatch(str(operation))
+        ):
             self.disk.keep(operation)
         if self.disk.is_outside_move(operation):
             self.finish_operation(FileOperation("write", operation.paths))

@@ -28,7 +28,7 @@ from typing import Final, Self
 import msgspec
 
 from cluster.core.types import NODES_MAX, Micros
-from cluster.external.lab.crash_logs import SEARCHED_LINES_MAX
+from cluster.external.lab.crash_logs import DUMP_LINES_MAX
 from cluster.external.lab.options import advise_on_typescript
 from cluster.external.sim.disk.file_times import stamp, stamp_changes
 from cluster.external.sim.disk.machine import Machine
@@ -113,7 +113,7 @@ class NodeProcess:
             settings["FAULTLINE_STOP"] = debugger.build_request(node, now_us)
         self.pipes = PipedProcess(runtime, node, settings, fresh=fresh)
         self.pid = self.pipes.child.pid
-        self._log_tail = deque[str](maxlen=SEARCHED_LINES_MAX)  # a server can take several turns to exit after an error
+        self._log_tail = deque[str](maxlen=DUMP_LINES_MAX)  # a server can take several turns to exit after an error
 
     def __enter__(self) -> Self:
         return self

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from cluster.causes.own.story.builder import build_failure_story, rank_check
 from cluster.causes.own.story.model import FailureStory
 from cluster.causes.own.story.records import StoryRecords
+from cluster.external.lab.checkers import NO_CRASHES
 from cluster.external.sim.search.totals import FailureGroup
 
 
@@ -23,7 +24,9 @@ def build_group_story(group: FailureGroup) -> FailureStory | None:
 
 def group_by_seed(groups: Iterable[FailureGroup]) -> list[list[FailureGroup]]:
     """Return the failures of each seed, which are shrunk together, starting with the one whose story is clearest."""
-    runs: dict[int, list[FailureGroup]] = {}
+    runs: dict[tuple[int, bool], list[FailureGroup]] = {}
     for group in groups:
-        runs.setdefault(group.smallest.setup.seed, []).append(group)
+        setup = group.smallest.setup
+        # An explored seed often meets several bugs, and a crash is rarely the same one as a wrong response.
+        runs.setdefault((setup.seed, setup.is_explored and group.finding.check == NO_CRASHES), []).append(group)
     return [sorted(run, key=lambda group: (not group.causes, rank_check(group.finding.check))) for run in runs.values()]

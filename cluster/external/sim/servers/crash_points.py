@@ -29,6 +29,7 @@ from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.protocol.outbox import Clock
+from cluster.external.sim.disk.machine import FILLING_LOCK_FILE
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.servers.fleet import ServerFleet
@@ -71,8 +72,6 @@ _FUSES_MAX: Final = (1, 4, 12)
 _EXCLUSIVE_VERBS: Final = ("partition", "isolate", "pause", "crash", "power", "stop", "action")
 # The parts of a name that differ between files of one kind: numbers, hashes and the random letters of temporary files
 _VARYING: Final = re.compile(r"(?<=tmp)\w+|(?<![^\W_])[^\W_]*(\d|[a-z][A-Z]|[A-Z]{2}[a-z])[^\W_]*")
-# Servers such as PostgreSQL deliberately leave an empty lock file to the operator. That failure would hide all others.
-_FILLING_LOCK_FILE: Final = re.compile(r"(create|write) .*\.(pid|lock)")
 _GERUNDS: Final = {"fsync": "syncing", "mkdir": "creating", "symlink": "creating", "mmap": "mapping"}
 
 
@@ -210,7 +209,7 @@ class PointStriker:
 
     def _choose(self, place: _Place, visits: _Visits) -> _Crash | None:
         node, after, before = place
-        if self._aim is None or _FILLING_LOCK_FILE.fullmatch(after):
+        if self._aim is None or FILLING_LOCK_FILE.fullmatch(after):
             return None
         if self._setup.point_kinds and after.startswith(_DESTRUCTIVE_CALLS):
             self._risky.add((after, before))

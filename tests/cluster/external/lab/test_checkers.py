@@ -279,3 +279,9 @@ def test_logged_error_of_the_last_process_is_quoted(tmp_path, lines, error):
 def test_fatal_json_record_is_reduced_to_its_message():
     record = r'{"level":"fatal","ts":1,"msg":"discovery failed","error":"no \"etcd1\"","stacktrace":"main.main'
     assert find_error([record, '{"level":"info","msg":"closed"}']) == 'discovery failed: no "etcd1"'
+
+
+def test_fatal_error_of_go_is_found_before_the_stacks_of_all_goroutines():
+    stacks = ["", "goroutine 7 [select]:", "main.serve()", "\t/src/main.go:12 +0x56"] * 300
+    assert find_error(["fatal error: concurrent map writes", *stacks]) == "fatal error: concurrent map writes"
+    assert find_error(["fatal error: earlier", *stacks, "panic: later", *stacks[:4]]) == "panic: later"

@@ -157,3 +157,11 @@ def test_stall_at_a_file_call_loses_updates_unless_a_lock_or_a_state_line_preced
     status, log = run_alone(tmp_path, [sys.executable, "-Sc", RACE.format(guard=guard, increment=increment)], seed=1)
     assert status == 0
     assert (log[-1] == "1000") == bool(guard)
+
+
+@pytest.mark.parametrize(("name", "verdicts"), [("a.pid", {"pass"}), ("a.data", {"pass", "violation"})])
+def test_explored_power_loss_leaves_no_empty_pid_file(tmp_path, name, verdicts):
+    recover = f"test ! -e {name} || test -s {name} || exit 1"
+    with open_store(tmp_path, recover=recover, save=f"echo 1 >> {name}") as (launcher, plan):
+        setup = replace(choose_setup(plan, 0), is_explored=True, strike_kinds=(), faults=("at 1 power n1 for 50ms",))
+        assert {run_program(launcher, replace(setup, seed=seed)).verdict for seed in range(12)} == verdicts
