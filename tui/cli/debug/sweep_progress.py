@@ -7,7 +7,7 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 
 from cluster.runtime import native
@@ -136,7 +136,7 @@ def interrupt_on_termination() -> Iterator[None]:
         if unraisable.exc_type is KeyboardInterrupt:
             threading.Timer(_RESEND_DELAY_S, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
         # An interrupt can abandon one of those tasks halfway, and its finalizer then complains.
-        elif "ignored GeneratorExit" not in str(unraisable.exc_value):
+        elif not (unraisable.exc_type is RuntimeError and isinstance(unraisable.object, Coroutine)):
             previous_hook(unraisable)
 
     sys.unraisablehook = resend_interrupt

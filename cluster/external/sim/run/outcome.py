@@ -23,6 +23,7 @@ from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.verdict import Verdict
 
 BREAKPOINT_NOTE: Final = "breakpoint"
+MISSED_POINT_NOTE: Final = "missed point"
 
 RunListener = Callable[[Event | HistoryLine], None]
 TurnWatcher = Callable[[Micros, NodeId, Turn], None]

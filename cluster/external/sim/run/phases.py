@@ -452,8 +452,8 @@ def _name_state_check(check: str) -> str:
 
 def _name_crash(evidence: str) -> str:
     """Return the first words of a server's error, so that a long search can tell a rare crash from a common one."""
-    # IDs, numbers, paths and the count of later crashes differ between runs of one bug.
-    error = re.sub(r" \(and \d+ more\)$", "", evidence).partition(": ")[2]
+    # IDs, numbers, paths and the count in parentheses differ between runs of one bug.
+    error = re.sub(r"\([^()]*\)", "", evidence.partition(": ")[2])
     words = [word for word in re.findall(r"[\w/]+", error) if word.isalpha()]
     return " ".join(["crash", *words[:_CRASH_WORDS]])[:_CRASH_CHARS_MAX]
 

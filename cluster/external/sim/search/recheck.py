@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from cluster.commands.model import Action
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
-from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.run.outcome import MISSED_POINT_NOTE, ProgramOutcome
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, build_program_report
 from cluster.external.sim.search.totals import ProgramTotals
@@ -74,7 +74,7 @@ def recheck(
     if not is_swept:
         return report
     report = replace(_confirm_fix(program, repro, sweep), replay=replay)
-    if missed := outcome.notes.get("missed point"):  # the replay has then tested less than it seems
+    if missed := outcome.notes.get(MISSED_POINT_NOTE):  # the replay has then tested less than it seems
         report.notes.append(f"in the replay, {missed}")
     return report
 

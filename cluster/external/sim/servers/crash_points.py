@@ -32,6 +32,7 @@ from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.disk.machine import FILLING_LOCK_FILE
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.run.commands import CommandRunner
+from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.external.sim.setup import CrashPoint, ProgramSetup, parse_lines
@@ -150,7 +151,7 @@ class PointStriker:
             point = crash.point
             if point.at_us <= self._now_us:
                 crash.detail = f"after the workload: its crash point, before '{point.before}', never came"
-                self._fleet.notes.setdefault("missed point", f"{point.node} stopped {crash.detail}")
+                self._fleet.notes.setdefault(MISSED_POINT_NOTE, f"{point.node} stopped {crash.detail}")
                 self._inject(crash)
         self._began_us = None
 
