@@ -140,6 +140,8 @@ def _list_failover_notes(plan: SweepPlan, totals: ProgramTotals) -> list[str]:
     kind = kind_of(plan.options.servers)
     if len(kind.servers) < 2 or not plan.fault_kinds or totals.leader_changes or totals.failovers:
         return []
+    if plan.exploration and kind.can_find_leader:  # its coverage says so, and its seeds may have had only one server
+        return []
     if totals.leader_changes is None:
         return ["no failover was observed; if the servers have a leader, give each a `role` probe or state lines"]
     return [f"no seed changed the leader; {_advise_on_failover(plan, totals)}"]
