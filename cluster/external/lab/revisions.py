@@ -105,7 +105,7 @@ class RevisionCheck:
     def _check(self, response: _Response, preceding: _Response | None) -> None:
         self.checked += 1
         cluster, current, modified = response.revisions
-        if modified:
+        if modified > 1:  # etcd's first write has revision 2, so a 1 is the placeholder of a server without revisions
             for earlier in reversed(self._recent):
                 if earlier.revisions.cluster == cluster:
                     self._compare(earlier, response)

@@ -65,6 +65,7 @@ def test_planted_bug_is_found(items, reason):
     "items",
     [
         pytest.param(write("1", 5) + write("1", 9), id="repeated value"),
+        pytest.param(write("1", 1) + write("2", 1), id="compatible server without revisions"),
         pytest.param(write("1", 5) + call("read", "1", 9, 7), id="rewritten by a proxy or after a timeout"),
         pytest.param(overlap(write("1", 5), write("2", 6, process=2)), id="late response"),
         pytest.param(write("1", 5) + write("2", 5, cluster="b"), id="two clusters"),
