@@ -52,6 +52,8 @@ class RevisionCheck:
         self._recent = deque[_Response](maxlen=_RECENT_MAX)
         self._newest: dict[str, _Response] = {}  # the response with the newest write, by cluster
         self._pending: dict[int, tuple[HistoryLine, dict[str, _Response]]] = {}  # with `_newest` at that time
+        self._first_revisions: dict[str, int] = {}  # by cluster
+        self._has_varied = False
         self.checked = 0
         self.violation: FinalResult | None = None
 
@@ -105,7 +107,8 @@ class RevisionCheck:
     def _check(self, response: _Response, preceding: _Response | None) -> None:
         self.checked += 1
         cluster, current, modified = response.revisions
-        if modified > 1:  # etcd's first write has revision 2, so a 1 is the placeholder of a server without revisions
+        self._has_varied |= self._first_revisions.setdefault(cluster, current) != current
+        if modified:
             for earlier in reversed(self._recent):
                 if earlier.revisions.cluster == cluster:
                     self._compare(earlier, response)
@@ -133,7 +136,7 @@ class RevisionCheck:
             self._report(first, second, f"the write of {old.line.value[-1]} to key {old.line.key} has {places}")
 
     def _report(self, first: _Response, second: _Response, reason: str) -> None:
-        if self.violation:
+        if self.violation or not self._has_varied:  # a compatible server without revisions sends a constant
             return
         nodes = tuple(dict.fromkeys((second.line.node, first.line.node)))
         cited = tuple(

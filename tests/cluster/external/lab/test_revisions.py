@@ -40,7 +40,7 @@ def find_violation(items, is_simulated=True, **fields):
             check.feed(item)
         else:
             check.handle_event(item, 0)
-    assert check.checked == 2
+    assert check.checked == sum(isinstance(item, HistoryLine) and item.kind == "ok" for item in items)
     return check.status().evidence
 
 
@@ -48,8 +48,11 @@ def find_violation(items, is_simulated=True, **fields):
     ("items", "reason"),
     [
         (write("1", 5) + call("read", "1", 6, 4), "the write of 1 to key k has revision 4 on db but revision 5 on db"),
-        (overlap(write("1", 5), write("1", 5, process=2)), "db gave revision 5 to two different writes"),
-        (write("1", 5) + call("read", "2", 5, 5, key="other"), "db gave revision 5 to two different writes"),
+        (
+            write("0", 4) + overlap(write("1", 5), write("1", 5, process=2)),
+            "db gave revision 5 to two different writes",
+        ),
+        (write("1", 5) + call("read", "2", 6, 5, key="other"), "db gave revision 5 to two different writes"),
         (write("1", 5) + write("2", 4), "db gave a new write revision 4 after db had returned revision 5"),
         (
             write("1", 5) + call("read", None, 4, 0, key="other"),
@@ -65,7 +68,7 @@ def test_planted_bug_is_found(items, reason):
     "items",
     [
         pytest.param(write("1", 5) + write("1", 9), id="repeated value"),
-        pytest.param(write("1", 1) + write("2", 1), id="compatible server without revisions"),
+        pytest.param(write("1", 42) + write("2", 42), id="compatible server without revisions"),
         pytest.param(write("1", 5) + call("read", "1", 9, 7), id="rewritten by a proxy or after a timeout"),
         pytest.param(overlap(write("1", 5), write("2", 6, process=2)), id="late response"),
         pytest.param(write("1", 5) + write("2", 5, cluster="b"), id="two clusters"),
