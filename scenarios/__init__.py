@@ -9,9 +9,9 @@ Terms:
 - *Records*: the JSON lines that a run writes to the files in its *run directory*.
 - *Oracle*: the incident's checker (`oracle.py`), which finds the violations in a finished run's records.
 
-Start with `catalog`, which loads incidents, and docs/new-incident.md.
+Start with `catalog`, which loads incidents, and docs/tutorials/new-incident.md.
 
-To add a built-in incident, write it in a pack first (see docs/new-incident.md). Then:
+To add a built-in incident, write it in a pack first (see docs/tutorials/new-incident.md). Then:
 
 1. Move it to `scenarios/FAMILY/NAME/` (the slug with underscores), with an `__init__.py` and absolute imports. Name the
    workload `play.py`, the oracle's function `judge`, and modules relative to `scenarios`. Add a new family to the

@@ -1,4 +1,4 @@
-"""The Python API of faultline: start a cluster, inject faults and check the results. See docs/python-api.md.
+"""The Python API of faultline: start a cluster, inject faults and check the results. See docs/guides/python-api.md.
 
     async with faultline.Lab(nodes=5) as lab:
         old = await lab.leader()

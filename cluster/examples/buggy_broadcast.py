@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Broadcast by log replication, with one bug. The tutorial (docs/own-tutorial.md) finds and fixes it.
+"""Broadcast by log replication, with one bug. The tutorial (docs/tutorials/own-tutorial.md) finds and fixes it.
 
 A node appends its clients' values to a log, sends them to every peer, and resends what a peer has not acknowledged.
 """

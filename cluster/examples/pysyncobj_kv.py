@@ -2,7 +2,7 @@
 """A key-value store on PySyncObj, a real Raft library. Run it with --ordered.
 
 The library is unmodified: this adapter only replaces its TCP transport. With --snapshots, the library compacts its log
-every 20 entries instead of every 5,000, so that a short run also tests snapshots. See docs/own-library.md.
+every 20 entries instead of every 5,000, so that a short run also tests snapshots. See docs/tutorials/own-library.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Server files: TOML descriptions of real servers, such as etcd, that `faultline own` runs. See docs/server-files.md.
+"""Server files: TOML descriptions of real servers, such as etcd, that `faultline own` runs. See docs/reference/server-files.md.
 
 Each `[server.NAME]` table defines a *group* of identical servers. A *probe* is a request that tests whether a server is
 ready (a *readiness probe*), whether it is the leader (a *role probe*), or which peers it suspects (a *members probe*).

@@ -1,4 +1,4 @@
-"""The keys of a server file and their types. docs/server-files.md describes what they mean."""
+"""The keys of a server file and their types. docs/reference/server-files.md describes what they mean."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`Talk`: the contents of a talk's file. `docs/new-talk.md` describes the keys."""
+"""`Talk`: the contents of a talk's file. `docs/guides/new-talk.md` describes the keys."""
 
 from __future__ import annotations
 

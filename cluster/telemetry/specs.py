@@ -64,7 +64,7 @@ SEED_MAX = 2**32 - 1
 
 
 class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
-    """The options of `faultline own`, which tests a user's program or real servers. See `docs/own.md`."""
+    """The options of `faultline own`, which tests a user's program or real servers. See `docs/reference/own.md`."""
 
     command: tuple[bytes, ...]  # the program and its arguments, in the file system's encoding
     workload: str = "lin-kv"  # "": no workload clients, which is valid only with `servers`

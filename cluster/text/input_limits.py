@@ -1,4 +1,4 @@
-"""Size, nesting and number limits of input files. The table in docs/reference.md is generated from them."""
+"""Size, nesting and number limits of input files. The table in docs/reference/reference.md is generated from them."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ def test_names_are_the_same_for_type_checkers_at_run_time_and_in_the_manual():
     tree = ast.parse(Path(faultline.__file__).read_text())
     typed = {node.asname for node in ast.walk(tree) if isinstance(node, ast.alias) and node.asname}
     assert typed == set(faultline.__all__) <= set(dir(faultline))
-    manual = (CHECKOUT / "docs" / "python-api.md").read_text()
+    manual = (CHECKOUT / "docs/guides/python-api.md").read_text()
     assert [name for name in typed if f"`{name}`" not in manual and f"faultline.{name}" not in manual] == []
     assert not hasattr(faultline, "Labs")
 

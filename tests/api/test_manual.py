@@ -1,4 +1,4 @@
-"""The examples in docs/python-api.md run in an empty project and pass strict mypy, also in an installation."""
+"""The examples in docs/guides/python-api.md run in an empty project and pass strict mypy, also in an installation."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.programs import needs
 
 pytestmark = pytest.mark.processes
 
-PAGE = (CHECKOUT / "docs" / "python-api.md").read_text(encoding="utf-8")
+PAGE = (CHECKOUT / "docs/guides/python-api.md").read_text(encoding="utf-8")
 RELEASED_PAGE = (CHECKOUT / "tests/released/8989f0a1/python-api.md").read_text(encoding="utf-8")
 (SETUP,) = re.findall(r"^```sh\nfaultline (.*)\n```", PAGE, re.M)
 ANYIO_TEST = """

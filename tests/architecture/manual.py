@@ -204,7 +204,7 @@ def regenerate(page: str) -> str:
 
 
 if __name__ == "__main__":
-    for path in sorted(DOCS.glob("*.md")):
+    for path in sorted(DOCS.rglob("*.md")):
         text = path.read_text(encoding="utf-8")
         if (new := regenerate(text)) != text:
             path.write_text(new, encoding="utf-8")

@@ -15,7 +15,7 @@ from tests.architecture.manual import DOCS, KEY_GROUPS, MODES, TABLES, regenerat
 from tests.marks import exhaustive_except
 
 ROOT = Path(__file__).parents[2]
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(DOCS.glob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md"))]
 _TOP = ("cluster", "tui", "tests", "scenarios", "requirements", "screenshots")
 _PATH = re.compile(rf"`((?:{'|'.join(_TOP)})/[\w./-]*|\w+\.toml)`")
 
@@ -53,7 +53,7 @@ def test_pages_named_in_the_source_exist() -> None:
 
 # The examples in debugging.md run the simulator for several seconds.
 @pytest.mark.parametrize(
-    "page", exhaustive_except(PAGES, set(PAGES) - {DOCS / "debugging.md"}), ids=lambda page: page.name
+    "page", exhaustive_except(PAGES, set(PAGES) - {DOCS / "guides/debugging.md"}), ids=lambda page: page.name
 )
 def test_generated_tables_are_current(page: Path) -> None:
     """`python -m tests.architecture.manual` regenerates them."""
@@ -72,7 +72,7 @@ def test_readme_links_to_every_page() -> None:
 
 
 def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
-    text = (DOCS / "incidents.md").read_text(encoding="utf-8")
+    text = (DOCS / "guides/incidents.md").read_text(encoding="utf-8")
     rows = [line.strip("|").split("|") for line in text.splitlines() if re.match(r"\| \d+ \|", line)]
     assert sorted(row[1].strip(" `") for row in rows) == sorted(spec.slug for spec in load_specs())
     assert all(cell.strip() for row in rows for cell in row)
@@ -80,7 +80,7 @@ def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
 
 @pytest.mark.parametrize("group", KEY_GROUPS)
 def test_key_table_lists_each_key_once(group: str) -> None:
-    text = (DOCS / "keys.md").read_text(encoding="utf-8")
+    text = (DOCS / "reference/keys.md").read_text(encoding="utf-8")
     table = text.partition(f"### {MODES.topics[group]}\n")[2].partition("\n#")[0]
     listed = " ".join(re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE)).split()
     keys = {key for action in MODES.actions if action.group == group for key in action.key_label.split()}
@@ -88,10 +88,10 @@ def test_key_table_lists_each_key_once(group: str) -> None:
 
 
 def test_commands_of_every_kind_of_lab_are_listed() -> None:
-    text = (DOCS / "keys.md").read_text(encoding="utf-8")
+    text = (DOCS / "reference/keys.md").read_text(encoding="utf-8")
     listed = set(re.findall(r"^\| `([\w-]+)", text, re.MULTILINE))
     assert {verb.name for verb in (*VERBS, *INCIDENT_VERBS, *MESSAGE_NODE_VERBS, *SERVER_VERBS)} <= listed
 
 
 def test_current_version_has_upgrade_notes() -> None:
-    assert f"\n## {__version__}\n" in (DOCS / "upgrading.md").read_text(encoding="utf-8")
+    assert f"\n## {__version__}\n" in (DOCS / "reference/upgrading.md").read_text(encoding="utf-8")

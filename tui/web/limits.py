@@ -1,6 +1,6 @@
 """The limits and timeouts of the web server that shares a terminal screen with browsers.
 
-`docs/reference.md` lists the limits for users.
+`docs/reference/reference.md` lists the limits for users.
 """
 
 from __future__ import annotations

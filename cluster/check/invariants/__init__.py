@@ -14,7 +14,7 @@ To add a checker:
    detector invariant, add the class to `GOSSIP_MONITORS` instead, and put its tests in `test_gossip_monitors.py`.
 3. In `tests/cluster/check/invariants/test_monitors.py`, add a violation that the monitor must report to `PLANTED`. If
    the monitor sets `needs_every_event = False`, add its name to `sampled` too. Update the number of checks in
-   docs/reading-the-screen.md.
+   docs/guides/reading-the-screen.md.
 4. To test the checker against a whole cluster, add an injected bug. In `cluster/core/policy.py`, add a field that
    defaults to the correct behavior. Then list the bug in `cluster/commands/injected_bugs.py`.
 """

@@ -50,7 +50,7 @@ def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
     """
     spec = build_spec(seed) if slug == LAB else load_incident(slug).spec
     if not spec.drill.diagnoses:
-        raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/incident-spec.md)")
+        raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/reference/incident-spec.md)")
     if not cause:
         return spec
     return spec_for_cause(spec, pick_cause(spec, seed) if cause == RANDOM_CAUSE else cause)

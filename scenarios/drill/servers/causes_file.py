@@ -1,4 +1,4 @@
-"""Reads and validates a causes file. docs/server-causes.md describes its keys."""
+"""Reads and validates a causes file. docs/guides/server-causes.md describes its keys."""
 
 from __future__ import annotations
 

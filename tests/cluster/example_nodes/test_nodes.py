@@ -19,7 +19,7 @@ slow = pytest.mark.slow
 
 BROADCAST = "-w broadcast --rate 100 --for 2s"
 PARTITION = "at 0.3 partition n0 n1 | rest for 500ms"
-# The change that docs/own-tutorial.md makes.
+# The change that docs/tutorials/own-tutorial.md makes.
 TUTORIAL_FIX = Bug("start=len(log) - 1", "start=acked[peer]", check="")
 
 

@@ -263,7 +263,7 @@ def test_missing_program_is_reported_with_its_install_hint():
 
 
 def test_manual_describes_every_key():
-    manual = (EXAMPLES.parent.parent / "docs" / "server-files.md").read_text()
+    manual = (EXAMPLES.parent.parent / "docs/reference/server-files.md").read_text()
     assert [key for key in ServerTable.__struct_fields__ if not re.search(rf"^\| `{key}\b", manual, re.MULTILINE)] == []
 
 

@@ -107,6 +107,6 @@ def test_harmful_setting_is_recommended_only_as_part_of_a_fix(spec):
 def test_help_and_manual_diagnose_only_the_example_incident():
     root = Path(__file__).parents[3]
     template = (root / "scenarios/template/incident.toml").read_text()
-    for text in (EPILOG, (root / "docs/drills.md").read_text()):
+    for text in (EPILOG, (root / "docs/guides/drills.md").read_text()):
         (diagnosis,) = re.findall(r"at \d+ diagnose (\w+)", text)
         assert f'id = "{diagnosis}"' in template

@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 from tests.scenarios.rewording import card_from, spec_of
 
 SLUG = "stale-lock-holder"
-MANUAL = Path(__file__).parents[3] / "docs" / "incident-spec.md"
+MANUAL = Path(__file__).parents[3] / "docs/reference/incident-spec.md"
 
 
 def parse_drill(text: str):

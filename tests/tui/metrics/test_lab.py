@@ -62,7 +62,7 @@ def test_node_counters_continue_after_a_restart() -> None:
 
 def test_manual_lists_exactly_the_exported_metrics() -> None:
     defined = {item.name for module in (lab, drill) for item in vars(module).values() if isinstance(item, Metric)}
-    assert set(re.findall(r"faultline_\w+", (ROOT / "docs" / "reference.md").read_text())) == defined
+    assert set(re.findall(r"faultline_\w+", (ROOT / "docs/reference/reference.md").read_text())) == defined
 
 
 @contextmanager

@@ -171,7 +171,7 @@ async def test_documented_nginx_configuration_works_and_logs_no_token(
     with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
         port = first.getsockname()[1]
         proxy_address = f"127.0.0.1:{second.getsockname()[1]}"
-    server = re.findall(r"```nginx\n(.*?)```", (CHECKOUT / "docs" / "demos.md").read_text(), re.DOTALL)[0]
+    server = re.findall(r"```nginx\n(.*?)```", (CHECKOUT / "docs/guides/demos.md").read_text(), re.DOTALL)[0]
     for documented, local in {
         "listen 443": f"listen {proxy_address}",
         "127.0.0.1:8700": f"127.0.0.1:{port}{upstream_path}",

@@ -143,6 +143,6 @@ def test_commands_import_no_web_module_unless_shared() -> None:
 
 
 def test_manual_states_every_limit() -> None:
-    table = (CHECKOUT / "docs" / "reference.md").read_text().partition("### Browser sharing")[2]
+    table = (CHECKOUT / "docs/reference/reference.md").read_text().partition("### Browser sharing")[2]
     numbers = re.findall(r"\d+(?:,\d{3})*", table)
     assert [name for name, value in Limits()._asdict().items() if f"{value:,.0f}" not in numbers] == []

@@ -20,7 +20,7 @@ def command(directory: str, as_json: bool) -> int:
     """Create a small working incident with a drill in DIR.
 
     The incident is named after the directory. Existing files are never overwritten. For a tutorial, see
-    docs/new-incident.md.
+    docs/tutorials/new-incident.md.
     """
     from cluster.processes.rundir import absolute_path, require_utf8
     from cluster.text.plaintext import mask_controls

@@ -132,7 +132,7 @@ def _is_real_server(program: str) -> bool:
 def command(directory: str | None, as_json: bool) -> int:
     """List the example nodes and server files for `faultline own`, or copy them to DIR.
 
-    Existing files are never overwritten. For a tutorial, see docs/own-tutorial.md or docs/servers.md.
+    Existing files are never overwritten. For a tutorial, see docs/tutorials/own-tutorial.md or docs/guides/servers.md.
     """
     if directory is None:
         _print_list(as_json)

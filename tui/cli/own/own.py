@@ -74,7 +74,7 @@ Examples:
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
 
-A FILE.toml describes real servers, which faultline starts behind its proxies (see docs/servers.md). SERVER is a shipped
+A FILE.toml describes real servers, which faultline starts behind its proxies (see docs/guides/servers.md). SERVER is a shipped
 file: {", ".join(SERVER_NAMES)}. [NAME=]ADDRESS puts a proxy in front of a server that is already running: give
 HOST:PORT, a URL or NAME=PORT. To copy the example nodes and server files, run `faultline examples DIR`.
 

@@ -88,7 +88,7 @@ RUNS = (
     ),
 )
 
-# In the order of the table in docs/reading-the-screen.md.
+# In the order of the table in docs/guides/reading-the-screen.md.
 _PARTS = (
     r"\d nodes",
     r"★ n\d leads term \d+",

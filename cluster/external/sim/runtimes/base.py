@@ -19,7 +19,7 @@ from cluster.processes.exits import describe_exit, signal_name
 
 SHIMS_DIR: Final = Path(__file__).with_name("shims")
 USE_OWN: Final = "run it in real time with faultline own"
-USE_SERVER_FILE: Final = f"describe it in a server file (see docs/server-tutorial.md), or {USE_OWN}"
+USE_SERVER_FILE: Final = f"describe it in a server file (see docs/tutorials/server-tutorial.md), or {USE_OWN}"
 USE_NATIVE: Final = f"try --runtime native on x86-64 Linux, or {USE_OWN}"
 NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
 

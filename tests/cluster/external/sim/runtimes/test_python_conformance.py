@@ -79,7 +79,7 @@ def test_unsupported_feature_is_refused_by_name(runtime, statement):
     with pytest.raises(NodeRefused) as refusal:
         run(runtime)
     native = (
-        "describe it in a server file (see docs/server-tutorial.md), or "
+        "describe it in a server file (see docs/tutorials/server-tutorial.md), or "
         if "socket" in REFUSED[statement]
         else "try --runtime native on x86-64 Linux, or "
     )
