@@ -104,12 +104,12 @@ class Application:
         sent_s = self._clock()
         sent_us = now_us()
         response = await self._lab.execute(
-            f"put order-{order} {order}" if operation == "write" else f"get order-{order}"
+            f"put order-{order} {self._ledger.place(order)}" if operation == "write" else f"get order-{order}"
         )
         answered_s = sent_s + (response.at_us - sent_us) / SECOND  # excludes the time that a busy console adds
         if not response.ok:
             return Request(operation, order, sent_s, answered_s, response.answer.removeprefix("error: ")), False
-        is_missing = operation == "read" and response.value != str(order)
+        is_missing = operation == "read" and response.value != self._ledger.value_of(order)
         if operation == "write":
             self._ledger.record_write(order, sent_s, answered_s)
         else:

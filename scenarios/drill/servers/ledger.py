@@ -6,10 +6,13 @@ incident lasts until the order is restored, or written off as lost for good.
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
+
+_RANDOM_VALUES = range(10**8, 10**9)  # too many to guess, and each fits a 32-bit integer
 
 
 @dataclass(slots=True)
@@ -31,7 +34,9 @@ class LostOrders(NamedTuple):
 class Ledger:
     """An order is lost if its latest read missed it. A stale read or a restored backup therefore leaves no loss."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_random_values: bool = False) -> None:
+        self._has_random_values = has_random_values
+        self._values: dict[int, str] = {}  # of every order that was sent, even if it was never acknowledged
         self._orders: dict[int, _Order] = {}
         self.read_count = 0
         self.onset_s = (inf, inf)
@@ -55,6 +60,15 @@ class Ledger:
     @property
     def awaited(self) -> list[int]:
         return [number for number, order in self._orders.items() if self._is_awaited(order)]
+
+    def place(self, number: int) -> str:
+        """Record that an order is about to be sent, and return its value. A retry gets the same value."""
+        # The responder knows the drill's seed, so the value must not depend on it.
+        value = secrets.choice(_RANDOM_VALUES) if self._has_random_values else number
+        return self._values.setdefault(number, str(value))
+
+    def value_of(self, number: int) -> str:
+        return self._values.get(number, str(number))
 
     def is_missing(self, number: int) -> bool:
         return self._orders[number].missing_s is not None
