@@ -75,7 +75,7 @@ def build_wheel(shared_path):
         if not any(builder.folder.glob("*.whl")):
             source = builder.folder / "source"
             caches = shutil.ignore_patterns("__pycache__")
-            for package in (*PACKAGES, "api"):
+            for package in (*PACKAGES, "api", "docs"):
                 shutil.copytree(CHECKOUT / package, source / package, ignore=caches, dirs_exist_ok=True)
             for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py"):
                 shutil.copy(CHECKOUT / name, source)

@@ -5,6 +5,7 @@ Each bound is installed as an exact pin, so a bound that names no release or con
 
 from __future__ import annotations
 
+import re
 import shlex
 import subprocess
 import zipfile
@@ -52,7 +53,7 @@ def test_wheel_has_type_markers_and_every_file_of_the_packages(shared_path):
     assert [name for name in names if not name.startswith("faultline")] == []
     shipped = {name.removeprefix("faultline_packages/") for name in names}
     tracked = subprocess.run(
-        ["git", "ls-files", *PACKAGES], cwd=CHECKOUT, capture_output=True, text=True, check=True
+        ["git", "ls-files", *PACKAGES, "docs"], cwd=CHECKOUT, capture_output=True, text=True, check=True
     ).stdout
     assert {f"{package}/py.typed" for package in PACKAGES} <= shipped
     assert set(tracked.splitlines()) - shipped == set()
@@ -70,6 +71,13 @@ def test_every_command_prints_its_help(base):
     usages = [line for line in base.run(base.python, "-c", program).splitlines() if line.startswith("Usage: ")]
     for words, usage in zip(commands, usages, strict=True):
         assert usage.startswith(" ".join(("Usage: faultline", *words)))
+
+
+@pytest.mark.parametrize("command", ["own", "examples", "new"])
+def test_help_names_installed_pages_of_the_manual(base, command):
+    pages = re.findall(r"\S+\.md", base.run(base.script, command, "--help"))
+    assert pages
+    assert [page for page in pages if not (base.folder / page).is_file()] == []
 
 
 def test_every_module_can_be_imported(full):

@@ -15,6 +15,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from cluster.runtime.manual import locate_page
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.effects import is_measured_fix, read_shipped
 from scenarios.drill.engine.alerting import AlertMonitor
@@ -50,7 +51,8 @@ def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
     """
     spec = build_spec(seed) if slug == LAB else load_incident(slug).spec
     if not spec.drill.diagnoses:
-        raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/reference/incident-spec.md)")
+        page = locate_page("docs/reference/incident-spec.md")
+        raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see {page})")
     if not cause:
         return spec
     return spec_for_cause(spec, pick_cause(spec, seed) if cause == RANDOM_CAUSE else cause)

@@ -9,18 +9,18 @@ from pathlib import Path
 import click
 
 from cluster.core.errors import UsageError
+from cluster.runtime.manual import locate_page
 from tui.cli.exits import GOOD
 from tui.cli.incident.options import JSON_OPTION, print_result
 
 
-@click.command("new")
+@click.command("new", epilog=f"\b\nTutorial: {locate_page('docs/tutorials/new-incident.md')}")
 @click.argument("directory", metavar="DIR", type=click.Path())
 @JSON_OPTION
 def command(directory: str, as_json: bool) -> int:
     """Create a small working incident with a drill in DIR.
 
-    The incident is named after the directory. Existing files are never overwritten. For a tutorial, see
-    docs/tutorials/new-incident.md.
+    The incident is named after the directory. Existing files are never overwritten.
     """
     from cluster.processes.rundir import absolute_path, require_utf8
     from cluster.text.plaintext import mask_controls

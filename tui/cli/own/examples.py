@@ -18,6 +18,7 @@ import click
 import cluster
 from cluster.core.errors import UsageError
 from cluster.processes.rundir import absolute_path, require_utf8
+from cluster.runtime.manual import locate_page
 from cluster.text.columns import align_columns
 from cluster.text.output_files import write_new_file
 from cluster.text.plaintext import mask_controls
@@ -126,13 +127,19 @@ def _is_real_server(program: str) -> bool:
     return bool(_SERVER_VERSION.search(result.stdout + result.stderr))
 
 
-@click.command("examples")
+_EPILOG = f"""\b
+Tutorial for nodes: {locate_page("docs/tutorials/own-tutorial.md")}
+Guide to servers: {locate_page("docs/guides/servers.md")}
+"""
+
+
+@click.command("examples", epilog=_EPILOG)
 @click.argument("directory", metavar="[DIR]", type=click.Path(), required=False)
 @JSON_OPTION
 def command(directory: str | None, as_json: bool) -> int:
     """List the example nodes and server files for `faultline own`, or copy them to DIR.
 
-    Existing files are never overwritten. For a tutorial, see docs/tutorials/own-tutorial.md or docs/guides/servers.md.
+    Existing files are never overwritten.
     """
     if directory is None:
         _print_list(as_json)

@@ -16,6 +16,7 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.external.targets import Servers
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES
+from cluster.runtime.manual import locate_page
 from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
@@ -74,9 +75,12 @@ Examples:
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
 
-A FILE.toml describes real servers, which faultline starts behind its proxies (see docs/guides/servers.md). SERVER is a shipped
+A FILE.toml describes real servers, which faultline starts behind its proxies. SERVER is a shipped
 file: {", ".join(SERVER_NAMES)}. [NAME=]ADDRESS puts a proxy in front of a server that is already running: give
 HOST:PORT, a URL or NAME=PORT. To copy the example nodes and server files, run `faultline examples DIR`.
+
+\b
+Guide to servers: {locate_page("docs/guides/servers.md")}
 
 \b
 Exit codes:

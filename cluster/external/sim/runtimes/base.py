@@ -16,10 +16,12 @@ from cluster.external.lab.options import PYTHON_NAME, user_python_path
 from cluster.external.sim.disk.model import FILE_BYTES_MAX
 from cluster.external.sim.runtimes.children import ForkServer
 from cluster.processes.exits import describe_exit, signal_name
+from cluster.runtime.manual import locate_page
 
 SHIMS_DIR: Final = Path(__file__).with_name("shims")
+_SERVER_TUTORIAL: Final = locate_page("docs/tutorials/server-tutorial.md")
 USE_OWN: Final = "run it in real time with faultline own"
-USE_SERVER_FILE: Final = f"describe it in a server file (see docs/tutorials/server-tutorial.md), or {USE_OWN}"
+USE_SERVER_FILE: Final = f"describe it in a server file (see {_SERVER_TUTORIAL}), or {USE_OWN}"
 USE_NATIVE: Final = f"try --runtime native on x86-64 Linux, or {USE_OWN}"
 NODE_NAME: Final = re.compile(r"node(js)?(-?[0-9]{2})?")
 
