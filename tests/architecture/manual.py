@@ -13,6 +13,7 @@ from io import StringIO
 from itertools import groupby
 from pathlib import Path
 from shlex import quote
+from typing import get_args
 
 from cluster.check.workloads import counters
 from cluster.commands import VERBS
@@ -26,9 +27,11 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.sim import flight_recorder
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.telemetry.check_names import DISPLAY_NAMES
+from cluster.telemetry.verdict import Verdict
 from cluster.text import input_limits as limits
 from scenarios.catalog import load_specs
 from scenarios.record_writer import LINE_BYTES_MAX
+from scenarios.records import outcome
 from scenarios.spec.model import IncidentSpec
 from tui.cli import input_lines
 from tui.cli import run as command_line
@@ -91,6 +94,16 @@ def _check_names() -> Iterator[str]:
     yield from _table(
         ("On screen", "In JSON and files"), sorted((shown, f"`{stored}`") for stored, shown in DISPLAY_NAMES.items())
     )
+
+
+def _verdicts() -> Iterator[str]:
+    rows = (
+        ("`own`, `seed_verdicts`, Python API", _code(Verdict)),
+        ("`sim`", _code(verdict.sweep_word for verdict in Verdict)),
+        ("`check`", _code(verdict.history_word for verdict in Verdict if verdict is not Verdict.ERROR)),
+        ("Incidents", _code(get_args(outcome.Verdict))),
+    )
+    yield from _table(("Report", "Values, in the order of the verdicts above"), rows)
 
 
 def _incidents() -> Iterator[str]:
@@ -187,6 +200,7 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "server keys": _server_keys,
     "server commands": lambda: _verbs([verb for verb in SERVER_VERBS if verb not in VERBS]),
     "check names": _check_names,
+    "verdicts": _verdicts,
     "incidents": _incidents,
     "limits": _limits,
     "lost vote": lambda: _debugged(

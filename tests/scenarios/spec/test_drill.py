@@ -72,6 +72,6 @@ def test_all_errors_are_reported_at_once():
 
 def test_examples_in_the_manual_form_a_valid_drill():
     examples = re.findall(r"```toml\n(.*?)```", MANUAL.read_text(), re.DOTALL)
-    template = tomllib.loads((MANUAL.parents[1] / "scenarios/template/incident.toml").read_text())
+    template = tomllib.loads((MANUAL.parents[2] / "scenarios/template/incident.toml").read_text())
     drill = card_from(template | tomllib.loads("\n".join(examples))).drill
     assert all((drill.alert_rules, drill.service, drill.impact, drill.evidence, drill.detail, drill.action_items))
