@@ -89,6 +89,7 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         detail_candidates: The possible answers to the detail question; empty in format 5.
         added_outages: Empty before format 7.
         first_recovery_s: When the first streak of clean batches began, if any. None before format 7.
+        cause_code, family: The `--cause` and `--family` that repeat the drill, if it needs them. Empty before format 8.
     """
 
     source: str
@@ -109,6 +110,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     added_outages: tuple[AddedOutage, ...] = ()
     first_recovery_s: float | None = None
     diagnostics: tuple[Diagnostic, ...] = ()
+    cause_code: str = ""
+    family: str = ""
 
     @property
     def incident_periods(self) -> tuple[Outage, ...]:

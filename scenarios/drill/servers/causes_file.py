@@ -46,6 +46,7 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     """A `[cause.NAME]` table. `prepare`, `inject` and `check` are scripts, and the repairs are lists of commands."""
 
     diagnosis: str
+    family: str = ""
     requires: tuple[Requirement, ...] = ()
     prepare: str = ""
     inject: str
@@ -108,6 +109,14 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     failover: FailoverTable | None = None
     alert: dict[str, ProbeAlert] = {}
     cause: dict[str, ServerCause]
+
+    @property
+    def families(self) -> list[str]:
+        return sorted({cause.family for cause in self.cause.values() if cause.family})
+
+    def list_family(self, family: str) -> list[str]:
+        """Return the names of the causes in `family`, or of all causes if it is empty."""
+        return [name for name, cause in self.cause.items() if family in ("", cause.family)]
 
 
 def read_causes_file(path: str, seed: int) -> CausesFile:
@@ -193,6 +202,8 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
     for key in ("diagnosis", "inject", "check", "repair"):
         if not "".join(getattr(cause, key)).strip():
             yield key, "the value is empty"
+    if cause.family and not _IDENTIFIER.fullmatch(cause.family):
+        yield "family", "expected a word such as restore, in lower case"
     if bool(cause.wrong_repair) != bool(cause.why_wrong):
         yield "why_wrong", "set both wrong_repair and why_wrong, or neither"
     if not cause.loses_writes_s >= 0:

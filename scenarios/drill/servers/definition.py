@@ -1,6 +1,10 @@
 """Loads a server drill from its two files, and derives the spec and the plan that the drill engine needs.
 
-Invariant: the same files, seed, cause and level give the same drill.
+People share seeds, so a seed alone sees only the causes that a shipped system had in 0.7.0. Any other drill has a
+*code*, which `--cause` accepts. `16-9f03c2` means the one of the file's first 16 causes whose name has that checksum
+with the seed. It therefore repeats the cause and the menu without revealing the answer, also after the file has grown.
+
+Invariant: the same files, seed, cause, family and level give the same drill.
 """
 
 from __future__ import annotations
@@ -13,6 +17,7 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
+from zlib import crc32
 
 import msgspec
 from msgspec.structs import replace
@@ -47,10 +52,11 @@ BASELINE_BATCHES: Final = 2
 RECOVERY_TARGET_S: Final = 300.0  # typing commands takes longer than choosing from a menu
 _CAUSES_SUFFIX: Final = ".causes.toml"
 _SLUG_SUFFIX: Final = "-drill"
-# A drill without --seed gets one of these seeds, which 0.6.0 never generated. Only they draw the causes that were added
-# since, so that a seed that people have shared keeps its cause and its menu.
-GENERATED_SEEDS: Final = range(71_000, 75_000)
-_ADDED_CAUSES: Final = {"postgres-drill": "deleted_rows", "redis-drill": "damaged_aof", "etcd-drill": "lost_majority"}
+_CODE: Final = re.compile(r"([1-9][0-9]{0,3})-[0-9a-f]{6}")
+# The numbers of causes in 0.7.0, where only some seeds drew or offered the restores. These values never change.
+_SEEDED_CAUSE_COUNTS: Final = {"postgres-drill": 10, "redis-drill": 8, "etcd-drill": 8, "patroni-drill": 5}
+_RESTORE_SEEDS: Final = range(71_000, 75_000)
+_RESTORES: Final = {"postgres-drill": "deleted_rows", "redis-drill": "damaged_aof", "etcd-drill": "lost_majority"}
 # A script for 0.5.0 can depend on the cause that its seed picks, and on that cause's letter in the menu. These are the
 # numbers of causes and of wrong diagnoses that the shipped drills had then.
 _ORIGINAL_CAUSE_COUNTS: Final = {"postgres-drill": 5, "redis-drill": 5, "etcd-drill": 4, "patroni-drill": 4}
@@ -69,6 +75,8 @@ class ServerDrill(msgspec.Struct, frozen=True):
 
     Attributes:
         unavailable: Why this machine cannot run a cause, by the cause's name.
+        family: The family of causes that the trainee asked for, or "".
+        code: Empty if the drill is the one that its seed had in 0.7.0.
     """
 
     source: str
@@ -79,6 +87,8 @@ class ServerDrill(msgspec.Struct, frozen=True):
     lab: LabSpec
     search_path: str
     unavailable: dict[str, str]
+    family: str = ""
+    code: str = ""
 
     @property
     def cause(self) -> ServerCause:
@@ -91,9 +101,12 @@ class ServerDrill(msgspec.Struct, frozen=True):
         return self.lab.user_nodes.servers
 
 
-def load_server_drill(source: str, seed: int, cause: str = "", *, is_scripted: bool = False) -> ServerDrill:
-    """Load a shipped system or a pair of files. Without a `cause`, the seed picks one.
+def load_server_drill(
+    source: str, seed: int, cause: str = "", *, family: str = "", is_scripted: bool = False, is_new_seed: bool = False
+) -> ServerDrill:
+    """Load a shipped system or a pair of files. `cause` is a name or a code; without one, the seed picks the cause.
 
+    With `is_new_seed`, the user did not give the seed, so the drill may differ from that of earlier releases.
     With `is_scripted`, the seed picks only among a shipped system's original causes.
 
     Raise `UsageError` for an invalid file or cause, and `EnvironmentFailed` if a program is missing, or if this
@@ -101,28 +114,38 @@ def load_server_drill(source: str, seed: int, cause: str = "", *, is_scripted: b
     """
     server_path, causes_path = find_files(source)
     file = read_causes_file(causes_path, seed)
-    servers = load_server_file(server_path, WORKLOADS, file.param)
-    _check_servers(servers, file, causes_path)
     name = re.sub("[^a-z0-9]+", "-", Path(server_path).stem.lower()).strip("-")[:40] or "server"
     slug = name.removesuffix(_SLUG_SUFFIX) + _SLUG_SUFFIX
+    is_shipped = not source.endswith(".toml")
+    family = _match_family(family, file)
+    requested = _match_cause(cause, file, seed, causes_path)
+    if requested and requested not in file.list_family(family):
+        raise UsageError(f"--cause {cause} is not in the family {family}; omit one of the options")
+
+    seeded = list(file.cause)[: _SEEDED_CAUSE_COUNTS[slug] if is_shipped else None]
+    given_code = _CODE.fullmatch(cause)
+    has_code = bool(given_code or family or is_new_seed or requested not in ("", *seeded))
+    if given_code or not has_code:
+        count = int(given_code[1]) if given_code else len(seeded)
+        file = replace(file, cause=dict(list(file.cause.items())[:count]))
+    servers = load_server_file(server_path, WORKLOADS, file.param)
+    _check_servers(servers, file, causes_path)
     unavailable = {name: reason for name, each in file.cause.items() if (reason := explain_unavailable(each.requires))}
-    names = [name for name in file.cause if name not in unavailable]
-    for name, reason in unavailable.items():
-        if not names or name == match_name(cause, list(file.cause)):
-            raise EnvironmentFailed(f"the cause {name} cannot run here: {reason}")
-    if cause.lower() in ("", RANDOM_CAUSE):
-        if (is_scripted or seed not in GENERATED_SEEDS) and not source.endswith(".toml"):
-            names = [name for name in names if name != _ADDED_CAUSES.get(slug)]
-            if is_scripted:
-                names = names[: _ORIGINAL_CAUSE_COUNTS[slug]]
-        cause = draw_cause(file, names, seed)
-    else:
-        cause = _match_cause(cause, names)
+    candidates = [requested] if requested else file.list_family(family)
+    names = [name for name in candidates if name not in unavailable]
+    if not names:
+        subject = f"the cause {cause}" if requested else "the drill"
+        raise EnvironmentFailed(f"{subject} cannot run here: {unavailable[candidates[0]]}")
+    if is_shipped and not (has_code or requested):
+        names = _list_seeded_causes(slug, names, seed, is_scripted=is_scripted)
+    cause = _draw_cause(file, names, seed)
+    code = _encode_cause(cause, len(file.cause), seed) if has_code else ""
+
     search_path = _build_search_path(servers)
     _require_clients(file, search_path, slug)
     options = UserNodeOptions(command=(), python_path=user_python_path())
     lab = build_server_spec(server_path, workload="lin-kv", rate=0, seed=seed, params=file.param, options=options)
-    return ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable)
+    return ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable, family, code)
 
 
 def normalize_system(source: str) -> str:
@@ -165,17 +188,49 @@ def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str) -> N
             raise ServerFileError(causes_path, f"roles.{name}", f"no such server table{did_you_mean(name, groups)}")
 
 
-def draw_cause(file: CausesFile, names: Sequence[str], seed: int) -> str:
+def _list_seeded_causes(slug: str, names: list[str], seed: int, *, is_scripted: bool) -> list[str]:
+    if is_scripted:
+        return names[: _ORIGINAL_CAUSE_COUNTS[slug]]
+    return [name for name in names if seed in _RESTORE_SEEDS or name != _RESTORES.get(slug)]
+
+
+def _draw_cause(file: CausesFile, names: Sequence[str], seed: int) -> str:
     # Two draws, so that a seed picks the same cause on every machine, unless that cause has requirements.
     drawn = random.Random(f"{seed}/requirements").choice(names)
     portable = [name for name in names if not file.cause[name].requires]
     return random.Random(f"{seed}/cause").choice(portable) if drawn in portable else drawn
 
 
-def _match_cause(requested: str, names: list[str]) -> str:
-    if (name := match_name(requested, names)) is None:
-        raise UsageError(f"--cause: unknown cause {requested[:40]!r}; choose from {', '.join(names)}")
+def _encode_cause(name: str, count: int, seed: int) -> str:
+    checksum = crc32(f"{seed}/{count}/{name}".encode())
+    return f"{count}-{checksum >> 8:06x}"
+
+
+def _match_cause(requested: str, file: CausesFile, seed: int, path: str) -> str:
+    """Return the name of the requested cause, or "" for any. An error suggests no name, since each is an answer."""
+    if requested.lower() in ("", RANDOM_CAUSE):
+        return ""
+    if code := _CODE.fullmatch(requested):
+        count = int(code[1])
+        codes = {_encode_cause(name, count, seed): name for name in list(file.cause)[:count]}
+        if requested not in codes or count > len(file.cause):
+            raise UsageError(f"--cause: the code {requested} needs the --seed and the causes file of its own drill")
+        return codes[requested]
+    if (name := match_name(requested, file.cause)) is None:
+        advice = f", or run a drill with --family {' or '.join(file.families)}" if file.families else ""
+        raise UsageError(
+            f"--cause: unknown cause {requested[:40]!r}; omit the option{advice}. "
+            f"The names reveal the answers, and are in {path}"
+        )
     return name
+
+
+def _match_family(requested: str, file: CausesFile) -> str:
+    family = match_name(requested, file.families) if requested else ""
+    if family is None:
+        advice = f"choose from {', '.join(file.families)}" if file.families else "this drill has none, so omit it"
+        raise UsageError(f"--family: unknown family {requested[:40]!r}; {advice}")
+    return family
 
 
 def _build_search_path(servers: ServerFile) -> str:
@@ -241,22 +296,29 @@ def _describe_service(drill: ServerDrill) -> ServiceOverview:
     return ServiceOverview(name=drill.file.service, summary=drill.file.summary, components=tuple(components))
 
 
-def plan_server_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
+def plan_server_drill(
+    spec: IncidentSpec, seed: int, level: int, batches: int = 0, drill: ServerDrill | None = None
+) -> Plan:
     """Plan the drill of a spec from `build_spec`. With `batches` 0, it lasts twice as long as other drills can."""
     right = Choice.from_diagnosis(spec.drill.root_cause)
     wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
 
     def draw_menu(candidates: list[Choice]) -> list[Choice]:
         rng = random.Random(f"{seed}/{spec.slug}/{level}")
-        menu = [right, *rng.sample(candidates, len(candidates)), FALSE_ALARM][: LEVELS[level].choice_count]
+        shuffled = rng.sample(candidates, len(candidates))
+        if drill is not None and drill.family:  # the trainee can rule out the other families, so they come last
+            related = drill.file.list_family(drill.family)
+            shuffled.sort(key=lambda choice: choice.id not in related)
+        menu = [right, *shuffled, FALSE_ALARM][: LEVELS[level].choice_count]
         rng.shuffle(menu)
         return menu
 
     menu = draw_menu(wrong)
     former_choices = wrong  # so that a script may name a cause that this menu omits
     if spec.slug in _ORIGINAL_CAUSE_COUNTS and len(wrong) > _ORIGINAL_WRONG_COUNT:
-        offered = [each for each in wrong if seed in GENERATED_SEEDS or each.id != _ADDED_CAUSES.get(spec.slug)]
-        menu = draw_menu(random.Random(f"{seed}/diagnoses").sample(offered, _ORIGINAL_WRONG_COUNT))
+        if drill is None or not drill.code:
+            offered = [each for each in wrong if seed in _RESTORE_SEEDS or each.id != _RESTORES.get(spec.slug)]
+            menu = draw_menu(random.Random(f"{seed}/diagnoses").sample(offered, _ORIGINAL_WRONG_COUNT))
         original = _list_original_wrong(spec)
         # A script's phrase may be unique only in this menu, in that of 0.5.0, or among the diagnoses of 0.5.0.
         menus = [{each.id: each.text for each in shown} for shown in (menu, draw_menu(original), [right, *original])]

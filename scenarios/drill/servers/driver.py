@@ -245,6 +245,8 @@ class ServerDriver:
         losses = self._ledger.group_losses()
         return ServerOutcome(
             source=self._drill.source,
+            cause_code=self._drill.code,
+            family=self._drill.family,
             outages=measurements.find_outages(self._requests),
             added_outages=self._find_added_outages(),
             first_recovery_s=first_recovery_s(self._journal.valid_affected_batches),

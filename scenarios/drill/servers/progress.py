@@ -1,7 +1,4 @@
-"""Finds the causes of server drills that a trainee has solved, and chooses the next one.
-
-Invariant: the history chooses a seed, and only the seed chooses the cause. So that seed repeats the drill for anyone.
-"""
+"""Finds the causes of server drills that a trainee has solved, and chooses the next one."""
 
 from __future__ import annotations
 
@@ -12,15 +9,7 @@ import msgspec
 
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.definition import (
-    GENERATED_SEEDS,
-    SYSTEMS,
-    ServerDrill,
-    draw_cause,
-    find_files,
-    load_server_drill,
-    normalize_system,
-)
+from scenarios.drill.servers.definition import SYSTEMS, ServerDrill, find_files, load_server_drill, normalize_system
 
 
 class Progress(msgspec.Struct, frozen=True):
@@ -60,14 +49,12 @@ def _list_causes(system: str, drills: Sequence[SavedDrill]) -> list[str]:
     return [] if spec is None else [each.id for each in spec.drill.diagnoses if not each.id.startswith("other-")]
 
 
-def load_next_drill(source: str, history: Sequence[SavedDrill], rng: random.Random) -> ServerDrill:
-    """Load a drill with a new seed, whose cause the trainee most needs to practise. `history` is in time order."""
-    seeds = rng.sample(GENERATED_SEEDS, len(GENERATED_SEEDS))
-    drill = load_server_drill(source, seeds[0])
-    names = [name for name in drill.file.cause if name not in drill.unavailable]
+def load_next_drill(source: str, history: Sequence[SavedDrill], seed: int, family: str = "") -> ServerDrill:
+    """Load the cause that the trainee most needs to practise, with a new `seed`. `history` is in time order."""
+    drill = load_server_drill(source, seed, family=family, is_new_seed=True)
+    names = [name for name in drill.file.list_family(drill.family) if name not in drill.unavailable]
     wanted = list_next_causes(names, [past for past in history if past.log.plan.slug == drill.slug])
-    seed = next((seed for seed in seeds if draw_cause(drill.file, names, seed) in wanted), drill.seed)
-    return drill if seed == drill.seed else load_server_drill(source, seed)
+    return load_server_drill(source, seed, random.Random(seed).choice(wanted), family=family, is_new_seed=True)
 
 
 def list_next_causes(names: Sequence[str], drills: Sequence[SavedDrill]) -> list[str]:

@@ -6,7 +6,6 @@ An explicit seed selects the same drill for every user, regardless of their prac
 from __future__ import annotations
 
 import os
-import random
 import time
 from typing import TYPE_CHECKING
 
@@ -101,15 +100,18 @@ def is_server_system(slug: str) -> bool:
 
 
 def choose_server_drill(
-    source: str, seed: int | None, effective_seed: int, cause: str, *, has_script: bool
+    source: str, seed: int | None, effective_seed: int, cause: str, family: str = "", *, has_script: bool
 ) -> ServerDrill:
-    """Load the drill of `--servers`, which may get another seed. The other arguments are those of `choose_incident`."""
+    """Load the drill of `--servers`. The other arguments are those of `choose_incident`."""
     from scenarios.drill.report.history import load_all
     from scenarios.drill.servers.definition import load_server_drill
     from scenarios.drill.servers.progress import load_next_drill
     from scenarios.spec.causes import RANDOM_CAUSE
 
     if seed is not None or cause.lower() not in ("", RANDOM_CAUSE):
-        return load_server_drill(source, effective_seed, cause, is_scripted=has_script)
+        is_new_seed = seed is None and not has_script  # newer causes could make a script's phrases ambiguous
+        return load_server_drill(
+            source, effective_seed, cause, family=family, is_scripted=has_script, is_new_seed=is_new_seed
+        )
     history = [] if cause else load_all(drills_home())[0]
-    return load_next_drill(source, history, random.Random(effective_seed))
+    return load_next_drill(source, history, effective_seed, family)

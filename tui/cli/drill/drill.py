@@ -58,6 +58,10 @@ NAME_CHARS_MAX = 60
 _QUIT_NOTICE = "The drill was ended early and saved. To see the answer: faultline drills --postmortem"
 
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
+_FAMILY_HELP = (
+    "Choose from one incident family, such as locks, quorum or saga. With --servers, choose from one family of causes, "
+    "such as restore."
+)
 _CAUSE_HELP = (
     "Select one of the incident's root causes, which `faultline show SLUG` lists.  [default: random; with SLUG or "
     "--seed, the original cause]"
@@ -67,7 +71,7 @@ _SERVERS_HELP = (
     "beside it. The cause is random, or follows from --seed. In a script, `shell COMMAND` runs a command."
 )
 # The parameters that do not apply to a server drill.
-_NOT_WITH_SERVERS = ("any_incident", "family", "lab", "role", "rules", "backends", "runs")
+_NOT_WITH_SERVERS = ("any_incident", "lab", "role", "rules", "backends", "runs")
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
@@ -138,9 +142,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 @click.option(
     "--random", "any_incident", is_flag=True, help="Choose any incident, even one that is not due for practice."
 )
-@click.option(
-    "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
-)
+@click.option("--family", default="", metavar="WORD", help=_FAMILY_HELP)
 @click.option("--cause", default="", metavar="NAME|random", shell_complete=complete(list_causes), help=_CAUSE_HELP)
 @click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVEL_HELP)
 @click.option(
@@ -257,13 +259,11 @@ def command(
             batches = chosen.batches
     requested_seed = seed
     seed = choose_seed(seed)
-    server_drill = (
-        None if servers is None else choose_server_drill(servers, requested_seed, seed, cause, has_script=bool(script))
-    )
-    if server_drill is not None:
-        seed = server_drill.seed
+    server_drill = None
+    if servers is not None:
+        server_drill = choose_server_drill(servers, requested_seed, seed, cause, family, has_script=bool(script))
         spec = build_spec(server_drill)
-        blind = cause in ("", "random") or share is not None
+        blind = cause in ("", "random", server_drill.code) or share is not None
     else:
         spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab, cause=cause)
     runs_path = ensure_runs_dir(runs)
@@ -508,6 +508,7 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
 
 def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
     """Print the last drill's result, if there is one, and say which files were written."""
+    from scenarios.drill.report.debrief.timeline import format_repeat_command
     from scenarios.drill.report.saved_drill import QUIT
     from tui.cli.drill.report import build_drill_json, format_drill_report
 
@@ -517,6 +518,9 @@ def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) ->
     print_result(build_drill_json(drill), lambda: text, as_json=as_json)
     if as_json and interactive and not sys.stdout.isatty():
         print(text, file=sys.stderr)
+    if repeat := format_repeat_command(drill.log):
+        print_progress("To repeat this drill, or to share it without revealing its cause:")
+        print(with_launcher_name(f"  {repeat}"), file=sys.stderr)  # not wrapped, so that it can be copied
     for notice in sink.notices:
         print_progress(notice)
     for error in sink.errors:

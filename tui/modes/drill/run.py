@@ -13,7 +13,6 @@ which is the drill's hidden schedule of batches and faults.
 from __future__ import annotations
 
 import asyncio
-import random
 import re
 import time
 from collections.abc import Callable, Sequence
@@ -160,7 +159,8 @@ class DrillRun:
     def _new_plan(self) -> Plan:
         if self._options.checkpoint is not None:
             return self._options.checkpoint.log.plan
-        return plan_drill(self._options.spec, self._options.seed, self._options.level, self._options.batches)
+        options = self._options
+        return plan_drill(options.spec, options.seed, options.level, options.batches)
 
     def _new_session(self) -> DrillSession:
         options = self._options
@@ -192,8 +192,7 @@ class DrillRun:
             seed = choose_seed(None)
             if (servers := self._options.servers) is not None:
                 history, _ = load_all(self._options.history_dir)
-                servers = load_next_drill(servers.source, history, random.Random(seed))
-                seed = servers.seed
+                servers = load_next_drill(servers.source, history, seed, servers.family)
                 spec = build_spec(servers)
             else:
                 spec = load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else "")

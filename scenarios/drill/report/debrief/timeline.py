@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from itertools import groupby, pairwise
 from pathlib import Path
@@ -63,6 +64,18 @@ def describe_scales(log: DrillLog) -> str:
     if set(scales) <= {"1"}:
         return ""
     return f"{', then '.join(scales)} (multiplies the durations in settings; measured times are real)"
+
+
+def format_repeat_command(log: DrillLog) -> str:
+    """Return the command that repeats a server drill whose seed alone does not, or ""."""
+    servers = log.servers
+    if servers is None or not servers.cause_code:
+        return ""
+    words = ["faultline", "drill", "--servers", servers.source, "--seed", str(log.plan.seed)]
+    words += ["--cause", servers.cause_code, "--level", str(log.plan.level)]
+    if servers.family:
+        words += ["--family", servers.family]
+    return shlex.join(words)
 
 
 def describe_plan(plan: Plan) -> str:

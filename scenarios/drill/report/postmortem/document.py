@@ -19,7 +19,12 @@ from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.releases import ReleaseRole, format_release, list_release_events
 from scenarios.drill.report.debrief.repairs import list_commands, list_final_findings
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
-from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales, list_distinct_alerts
+from scenarios.drill.report.debrief.timeline import (
+    describe_plan,
+    describe_scales,
+    format_repeat_command,
+    list_distinct_alerts,
+)
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
 from scenarios.drill.report.postmortem.facts import IncidentFacts, recorded_impact_s
@@ -98,6 +103,7 @@ def _format_header(facts: IncidentFacts) -> str:
         capitalize(facts.responder_noun): facts.drill.responder_label or "not named",
         "Status": _describe_status(facts),
         "Drill": f"{plan.slug}, {describe_plan(plan)}",
+        "To repeat": format_repeat_command(facts.log),
         "Time scale": describe_scales(facts.log),
     }
     return _format_bullets(f"**{label}:** {escape_markdown(value)}" for label, value in fields.items() if value)
