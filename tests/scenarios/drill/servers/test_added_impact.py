@@ -13,7 +13,11 @@ LOCKED = ("write", 0, 60, "timeout", 2)
 STOPPED = ("read write", 20, 50, "refused", 0)
 
 
-def find(failures, stalls=()):
+def read_only(began_s, ended_s):
+    return "write", began_s, ended_s, "read-only", 0
+
+
+def find(failures, stalls=(), text=""):
     requests = []
     for tick in range(1500):
         operation, at_s = ("write", "read")[tick % 2], tick / 10
@@ -21,7 +25,7 @@ def find(failures, stalls=()):
         error, latency_s = next(results, ("", 0))
         requests.append(Request(operation, tick, at_s, at_s + latency_s + 0.01, error, error == "refused"))
     commands = [
-        ActionRecord(at_s, DrillAction(Verb.SHELL, f"at {at_s}"), ended_s=at_s + 1) for at_s in (10, 20, 21, 80)
+        ActionRecord(at_s, DrillAction(Verb.SHELL, text or f"at {at_s}"), ended_s=at_s + 1) for at_s in (10, 20, 21, 80)
     ]
     return [(each.command, each.downtime_s) for each in find_added_outages(requests, commands, (5, 60), stalls)]
 
@@ -39,7 +43,19 @@ def find(failures, stalls=()):
         pytest.param([LOCKED, ("read", 20, 60, "too many clients", 0)], [], id="writes take all connections"),
         pytest.param([STOPPED, LOCKED], [("at 20", 15)], id="stopped while writes hang"),
         pytest.param([("write", 20, 50, "timeout", 2)], [("at 20", 15)], id="a later command is a reaction"),
-        pytest.param([READ_ONLY, ("write", 80, 120, "read-only", 0)], [], id="relapse"),
+        pytest.param([READ_ONLY, ("write", 86, 120, "read-only", 0)], [], id="relapse"),
+        pytest.param([READ_ONLY, ("write", 79, 120, "read-only", 0)], [], id="a command reacts to a relapse"),
+        pytest.param([READ_ONLY, ("write", 80, 120, "read-only", 0)], [("at 80", 20)], id="the repair is undone"),
+        pytest.param([read_only(0, 11), read_only(20, 50)], [("at 20", 15)], id="undone before a clean batch"),
+        pytest.param([read_only(0, 17), read_only(20, 50)], [], id="the mitigation never held"),
+        pytest.param([read_only(0, 18), STOPPED], [("at 20", 30)], id="stopped just after the repair"),
+        pytest.param([read_only(0, 18), STOPPED, read_only(50, 60)], [("at 20", 30)], id="stopped before a relapse"),
+        pytest.param([STOPPED, read_only(0, 11), read_only(15, 60)], [("at 20", 15)], id="stopped during a relapse"),
+        pytest.param(
+            [STOPPED, *(("read write", at_s, at_s + 3, "", 1) for at_s in range(0, 60, 5))],
+            [("at 20", 12)],
+            id="stopped between two bursts",
+        ),
         pytest.param([READ_ONLY, ("read write", 80, 120, "refused", 0)], [("at 80", 40)], id="after the repair"),
         pytest.param(
             [("read write", 0, 60, "refused", 0), ("read write", 80, 120, "refused", 0)],
@@ -52,6 +68,23 @@ def find(failures, stalls=()):
 )
 def test_added_downtime_is_compared_with_the_untouched_incident(failures, added):
     assert find(failures) == added
+
+
+@pytest.mark.parametrize(
+    ("command", "is_charged"),
+    [
+        ("psql -c 'SELECT * FROM pg_locks'", False),
+        ("psql ▸ \\dt", False),
+        ("psql -h db2", False),
+        ("etcdctl alarm list", False),
+        ("tail -f logs/app.log", False),
+        ("psql ▸ select pg_reload_conf();", True),
+        ("redis-cli config set maxmemory 1; sleep 40", True),
+        ("./maintenance", True),
+    ],
+)
+def test_relapse_is_not_blamed_on_a_command_that_only_reads(command, is_charged):
+    assert find([READ_ONLY, read_only(80, 120)], text=command) == ([(command, 20)] if is_charged else [])
 
 
 def test_stall_of_the_host_does_not_count():
