@@ -85,12 +85,24 @@ class _Trial:
             raise EnvironmentFailed(f"requests fail before the injection: {self._last_error()}")
         for _ in range(1 + UNREPAIRED_BATCHES):
             if (await self._run_batch()).clean:
-                raise EnvironmentFailed("the service recovered without a repair")
+                raise EnvironmentFailed(await self._explain_recovery())
         self._journal.announce(f"last error: {self._last_error()}")
         if (await self._driver.check_cause()).exit_code == 0:
             raise EnvironmentFailed("check succeeds while the cause is present")
         if self._cause.evidence and not any(batch.truth.cause_evidence for batch in self._journal.batches):
             raise EnvironmentFailed("evidence matches no line of a server's log")
+
+    async def _explain_recovery(self) -> str:
+        missing = sum(loss.count for loss in self._driver.outcome.losses)
+        if not missing:
+            return "the service recovered without a repair"
+        orders = format_count(missing, "order")
+        if (await self._driver.check_cause()).exit_code:
+            return f"the service recovered without a repair, with {orders} missing; is loses_writes_s too long?"
+        return (
+            f"check passed with {orders} missing, which excused the loss and ended the incident. Make check fail "
+            "until the orders are restored; the application may recreate a dropped table, but not its orders"
+        )
 
     async def _prove_diagnostics(self) -> None:
         for diagnostic in self._driver.outcome.diagnostics:

@@ -100,6 +100,8 @@ async def test_both_repairs_are_tried(prove):
     [
         ({"batches": "xx"}, "requests fail before the injection: timeout"),
         ({"batches": ".xxx."}, "recovered without a repair"),
+        ({"batches": ".x.", "check_exit": 0, "losses": (DataLoss(9, 0, 1, True),)}, "passed with 9 orders missing"),
+        ({"batches": ".x.", "losses": (DataLoss(9, 0, 1, True),)}, "9 orders missing; is loses_writes_s too long"),
         ({"check_exit": 0}, "check succeeds while the cause is present"),
         ({"has_evidence": False}, "evidence matches no line"),
         ({"batches": "." + "x" * 30}, "did not recover"),
