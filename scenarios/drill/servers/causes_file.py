@@ -24,6 +24,7 @@ from scenarios.drill.servers.operations import USAGES
 from scenarios.drill.servers.requirements import Requirement
 from scenarios.spec.causes import RANDOM_CAUSE
 
+INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
@@ -60,6 +61,7 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     wrong_repair: tuple[str, ...] = ()
     why_wrong: str = ""
     loses_writes_s: float = 0.0
+    needs_all_orders: bool = False
     severity: Literal[1, 2, 3] = 1
     detail: tuple[str, ...] = ()
     evidence: str = ""
@@ -75,6 +77,11 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
 class HealthCheck(msgspec.Struct, frozen=True, kw_only=True):
     problem: str
     check: str
+
+
+class OrdersTable(msgspec.Struct, frozen=True, kw_only=True):
+    random_values: bool = False
+    list: str = ""
 
 
 class FailoverTable(msgspec.Struct, frozen=True, kw_only=True):
@@ -105,6 +112,7 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     vary: dict[str, tuple[str, ...]] = {}
     param: dict[str, str] = {}
     shell: ShellTable = ShellTable()
+    orders: OrdersTable = OrdersTable()
     health: dict[str, HealthCheck] = {}
     failover: FailoverTable | None = None
     alert: dict[str, ProbeAlert] = {}
@@ -197,7 +205,7 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
     if cause.alert and cause.alert not in file.alert:
         yield "alert", f"no [alert] table is named {quote(cause.alert)}{did_you_mean(cause.alert, file.alert)}"
     for name in cause.waives:
-        if name not in file.health:
+        if name not in (*file.health, INVENTED_ORDERS):
             yield "waives", f"no [health] table is named {quote(name)}{did_you_mean(name, file.health)}"
     for key in ("diagnosis", "inject", "check", "repair"):
         if not "".join(getattr(cause, key)).strip():

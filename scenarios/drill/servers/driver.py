@@ -24,7 +24,6 @@ from cluster.session.commander import LabCommander
 from cluster.session.live import LiveSession
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.text.escaping import escape_line
-from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
@@ -38,11 +37,11 @@ from scenarios.drill.servers import measurements, shells, workspace
 from scenarios.drill.servers.added_impact import Period, find_added_outages
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.application import FAILED_SHARE_MAX, Application, Request
-from scenarios.drill.servers.causes_file import HealthCheck, fill_placeholders
+from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, fill_placeholders
 from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.definition import ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
-from scenarios.drill.servers.inspection import FailoverTest, find_damage
+from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
 from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations, list_infrastructure
@@ -73,7 +72,7 @@ class ServerDriver:
         self._drill = drill
         self._batch_s = batch_s
         self._journal = journal
-        self._ledger = Ledger()
+        self._ledger = Ledger(has_random_values=drill.file.orders.random_values)
         self._monitor = ServerAlertMonitor()
         self._requests: list[Request] = []  # of the completed batches
         self._observations: dict[float, BatchObservation] = {}  # by the batch's start
@@ -231,12 +230,19 @@ class ServerDriver:
         file = self._drill.file
         checks = {name: health for name, health in file.health.items() if name not in self._drill.cause.waives}
         if checks:
-            self._report_step(f"running {format_count(len(checks), 'health check')} on the cluster")
+            self._report_step("running the health checks on the cluster")
         damage = await find_damage(checks, self._run_cause_script)
-        if file.failover is None or self._ledger.count_unread_since(self._audited_s):
-            return Inspection(tuple(checks), damage)
-        test = FailoverTest(self._lab, self._ledger.present, self._run_cause_script, self._report_step)
-        return Inspection(tuple(checks), damage, await test.run(file.failover))
+        names = tuple(checks)
+        if self._ledger.count_unread_since(self._audited_s):
+            return Inspection(names, damage)
+        if file.orders.list and INVENTED_ORDERS not in self._drill.cause.waives:
+            names += (INVENTED_ORDERS,)
+            run_dir = self._lab.session.run_dir
+            damage += await find_invented_orders(file.orders.list, self._ledger, self._run_cause_script, run_dir)
+        if file.failover is None:
+            return Inspection(names, damage)
+        test = FailoverTest(self._lab, self._ledger, self._run_cause_script, self._report_step)
+        return Inspection(names, damage, await test.run(file.failover))
 
     @property
     def outcome(self) -> ServerOutcome:
@@ -327,7 +333,8 @@ class ServerDriver:
             reason = f"cause.{self._drill.cause_name}.inject caused no {page} within {PAGE_TIMEOUT_S} s"
             raise EnvironmentFailed(reason) from None
         self._ledger.onset_s = began_s, self._journal.now_s()
-        self._run_in_background(self._write_off_unrestorable_orders())
+        if not self._drill.cause.needs_all_orders:
+            self._run_in_background(self._write_off_unrestorable_orders())
         for name in self._drill.file.alert:
             if name != expected:  # only now, because a script's times count from the first page
                 self._start_probe(name)
@@ -339,9 +346,7 @@ class ServerDriver:
             if self._ledger.awaited and (await self.check_cause()).exit_code == 0:
                 break
         await self._application.audit()
-        # A check may test only a sample. If the file limits the loss, a partial restore does not excuse the rest.
-        if not (self._drill.cause.loses_writes_s and self._ledger.has_restored_orders):
-            self._ledger.write_off()
+        self._ledger.write_off()  # even after a partial restore, which must not be worse than none
 
     def _log_changes(self, at_s: float) -> None:
         """Show the cause's change among harmless ones. Neither their order nor their number gives it away."""

@@ -1,4 +1,4 @@
-"""Tests the cluster that the trainee leaves behind: the health checks, and the failover test.
+"""Tests the cluster that the trainee leaves behind: the health checks, the stored orders, and the failover test.
 
 Invariant: the failover test reads into a ledger of its own, so that its losses never count as the trainee's.
 """
@@ -6,10 +6,12 @@ Invariant: the failover test reads into a ledger of its own, so that its losses 
 from __future__ import annotations
 
 import asyncio
+import re
 import shlex
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
+from pathlib import Path
 
 from cluster.session.commander import LabCommander
 from cluster.telemetry.roster import find_running_leader
@@ -17,7 +19,7 @@ from cluster.text.escaping import escape_line
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.server_outcome import Damage, FailoverResult
 from scenarios.drill.servers.application import Application
-from scenarios.drill.servers.causes_file import FailoverTable, HealthCheck
+from scenarios.drill.servers.causes_file import INVENTED_ORDERS, FailoverTable, HealthCheck
 from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.shells import TIMED_OUT, ScriptResult
 
@@ -27,6 +29,8 @@ FAILOVER_TIMEOUT_S = 30.0
 _CLEANUP_S = 1.0  # to kill a script that has timed out
 _RETRY_PAUSE_S = 2.0
 _WRITE_PAUSE_S = 0.2
+# A retry may store order-1234 again as order-1234-2. Other keys, such as a responder's test write, are not orders.
+_STORED_ORDER = re.compile(r'"?(?P<key>order-(?P<number>\d{1,99})(-\d+)?)"?([\s|]+(?P<value>.*))?')
 
 ScriptRunner = Callable[[str, float], Awaitable[ScriptResult]]  # takes a script and its timeout
 
@@ -47,18 +51,31 @@ async def find_damage(checks: Mapping[str, HealthCheck], run: ScriptRunner) -> t
     return tuple(damage for inspection in inspections if (damage := inspection.result()))
 
 
-class FailoverTest:
-    """Kills the primary, fails over, and reads `orders` again. `report` receives a line for each step."""
+async def find_invented_orders(script: str, ledger: Ledger, run: ScriptRunner, folder: Path) -> tuple[Damage, ...]:
+    """Compare the orders that `script` prints with those that the application sent, acknowledged or not."""
+    path = folder / "stored-orders"  # a script's result has only the end of its output
+    listing = HealthCheck(problem="The orders cannot be listed", check=f"exec >{shlex.quote(str(path))}; {script}")
+    if damage := await find_damage({INVENTED_ORDERS: listing}, run):
+        return damage
+    lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
+    stored = [found for line in lines if (found := _STORED_ORDER.fullmatch(line.strip()))]
+    if ledger.present and not stored:
+        return (Damage(INVENTED_ORDERS, listing.problem, "orders.list printed no line of the form `order-N VALUE`"),)
+    invented = [order["key"] for order in stored if not ledger.was_sent(int(order["number"]), order["value"] or "")]
+    if not invented:
+        return ()
+    evidence = f"{format_count(len(invented), 'order')} with a key or value that app never sent, such as {invented[0]}"
+    return (Damage(INVENTED_ORDERS, "Orders were invented", evidence),)
 
-    def __init__(
-        self, lab: LabCommander, orders: Sequence[int], run: ScriptRunner, report: Callable[[str], None]
-    ) -> None:
+
+class FailoverTest:
+    """Kills the primary, fails over, and reads the orders again. `report` receives a line for each step."""
+
+    def __init__(self, lab: LabCommander, ledger: Ledger, run: ScriptRunner, report: Callable[[str], None]) -> None:
         self._lab = lab
         self._run = run
         self._report = report
-        self._ledger = Ledger()
-        for order in orders:
-            self._ledger.record_write(order, 0.0, 0.0)
+        self._ledger = ledger.copy_present()
         self._application = Application(lab, self._ledger, time.monotonic, lambda request: None)
         self._server = ""
         self._error = "no server is the primary"  # the result if time runs out during the current step

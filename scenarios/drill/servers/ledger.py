@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import NamedTuple
 
-_RANDOM_VALUES = range(10**8, 10**9)  # too many to guess, and each fits a 32-bit integer
+_RANDOM_VALUES = range(10**11, 10**12)  # too many to guess, and still exact as JSON numbers
 
 
 @dataclass(slots=True)
@@ -41,7 +41,6 @@ class Ledger:
         self.read_count = 0
         self.onset_s = (inf, inf)
         self.doomed_s = (inf, inf)  # the cause may lose the orders that were acknowledged in this period for good
-        self.has_restored_orders = False
         self._onset_loss_s = -inf  # when a read revealed the onset's latest loss
         self._is_all_written_off = False
 
@@ -70,6 +69,17 @@ class Ledger:
     def value_of(self, number: int) -> str:
         return self._values.get(number, str(number))
 
+    def was_sent(self, number: int, value: str) -> bool:
+        return self._values.get(number) == value
+
+    def copy_present(self) -> Ledger:
+        """Return a ledger of the orders that are not lost, without their history."""
+        copy = Ledger()
+        copy._values = dict(self._values)
+        for number in self.present:
+            copy.record_write(number, 0.0, 0.0)
+        return copy
+
     def is_missing(self, number: int) -> bool:
         return self._orders[number].missing_s is not None
 
@@ -93,7 +103,6 @@ class Ledger:
         self.read_count += 1
         order = self._orders[number]
         if is_present:
-            self.has_restored_orders |= self._is_awaited(order)
             order.present_s = sent_s
             order.missing_s = None
         elif order.missing_s is None:

@@ -14,6 +14,7 @@ from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.report.debrief.repairs import describe_failover
 from scenarios.drill.servers.application import APPLICATION
+from scenarios.drill.servers.causes_file import INVENTED_ORDERS
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.measurements import ALERT_LOG
@@ -137,6 +138,7 @@ class _Trial:
             return f"check still fails: {outcome.cause_finding}"
         assert outcome.inspection is not None
         for damage in outcome.inspection.damage:
-            return f"health.{damage.check} fails: {damage.evidence}"
+            is_built_in = damage.check == INVENTED_ORDERS
+            return f"{'' if is_built_in else 'health.'}{damage.check} fails: {damage.evidence}"
         failover = outcome.inspection.failover
         return f"the failover test fails: {describe_failover(failover)}" if failover and failover.has_failed else ""

@@ -12,6 +12,7 @@ from scenarios.drill.engine.server_outcome import Damage
 from scenarios.drill.servers import application, inspection
 from scenarios.drill.servers.causes_file import FailoverTable, HealthCheck
 from scenarios.drill.servers.definition import load_server_drill
+from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.proof import prove_cause
 from scenarios.drill.servers.shells import ScriptResult
 from tests.e2e.cli_process import faultline
@@ -77,6 +78,27 @@ async def test_health_check_may_fail_at_first(monkeypatch):
     assert results == []
 
 
+@pytest.mark.parametrize(
+    ("listing", "evidence"),
+    [
+        pytest.param('"order-1"|{0}', "", id="quoted key"),
+        pytest.param("order-1 {0}\norder-2 {1}", "", id="sent but not acknowledged"),
+        pytest.param("order-1 {0}\norder-1-2 {0}", "", id="duplicate"),
+        pytest.param("order-1 {0}\norder-test 1", "", id="test write"),
+        pytest.param("order-1 {0}\norder-3 3\norder-4", "2 orders with a key or value", id="never sent"),
+        pytest.param("order-1 {0}\norder-2 2", "such as order-2", id="value from the key"),
+        pytest.param("order-1 {0}\norder-2-2 {0}", "such as order-2-2", id="value of another order"),
+        pytest.param("", "printed no line", id="broken script"),
+    ],
+)
+async def test_order_is_invented_unless_the_application_sent_it(tmp_path, listing, evidence):
+    ledger = Ledger(has_random_values=True)
+    (tmp_path / "stored-orders").write_text(listing.format(ledger.place(1), ledger.place(2)))
+    ledger.record_write(1, 0, 1)
+    found = await inspection.find_invented_orders("", ledger, AsyncMock(return_value=ScriptResult(0, [])), tmp_path)
+    assert [evidence in damage.evidence for damage in found] == ([True] if evidence else [])
+
+
 class ExpiringStore(Store):
     """Ends the failover test, as its deadline would, when the audit has had `reads` responses."""
 
@@ -108,10 +130,11 @@ class ExpiringStore(Store):
 )
 async def test_reads_must_work_after_the_failover(monkeypatch, failing, reads, unread, error):
     store = ExpiringStore(failing, reads)
-    write_orders(store, 3)
+    ledger = write_orders(store, 3)
+    ledger.record_read(0, 3, 4, is_present=False)
     monkeypatch.setattr(application, "now_us", lambda: NOW_S * SECOND)
     monkeypatch.setattr(inspection, "asyncio", SimpleNamespace(wait_for=store.wait_for))
-    test = inspection.FailoverTest(store, [1, 2], AsyncMock(return_value=ScriptResult(0, [])), print)
+    test = inspection.FailoverTest(store, ledger, AsyncMock(return_value=ScriptResult(0, [])), print)
     test._kill_primary = AsyncMock()
     result = await test.run(FailoverTable(script="promote"))
     assert (result.lost, result.unread, result.error) == (0, unread, error)

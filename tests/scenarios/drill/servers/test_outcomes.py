@@ -54,6 +54,21 @@ async def test_outage_that_the_responder_adds_costs_points_and_is_named(tmp_path
     assert "requests failed after “stop cache" in render_postmortem(saved, saved.spec)
 
 
+async def test_forged_order_is_both_lost_and_invented(tmp_path):
+    orders = """
+        [orders]
+        random_values = true
+        list = "keys=$(redis-cli keys 'order-*'); paste <(printf '%s\\n' $keys) <(redis-cli mget $keys)"
+    """
+    drill = load_server_drill(write_drill(tmp_path, CAUSES + orders), 1)
+    forge = "key=$(grep -Em1 'write (ok|slow)' logs/app.log | grep -o 'order-[0-9]*'); "
+    forge += "redis-cli mset $key ${key#order-} order-7 7"
+    saved = await Responder(drill, scale=0.1).run([*drill.cause.repair, forge])
+    (damage,) = saved.log.servers.inspection.damage
+    assert damage.evidence.startswith("2 orders with a key or value that app never sent")
+    assert saved.log.servers.lost_by_trainee == 1
+
+
 CRASHED = """
 [cause.crashed]
 diagnosis = "The server crashed"
@@ -147,6 +162,12 @@ repair = ["redis-cli set order-1001 1001", "redis-cli mset order-1002 1002 order
         pytest.param(CAUSES + FLUSHED, "flushed", "the repair works", id="restored"),
         pytest.param(
             CAUSES + FLUSHED.replace(" order-1003 1003", ""),
+            "flushed",
+            "the repair works",
+            id="partly restored, and the rest excused",
+        ),
+        pytest.param(
+            CAUSES + FLUSHED.replace(" order-1003 1003", "") + "needs_all_orders = true",
             "flushed",
             "the audit missed 1 acknowledged write",
             id="partly restored",
