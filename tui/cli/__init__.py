@@ -54,12 +54,21 @@ For a command's options: faultline drill --help, or faultline help drill
 To run the tests in a checkout: ./faultline test [--exhaustive] [ARGS]
 """
 
-# The command list in `--help`: heading -> command -> summary.
+_MORE_HELP = (
+    ("faultline help drill", "Show a command's options and examples."),
+    ("faultline --help-all", "Describe every command, with examples."),
+    ("faultline --version", "Show the version."),
+)
+# `--help` must fit in 24 rows. It describes these commands, and names the others, except those for authors.
+_MAIN_COMMANDS = ("live", "menu", "drill", "talk", "demo", "debug", "sim", "own", "doctor")
+_AUTHORS_HEADING = "For incident authors and maintainers"
+
+# The command list in `--help-all`: heading -> command -> summary.
 HELP_SECTIONS = {
     "Live cluster": {
         "live": "Start a cluster and its dashboard (the default command).",
         "menu": "Choose a drill, talk, incident, server or past result.",
-        "own": "Test your own distributed system, written in any language.",
+        "own": "Inject faults into your nodes or servers, in real time.",
         "examples": "List or copy the example nodes for `faultline own`.",
         "attach": "Attach to a running lab.",
         "recover": "Rebuild a cluster from one surviving node's data.",
@@ -69,22 +78,15 @@ HELP_SECTIONS = {
         "show": "Describe an incident: report, settings, faults and lesson.",
         "run": "Run an incident on real processes and check the results.",
         "pair": "Run an incident without and with its fix, and compare.",
-        "demo": "Present incidents to an audience.",
+        "demo": "Present well-known incidents, first broken and then fixed.",
         "talk": "Present a talk on Raft, gossip or failure detection.",
-        "matrix": "Test an incident's mitigations one at a time.",
-        "meta": "Run variations of an incident and check their verdicts.",
-        "verify": "Verify a finished incident run against its records.",
-    },
-    "Your own incidents": {
-        "new": "Create a small working incident with a drill.",
-        "validate": "Check an incident's spec and modules for errors.",
     },
     "On-call drills": {
         "drill": "Practice on-call response to an incident and get a score.",
         "drills": "List past drills and the incidents due for practice.",
     },
     "Simulation and debugging": {
-        "sim": "Run a simulated cluster under faults and check invariants.",
+        "sim": "Search for bugs in a simulation of Raft, or of your system.",
         "debug": "Step through a run, trace causes, and branch from any step.",
     },
     "Recordings and histories": {
@@ -97,6 +99,13 @@ HELP_SECTIONS = {
         "config": "Print the dashboard settings and their sources.",
         "completion": "Print the shell completion script.",
         "compile": "Compile the simulator, to make long sweeps faster.",
+    },
+    _AUTHORS_HEADING: {
+        "new": "Create a small working incident with a drill.",
+        "validate": "Check an incident's spec and modules for errors.",
+        "matrix": "Test an incident's mitigations one at a time.",
+        "meta": "Run variations of an incident and check their verdicts.",
+        "verify": "Verify a finished incident run against its records.",
         "bench": "Run benchmarks.",
         "screenshots": "Regenerate the screenshots.",
     },
@@ -142,6 +151,19 @@ class LazyCommandGroup(click.Group):
         names = [CompletionItem(name, help=text) for name, text in self.HELP.items() if name.startswith(incomplete)]
         return names + click.Command.shell_complete(self, ctx, incomplete)
 
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        self.format_usage(ctx, formatter)
+        formatter.write_paragraph()
+        with formatter.indentation():
+            formatter.write_text(self.get_short_help_str(limit=formatter.width))
+        with formatter.section("Main commands"):
+            formatter.write_dl([(name, self.HELP[name]) for name in _MAIN_COMMANDS])
+        omitted = {*_MAIN_COMMANDS, *HELP_SECTIONS[_AUTHORS_HEADING]}
+        with formatter.section("Other commands"):
+            formatter.write_text(", ".join(sorted(self.HELP.keys() - omitted)))
+        with formatter.section("More help"):
+            formatter.write_dl([(with_launcher_name(line), summary) for line, summary in _MORE_HELP])
+
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         self.epilog = with_launcher_name(self.epilog or "")
         super().format_epilog(ctx, formatter)
@@ -163,13 +185,15 @@ class LazyCommandGroup(click.Group):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Read `faultline help sim` as `faultline sim --help`, and `faultline -n 7` as `faultline live -n 7`."""
-        if args[:1] == ["help"]:
-            # The main help describes `help` and `test`. An option could take `--help` as its value.
+        if args[:2] == ["help", "test"]:  # the launcher's command, which only the full help describes
+            args = ["--help-all"]
+        elif args[:1] == ["help"]:
+            # The main help describes `help`. An option could take `--help` as its value.
             names = takewhile(lambda word: word not in ("help", "test") and not word.startswith("-"), args[1:])
             args = [*names, "--help"]
         if not args and ctx.resilient_parsing:
             return super().parse_args(ctx, args)  # the shell is completing the command name
-        if not args or (args[0].startswith("-") and args[0] not in ("--help", "-h", "--version")):
+        if not args or (args[0].startswith("-") and args[0] not in ("--help", "-h", "--help-all", "--version")):
             args = ["live", *args]
         return super().parse_args(ctx, args)
 
@@ -183,8 +207,18 @@ def _suggest_command(word: str) -> str:
     return f"{did_you_mean(word, LazyCommandGroup.HELP)} (see faultline --help)"
 
 
+def _print_full_help(ctx: click.Context, _option: click.Parameter, is_requested: bool) -> None:
+    if is_requested and not ctx.resilient_parsing:
+        formatter = ctx.make_formatter()
+        click.Command.format_help(ctx.command, ctx, formatter)
+        click.echo(formatter.getvalue(), nl=False)
+        ctx.exit()
+
+
 @click.group(cls=LazyCommandGroup, context_settings={"help_option_names": ["-h", "--help"]}, epilog=EXAMPLES)
 @click.version_option(__version__, prog_name="faultline")
+@click.option("--help-all", is_flag=True, expose_value=False, callback=_print_full_help, help="Show every command.")
+@click.help_option("-h", "--help", help="Show the main commands.")
 def faultline() -> None:
     """A terminal chaos lab for distributed systems.
 

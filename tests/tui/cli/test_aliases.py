@@ -62,8 +62,19 @@ def test_fault_alias_produces_the_same_trace(capsys: pytest.CaptureFixture[str])
     assert len(hashes) == 1
 
 
-def test_help_lists_each_command_under_its_heading(capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_fits_one_screen_and_omits_only_the_commands_for_authors(monkeypatch, capsys) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
     assert run(["--help"]) == 0
+    text = capsys.readouterr().out
+    assert len(text.splitlines()) < 24  # the prompt needs a row
+    assert "--help-all" in text
+    omitted = COMMAND_MODULES.keys() - set(re.findall(r"\w+", text))
+    assert omitted == {"new", "validate", "matrix", "meta", "verify", "bench", "screenshots"}
+
+
+@pytest.mark.parametrize("line", ["--help-all", "help test"])
+def test_full_help_lists_each_command_under_its_heading(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(line.split()) == 0
     paragraphs = [paragraph.splitlines() for paragraph in capsys.readouterr().out.split("\n\n")]
     listed = {heading: [row.split()[0] for row in rows] for heading, *rows in paragraphs}
     for heading, commands in HELP_SECTIONS.items():
