@@ -2,7 +2,7 @@
 public final class FaultlineState {
     /** Call this after loading the state and after each change, while you hold the state's lock. */
     public static void faultlineState(Object selfId, Object role, Number term, Object votedFor) {
-        String[] names = {"self", "role", "voted_for"};
+        String[] names = {"faultline_id", "role", "voted_for"};
         Object[] values = {selfId, role, votedFor};
         StringBuilder line = new StringBuilder("faultline-state {\"term\": ").append(term);
         for (int i = 0; i < names.length; i++) {

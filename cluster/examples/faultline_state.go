@@ -12,7 +12,7 @@ import (
 // The role must be a string, or have a String method.
 func faultlineState(selfID, role, term, votedFor interface{}) {
 	fields := map[string]interface{}{"term": term}
-	for name, value := range map[string]interface{}{"self": selfID, "role": role, "voted_for": votedFor} {
+	for name, value := range map[string]interface{}{"faultline_id": selfID, "role": role, "voted_for": votedFor} {
 		if target := reflect.Indirect(reflect.ValueOf(value)); !target.IsValid() {
 			fields[name] = nil
 		} else if named, ok := value.(fmt.Stringer); ok {

@@ -8,5 +8,5 @@ import os
 def faultline_state(self_id: object, role: object, term: int, voted_for: object) -> None:
     """Call this after loading the state and after each change, while you hold the state's lock."""
     name = role.name if isinstance(role, enum.Enum) else role
-    fields = {"self": self_id, "role": name, "term": term, "voted_for": voted_for}
+    fields = {"faultline_id": self_id, "role": name, "term": term, "voted_for": voted_for}
     os.write(2, f"faultline-state {json.dumps(fields, default=str)}\n".encode())

@@ -8,7 +8,7 @@ pub fn faultline_state(
     voted_for: impl std::fmt::Debug,
 ) {
     let line = format!(
-        "faultline-state {{\"self\": {:?}, \"role\": {:?}, \"term\": {}, \"voted_for\": {:?}}}\n",
+        "faultline-state {{\"faultline_id\": {:?}, \"role\": {:?}, \"term\": {}, \"voted_for\": {:?}}}\n",
         format!("{:?}", self_id),
         format!("{:?}", role),
         term,

@@ -14,6 +14,8 @@ from cluster.telemetry.reported_state import FIELD_NAME_CHARS_MAX, FIELDS_MAX, S
 
 VALUE_BYTES_MAX: Final = 64 * 1024
 FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}")
+# A server's own ID. It enables stricter rules, so it needs a name that no program uses for a field of its own.
+ID_FIELD: Final = "faultline_id"
 
 _ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
 _ROLE_SYNONYMS: Final = {

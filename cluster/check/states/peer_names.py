@@ -1,7 +1,7 @@
 """`PeerNames`: finds the server that a program's own name for a peer stands for.
 
 The server file gives each server's name and ports. Any other name is never guessed from its form, because `1` and
-`node-1` can each mean the first server or the second. A server reveals its name in the field `self`, or else by
+`node-1` can each mean the first server or the second. A server reveals its name in `ID_FIELD`, or else by
 winning an election with a vote for that name. Until then the name is *unmatched*, and a vote for it is shown as
 `ID 2`. That is enough to compare one server's votes with each other.
 
@@ -17,11 +17,11 @@ from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 from cluster.check.invariants.monitor import forget_oldest
-from cluster.check.states.fields import read_name
+from cluster.check.states.fields import ID_FIELD, read_name
 from cluster.check.states.log import InvalidState, format_value
 from cluster.core.types import NodeId, Role
 
-ADD_SELF: Final = 'report each server\'s own ID as "self"'
+ADD_ID: Final = f'report each server\'s own ID as "{ID_FIELD}"'
 
 _NAMES_MAX: Final = 1_000
 _NAME_CHARS_MAX: Final = 64
@@ -125,4 +125,4 @@ class PeerNames:
             effects.append(f"{counted[0]} matches no server, so such votes were only compared with each other")
         if skipped := [name for name in names if name in blanks and not (is_complete and name == "0")]:
             effects.append(f"{skipped[0]} was read as no vote")
-        return f"voted_for {', and '.join(effects)}; {ADD_SELF}, and no vote as null" if effects else ""
+        return f"voted_for {', and '.join(effects)}; {ADD_ID}, and no vote as null" if effects else ""

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from cluster.check.states.fields import ProgramState, read_name, to_raft_role
+from cluster.check.states.fields import ID_FIELD, ProgramState, read_name, to_raft_role
 from cluster.check.states.log import InvalidState, format_value
-from cluster.check.states.peer_names import ADD_SELF, PeerNames
+from cluster.check.states.peer_names import ADD_ID, PeerNames
 from cluster.check.states.step import RaftState, Step
 from cluster.check.states.tracker import StateTracker
 from cluster.core.types import Micros, NodeId, Role
@@ -47,7 +47,7 @@ class ServerStateTracker(StateTracker):
 
     def update(self, node: NodeId, update: Mapping[str, Any], *, is_watched: bool = False) -> dict[str, str]:
         self._reporting_groups.add(self._groups[node])
-        if own_name := read_name(update.get("self")):
+        if own_name := read_name(update.get(ID_FIELD)):
             self._names.learn(node, own_name)
         # A name's meaning depends on the role and the term, and on the names known by now, so read it again, last.
         named = self._named_peers[node]
@@ -70,9 +70,9 @@ class ServerStateTracker(StateTracker):
             peers = [self._names.find(read_name(each)) for each in value]
             if all(peers):
                 return state.updated(name, peers, self._nodes)
-            if state.has("self"):  # the other servers may not have started yet
+            if state.has(ID_FIELD):  # the other servers may not have started yet
                 return state.without(name)
-            raise InvalidState(f"{format_value(value[peers.index(None)])} matches no server; {ADD_SELF}")
+            raise InvalidState(f"{format_value(value[peers.index(None)])} matches no server; {ADD_ID}")
         return super()._apply_field(node, name, value)
 
     def start_process(self, node: NodeId, epoch: int) -> None:

@@ -46,7 +46,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
-from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, read_role
+from cluster.check.states.fields import DOCUMENTED_FIELDS, ID_FIELD, ProgramState, read_role
 from cluster.check.states.log import InvalidState, StateLog
 from cluster.check.states.step import RaftState, Step
 from cluster.core.types import MS, Micros, NodeId, Role
@@ -198,7 +198,7 @@ class StateTracker:
 
     def uses_state_function(self, node: NodeId) -> bool:
         """Return whether a node has the fields of the examples' `faultline_state`, and so follows its rules."""
-        return {"self", "term", "voted_for"} <= self.read_reported(node).fields.keys()
+        return {ID_FIELD, "term", "voted_for"} <= self.read_reported(node).fields.keys()
 
     @property
     def is_settled(self) -> bool:

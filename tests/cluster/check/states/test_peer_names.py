@@ -52,7 +52,7 @@ class Cluster:
 
     def report(self, index, role, term, vote):
         self.now_us += 1
-        own = {"self": self.names[index]} if self.has_self else {}
+        own = {"faultline_id": self.names[index]} if self.has_self else {}
         assert not self.tracker.update(NODES[index], {"voted_for": self.names[vote], "role": role, "term": term, **own})
         self.tracker.end_turn(NODES[index], self.now_us, had_input=role != "candidate", is_settled=True)
 
@@ -111,9 +111,9 @@ def test_unmatched_votes_are_noted_and_leave_the_quorum_unchecked():
 
 def test_voters_are_read_once_every_server_has_named_itself():
     tracker = Cluster([], None, reports_start=False).tracker
-    assert not tracker.update("n1", {"self": 0, "voters": [0, 1]})
+    assert not tracker.update("n1", {"faultline_id": 0, "voters": [0, 1]})
     assert "voters was ignored" in tracker.list_notes()[-1]
-    tracker.update("n2", {"self": 1})
+    tracker.update("n2", {"faultline_id": 1})
     tracker.update("n1", {"term": 1})
     assert tracker.read_reported("n1").fields["voters"] == ["n1", "n2"]
 
@@ -154,10 +154,23 @@ def test_leader_that_restarts_with_term_0(has_self, is_loading, violations, has_
     cluster.report(0, "leader", 1, 0)
     cluster.tracker.start_process("n1", 2)
     if is_loading:
-        cluster.tracker.update("n1", {"self": 1, "role": "follower", "term": 0, "voted_for": None})
+        cluster.tracker.update("n1", {"faultline_id": 1, "role": "follower", "term": 0, "voted_for": None})
         cluster.tracker.end_turn("n1", cluster.now_us, had_input=False, is_settled=False)
     else:
         cluster.report(0, "follower", 0, None)
     cluster.report(0, "follower", 2, None)
     assert len(cluster.violations) == violations
     assert any("reported term 0" in note for note in cluster.tracker.list_notes()) == has_note
+
+
+def test_field_named_self_neither_names_a_server_nor_adds_a_rule():
+    cluster = Cluster(NODES, None)
+    for index, node in enumerate(NODES):
+        cluster.tracker.update(node, {"self": f"n{index}"})
+    cluster.elect(0)
+    cluster.tracker.start_process("n1", 2)
+    cluster.tracker.update("n1", {"self": "n0"})
+    cluster.report(0, "follower", 0, None)  # it has yet to read its disk
+    cluster.report(0, "follower", 13, 1)
+    assert cluster.violations == []
+    assert cluster.tracker.read_reported("n1").fields["voted_for"] == "n2"

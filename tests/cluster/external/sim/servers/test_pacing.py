@@ -177,8 +177,9 @@ def test_state_lines_without_a_leader_prove_nothing(tmp_path, capsys, winner, co
         ("role=role", "at 25 pause leader for 30s", 0, "changed in 1 of 1 seed"),
         ("role=role", "at 25 crash all for 50s", 0, "no running server was the leader in the last 4"),
         ("rank=rank", "at 25 pause leader for 30s", 2, "no state line has a role"),
-        ("role=len(role), self=rank, voted_for=None", "at 1 pause s1 for 1s", 3, "not as a number"),
-        ("role=str(len(role)), self=rank, voted_for=None", "at 1 pause s1 for 1s", 3, "not as a number"),
+        ("role=len(role), faultline_id=rank, voted_for=None", "at 1 pause s1 for 1s", 3, "not as a number"),
+        ("role=str(len(role)), faultline_id=rank, voted_for=None", "at 1 pause s1 for 1s", 3, "not as a number"),
+        ("self=rank, voted_for=None", "at 1 pause s1 for 1s", 0, "verdict    PASS"),
     ],
 )
 def test_script_with_state_lines_alone(tmp_path, monkeypatch, capsys, fields, script, code, expected):
