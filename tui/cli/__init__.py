@@ -211,7 +211,7 @@ def _print_full_help(ctx: click.Context, _option: click.Parameter, is_requested:
     if is_requested and not ctx.resilient_parsing:
         formatter = ctx.make_formatter()
         click.Command.format_help(ctx.command, ctx, formatter)
-        click.echo(formatter.getvalue(), nl=False)
+        print(formatter.getvalue(), end="")
         ctx.exit()
 
 
