@@ -71,11 +71,19 @@ def find_violation(runtime, *arguments):
     return json.loads(done.stdout)
 
 
+def read_decoded(path):
+    """Decode a repro's recording. Base64 would hide a password, and it contains any three letters now and then."""
+    recording = rb'(?<="recording":) ?"([A-Za-z0-9+/=]+)"'
+    return re.sub(recording, lambda found: zlib.decompress(base64.b64decode(found[1])), path.read_bytes())
+
+
 def assert_masked(password, *logs):
     for log in logs:
         assert len(re.findall(rb"has 1 client; auth \S*\*\*\*", Path(log).read_bytes())) == 6, log
     leak = rb"Zqx|Wvk9" if password == AWKWARD else rb"(auth |password=)[\\\"']*" + password.encode()
-    assert [path for path in Path("out").rglob("*") if path.is_file() and re.search(leak, path.read_bytes())] == []
+    for path in filter(Path.is_file, Path("out").rglob("*")):
+        text = read_decoded(path)
+        assert [text[max(0, found.start() - 80) : found.end() + 80] for found in re.finditer(leak, text)] == [], path
 
 
 @PASSWORDS
