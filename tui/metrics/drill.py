@@ -19,7 +19,7 @@ from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.observer import CLIENT_LATENCY, DISK_LATENCY, PEER_RTT, REPLICATION_LAG
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.trainee.actions import Verb
-from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
+from scenarios.drill.trainee.observations import ATTEMPTS, ERRORS, LATENCY, POOL_QUEUE, POOL_USE, TRAFFIC
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch, latest_measured_index
 from scenarios.spec.drill import DrillSpec
 from tui.metrics.series import Metric, Sample, SampleSource
@@ -46,13 +46,24 @@ PROCESS_UP = Metric(
     "faultline_drill_process_up", "1 if the process is running in the latest batch, otherwise 0.", _PROCESS
 )
 LOG_GAP = Metric("faultline_drill_log_gap_seconds", "Longest gap between log lines in the latest batch.", _PROCESS)
+# Server drills only.
+ATTEMPT_RATE = Metric("faultline_drill_attempts_per_second", "Requests and retries per second in the latest batch.")
+POOL_IN_USE = Metric("faultline_drill_pool_connections", "Mean number of connections in use in the latest batch.")
+POOL_QUEUED = Metric("faultline_drill_pool_queue_length", "Mean queue for a connection in the latest batch.")
 # Lab drills only.
 NODE_DISK = Metric("faultline_drill_disk_latency_seconds", "Median disk latency in the latest batch.", _PROCESS)
 NODE_RTT = Metric("faultline_drill_peer_rtt_seconds", "Median round-trip time to peers in the latest batch.", _PROCESS)
 NODE_LAG = Metric("faultline_drill_replication_lag_entries", "Median replication lag in the latest batch.", _PROCESS)
 
 # Console measurement -> (metric, divisor). The divisor converts milliseconds to seconds, and percent to a ratio.
-_SIGNALS = {TRAFFIC: (REQUEST_RATE, 1), ERRORS: (ERROR_RATIO, 100), LATENCY: (LATENCY_P99, 1_000)}
+_SIGNALS = {
+    TRAFFIC: (REQUEST_RATE, 1),
+    ERRORS: (ERROR_RATIO, 100),
+    LATENCY: (LATENCY_P99, 1_000),
+    ATTEMPTS: (ATTEMPT_RATE, 1),
+    POOL_USE: (POOL_IN_USE, 1),
+    POOL_QUEUE: (POOL_QUEUED, 1),
+}
 _NODE_MEASUREMENTS = {DISK_LATENCY: (NODE_DISK, 1_000), PEER_RTT: (NODE_RTT, 1_000), REPLICATION_LAG: (NODE_LAG, 1)}
 
 

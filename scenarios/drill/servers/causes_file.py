@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Literal
 
 import msgspec
@@ -20,6 +20,7 @@ from cluster.text.patterns import compile_pattern
 from cluster.text.schema import SchemaCheck
 from scenarios.drill.engine.server_outcome import Diagnostic
 from scenarios.drill.servers.alerts import BUILT_IN_ALERTS
+from scenarios.drill.servers.deployment import FIRST_RELEASE, Release, parse_settings
 from scenarios.drill.servers.operations import USAGES
 from scenarios.drill.servers.requirements import Requirement
 from scenarios.spec.causes import RANDOM_CAUSE
@@ -28,6 +29,7 @@ INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
+_BAD_VALUE = re.compile(r"[A-Za-z0-9_.-]{1,60}")
 _SCRIPTS_MAX = 16  # of health checks, and of probes; they run concurrently
 _REPLICATION_DELAY_MAX_S = 10
 _TEXT_KEYS = (
@@ -50,7 +52,8 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     family: str = ""
     requires: tuple[Requirement, ...] = ()
     prepare: str = ""
-    inject: str
+    releases: tuple[Release, ...] = ()
+    inject: str = ""
     hide: str = ""
     alert: str = ""
     check: str
@@ -65,6 +68,7 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     severity: Literal[1, 2, 3] = 1
     detail: tuple[str, ...] = ()
     evidence: str = ""
+    app_evidence: str = ""
     symptoms: str = ""
     change: str = ""
     key_evidence: str = ""
@@ -109,6 +113,7 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     question: str = "Which server or job is at fault?"
     other_diagnoses: tuple[str, ...] = ()
     other_changes: tuple[str, ...] = ()
+    releases: tuple[Release, ...] = ()
     vary: dict[str, tuple[str, ...]] = {}
     param: dict[str, str] = {}
     shell: ShellTable = ShellTable()
@@ -177,6 +182,7 @@ def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
     for name in sorted(shell.command.keys() & USAGES.keys() | shell.file.keys() & {"data", "logs"}):
         yield "shell", f"the name {name} is built in; choose another"
     yield from _find_check_errors(file)
+    yield from _find_release_errors(file.releases, ())
     for name, cause in file.cause.items():
         if not _IDENTIFIER.fullmatch(name) or name == RANDOM_CAUSE:
             yield f"cause.{name}", "expected a name such as full_disk, in lower case"
@@ -207,16 +213,17 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
     for name in cause.waives:
         if name not in (*file.health, INVENTED_ORDERS):
             yield "waives", f"no [health] table is named {quote(name)}{did_you_mean(name, file.health)}"
-    for key in ("diagnosis", "inject", "check", "repair"):
+    yield from _find_release_errors(cause.releases, file.releases or [FIRST_RELEASE])
+    for key in ("diagnosis", *([] if cause.releases else ["inject"]), "check", "repair"):
         if not "".join(getattr(cause, key)).strip():
-            yield key, "the value is empty"
+            yield key, "the value is empty or missing"
     if cause.family and not _IDENTIFIER.fullmatch(cause.family):
         yield "family", "expected a word such as restore, in lower case"
     if bool(cause.wrong_repair) != bool(cause.why_wrong):
         yield "why_wrong", "set both wrong_repair and why_wrong, or neither"
     if not cause.loses_writes_s >= 0:
         yield "loses_writes_s", "expected 0 or more seconds"
-    for key in ("hide", "evidence", "symptoms"):
+    for key in ("hide", "evidence", "app_evidence", "symptoms"):
         yield from _find_pattern_error(key, getattr(cause, key))
     for key in _TEXT_KEYS:
         yield from _find_unknown_placeholder(key, getattr(cause, key))
@@ -225,6 +232,22 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
         yield from _find_empty_values(key, diagnostic)
         yield from _find_unknown_placeholder(f"{key}.notice", diagnostic.notice)
         yield from _find_pattern_error(f"{key}.expect", diagnostic.expect)
+
+
+def _find_release_errors(releases: Sequence[Release], earlier: Sequence[Release]) -> Iterator[tuple[str, str]]:
+    versions = {release.version.lower() for release in earlier}
+    for index, release in enumerate(releases):
+        key = f"releases[{index}]"
+        if not _FILE_NAME.fullmatch(release.version) or release.version.lower() in versions:
+            yield f"{key}.version", f"expected a new version, such as 5.13, not {quote(release.version)}"
+        versions.add(release.version.lower())
+        if release.bad_value and not _BAD_VALUE.fullmatch(release.bad_value):
+            yield f"{key}.bad_value", "expected one word or number"
+        yield from _find_unknown_placeholder(f"{key}.notes", release.notes)
+        try:
+            parse_settings(release.settings)
+        except UsageError as error:
+            yield f"{key}.settings", str(error)
 
 
 def _find_empty_values(key: str, table: msgspec.Struct) -> Iterator[tuple[str, str]]:

@@ -10,5 +10,7 @@ def list_detail_candidates(drill: ServerDrill) -> tuple[tuple[str, ...], ...]:
     tables: dict[str, list[str]] = {}
     for server in drill.servers.servers:
         tables.setdefault(server.group, []).append(server.name)
-    details = dict.fromkeys(detail for cause in drill.file.cause.values() for detail in cause.detail)
+    # Any answer may mention the application as the victim, as in "the app's pool is full, and billing holds the lock".
+    causes = [cause for cause in drill.file.cause.values() if cause.family != "application"]
+    details = dict.fromkeys(detail for cause in causes for detail in cause.detail)
     return (tuple(details), *map(tuple, tables.values()))

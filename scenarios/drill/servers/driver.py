@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import random
+import shutil
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
@@ -30,14 +31,15 @@ from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.recovery import first_recovery_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.server_outcome import AddedOutage, Inspection, ServerOutcome
+from scenarios.drill.engine.server_outcome import AddedOutage, Damage, Inspection, ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.servers import measurements, shells, workspace
 from scenarios.drill.servers.added_impact import Period, find_added_outages
 from scenarios.drill.servers.alerts import ServerAlertMonitor
-from scenarios.drill.servers.application import FAILED_SHARE_MAX, Application, Request
+from scenarios.drill.servers.application import APPLICATION, FAILED_SHARE_MAX, Application, Request
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, fill_placeholders
+from scenarios.drill.servers.changes import list_changes
 from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.definition import ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
@@ -56,7 +58,6 @@ LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment afte
 AUDIT_PATIENCE_S = 5.0  # the final audit ends after this long without progress
 RECOVERED_AUDIT_PATIENCE_S = 20.0  # a stall of the host must not cost a good repair its score
 OUTPUT_LINES_MAX = 20
-CHANGES_SHOWN = 3
 
 
 class ServerDriver:
@@ -105,7 +106,7 @@ class ServerDriver:
         try:
             await lab.wait_until(lambda: lab.view.traffic.phase == PHASE_RUNNING, None)
             self._create_parts()
-            self._operations = Operations(lab, self._drill.servers, self.perform_line)
+            self._operations = Operations(lab, self._drill.servers, self._application, self.perform_line)
             async with (
                 shells.serve_shells(session.run_dir, self._drill.seed, self._operations) as self._end_shells,
                 asyncio.TaskGroup() as self._tasks,
@@ -131,13 +132,16 @@ class ServerDriver:
         self._drill = replace(self._drill, file=file)
         run_dir = self._lab.session.run_dir
         infrastructure = list_infrastructure(self._drill.servers)
+        if not file.releases and shutil.which(APPLICATION, path=self._drill.search_path):
+            infrastructure.remove(APPLICATION)  # the file's scripts may mean the user's own program
         shell = workspace.keep_used_firewalls(file)
         folder = workspace.create_workspace(run_dir, shell, servers, self._drill.search_path, infrastructure)
-        self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request)
+        self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request, file.releases)
         variables = (value for name, value in shell.env.items() if name.lower().endswith("password"))
         self._passwords = list_spellings([*list_passwords(self._drill.servers), *variables])
         self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
         self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
+        self._observer.watch(self._application, self._journal.now_s)
 
     async def _prove_health(self) -> None:
         file = self._drill.file
@@ -187,7 +191,7 @@ class ServerDriver:
     def _add_request(self, request: Request) -> None:
         # A server that the cause killed may die of it again, so it counts only if a command stopped it.
         stopped = self._list_stopped_servers() & (self._surviving_servers | self._operations.stopped)
-        request = request._replace(is_server_stopped=bool(stopped))
+        request = request._replace(is_server_stopped=bool(stopped) or not self._application.is_up)
         self._observer.add_request(request)
         self._monitor.add(request)
         if self._injection_s[1] < inf:  # a repair must not race the injection
@@ -232,6 +236,8 @@ class ServerDriver:
         if checks:
             self._report_step("running the health checks on the cluster")
         damage = await find_damage(checks, self._run_cause_script)
+        if risk := self._application.find_risk():
+            damage += (Damage(APPLICATION, "The application was left in an unsafe state", risk),)
         names = tuple(checks)
         if self._ledger.count_unread_since(self._audited_s):
             return Inspection(names, damage)
@@ -314,7 +320,10 @@ class ServerDriver:
         began_s = self._journal.now_s()
         self._injection_s = self._ledger.onset_s = began_s, inf
         self._log_changes(began_s)
+        for release in self._drill.cause.releases:
+            self._application.deployment.deploy(release)
         await self._run_hidden("inject", self._drill.cause.inject)
+        self._application.deployment.hand_over()
         self._injection_s = began_s, self._journal.now_s()
         if loses_writes_s := self._drill.cause.loses_writes_s:
             self._ledger.doomed_s = began_s - loses_writes_s, self._injection_s[1]
@@ -349,11 +358,7 @@ class ServerDriver:
         self._ledger.write_off()  # even after a partial restore, which must not be worse than none
 
     def _log_changes(self, at_s: float) -> None:
-        """Show the cause's change among harmless ones. Neither their order nor their number gives it away."""
-        rng = random.Random(f"{self._drill.seed}/{self._drill.cause_name}/changes")
-        others = self._drill.file.other_changes
-        texts = [*filter(None, (self._drill.cause.change, *rng.sample(others, len(others))))][:CHANGES_SHOWN]
-        rng.shuffle(texts)
+        texts = list_changes(self._drill)
         self.changes = tuple(Change(at_s, "ops", escape_line(text)) for text in texts)
         for text in texts:
             self._observer.add_event(measurements.CHANGE_LOG, at_s, "INFO", text, "applied")

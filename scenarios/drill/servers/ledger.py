@@ -7,6 +7,7 @@ incident lasts until the order is restored, or written off as lost for good.
 from __future__ import annotations
 
 import secrets
+from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from math import inf
@@ -37,6 +38,7 @@ class Ledger:
     def __init__(self, *, has_random_values: bool = False) -> None:
         self._has_random_values = has_random_values
         self._values: dict[int, str] = {}  # of every order that was sent, even if it was never acknowledged
+        self._added_keys = Counter[int]()
         self._orders: dict[int, _Order] = {}
         self.read_count = 0
         self.onset_s = (inf, inf)
@@ -69,6 +71,14 @@ class Ledger:
     def value_of(self, number: int) -> str:
         return self._values.get(number, str(number))
 
+    def add_key(self, number: int) -> None:
+        """Record that a retry without an idempotency key is about to store an order under a new key."""
+        self._added_keys[number] += 1
+
+    def list_keys(self, number: int) -> list[str]:
+        """Return the keys of an order's attempts. The order exists as long as any of them has its value."""
+        return [f"order-{number}", *(f"order-{number}-{copy + 2}" for copy in range(self._added_keys[number]))]
+
     def was_sent(self, number: int, value: str) -> bool:
         return self._values.get(number) == value
 
@@ -76,6 +86,7 @@ class Ledger:
         """Return a ledger of the orders that are not lost, without their history."""
         copy = Ledger()
         copy._values = dict(self._values)
+        copy._added_keys = self._added_keys.copy()
         for number in self.present:
             copy.record_write(number, 0.0, 0.0)
         return copy

@@ -59,7 +59,8 @@ def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed
 def _shows_cause(cause: ServerCause, line: ObservedLine) -> bool:
     if line.process == CHANGE_LOG:
         return line.text == escape_line(cause.change)
-    return line.process not in (APPLICATION, ALERT_LOG) and bool(cause.evidence and search(cause.evidence, line.text))
+    pattern = cause.app_evidence if line.process == APPLICATION else cause.evidence
+    return line.process != ALERT_LOG and bool(pattern and search(pattern, line.text))
 
 
 def _shows_symptom(cause: ServerCause, line: ObservedLine) -> bool:

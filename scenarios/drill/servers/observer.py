@@ -8,14 +8,23 @@ from collections.abc import Callable
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
+from statistics import fmean
 
 from cluster.external.servers.matching import search
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
-from scenarios.drill.servers.application import APPLICATION, Request
+from scenarios.drill.servers.application import APPLICATION, Application, Load, Request
 from scenarios.drill.trainee.log_lines import Level, ObservedLine
-from scenarios.drill.trainee.observations import NS, BatchObservation, ObservedProcess
+from scenarios.drill.trainee.observations import (
+    ATTEMPTS,
+    NS,
+    POOL_QUEUE,
+    POOL_USE,
+    BatchObservation,
+    ObservedProcess,
+    Signal,
+)
 from scenarios.drill.trainee.signals import SignalMeter
 
 LINES_MAX = 1_000  # per process and batch in the console; the log files have every line
@@ -54,6 +63,13 @@ class ServerObserver:
         self._line_counts = Counter[str]()
         self._event_counts = Counter[str]()
         self._meter = SignalMeter(None)
+        self._loads: list[Load] = []
+
+    def watch(self, application: Application, clock: Callable[[], float]) -> None:
+        """Collect the application's retries, load and changes."""
+        application.on_retry = self._add_retry
+        application.on_load = lambda load: self._add_load(load, clock())
+        application.deployment.on_change = lambda line: self.add_event(APPLICATION, clock(), "INFO", line, "changed")
 
     def add_request(self, request: Request) -> None:
         self.requests.append(request)
@@ -65,7 +81,23 @@ class ServerObserver:
         event = f"{request.operation} {outcome}"
         text = f"{event}: {request.error}" if request.error else event
         text += f" order-{request.order} {1000 * request.latency_s:.0f} ms"
+        if request.attempts > 1:
+            text += f", {request.attempts} attempts"
         self.add_event(APPLICATION, request.answered_s, level, text, event)
+
+    def _add_retry(self, failed: Request) -> None:
+        event = f"{failed.operation} retry"
+        text = f"{event} {failed.attempts} of order-{failed.order}: {failed.error}"
+        if failed.attempts == 1:
+            self.add_event(APPLICATION, failed.answered_s, "WARN", text, event)
+        else:  # in a retry storm, these would crowd all other lines out of the console
+            self._save(APPLICATION, [f"{failed.answered_s:.3f} s WARN {text}"])
+            self._event_counts[f"{APPLICATION} {event}"] += 1
+
+    def _add_load(self, load: Load, at_s: float) -> None:
+        self._loads.append(load)
+        if load.queued >= 1:
+            self.add_event(APPLICATION, at_s, "WARN", f"pool full: {load.describe()}", "pool full")
 
     def add_event(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
         """Add a line that faultline itself logs. The metrics count it under the name `event`."""
@@ -133,8 +165,16 @@ class ServerObserver:
             files=tuple(f"trace/{name}" for name in dict.fromkeys(names)),
             setup_ns=began_ns,
             setup_s=self.began_s,
-            signals=self._meter.measure(began_ns, round(at_s * NS)),
+            signals=self._measure(began_ns, round(at_s * NS)),
         )
+
+    def _measure(self, began_ns: int, until_ns: int) -> tuple[Signal, ...]:
+        signals = self._meter.measure(began_ns, until_ns)
+        if not signals or not self._loads:
+            return signals
+        attempts, in_use, queued, _ = zip(*self._loads, strict=True)
+        series = (ATTEMPTS, "/s", attempts), (POOL_USE, "", in_use), (POOL_QUEUE, "", queued)
+        return (*signals, *(Signal(name, unit, round(fmean(samples), 1), samples) for name, unit, samples in series))
 
     def _gap_s(self, process: str, at_s: float) -> float:
         logged_s = [line.at_ns / NS for line in self._lines if line.process == process]

@@ -19,6 +19,8 @@ from cluster.telemetry.servers import ServerInfo
 from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_line
 from scenarios.drill.servers import firewall
+from scenarios.drill.servers.app_command import run_app_command
+from scenarios.drill.servers.application import APPLICATION, Application
 from scenarios.drill.servers.volumes import Volumes
 from scenarios.drill.trainee.queries import HELP
 
@@ -35,6 +37,7 @@ USAGES: Final = {
 }
 # A causes file may use these names for commands of its own.
 INFRASTRUCTURE_USAGES: Final = {
+    APPLICATION: ("app, app help", "the application's releases, settings and pool"),
     "connect": ("connect NAME [PORT]", "test a TCP connection to a server"),
     "on": ("on NAME COMMAND...", "run a command, such as connect, on a server"),
     "firewall": ("firewall [delete RULE]", "list the rules between the servers, or delete one"),
@@ -59,7 +62,7 @@ _START_WAIT_S = 10.0  # a member of a cluster may become ready only after the tr
 
 def list_infrastructure(file: ServerFile) -> list[str]:
     """Return the keys of `INFRASTRUCTURE_USAGES` that are of use with these servers."""
-    names = ["connect", "on"] if file.has_private_networks else []
+    names = [APPLICATION, "connect", "on"] if file.has_private_networks else [APPLICATION]
     if any(server.proxied for server in file.servers):
         names.append("firewall")
     if any(server.has_disk_faults for server in file.servers):
@@ -70,10 +73,13 @@ def list_infrastructure(file: ServerFile) -> list[str]:
 class Operations:
     """`stopped` has the nodes that an operation has stopped or crashed since the caller last cleared it."""
 
-    def __init__(self, lab: LabCommander, file: ServerFile, perform_line: Callable[[str], str]) -> None:
+    def __init__(
+        self, lab: LabCommander, file: ServerFile, application: Application, perform_line: Callable[[str], str]
+    ) -> None:
         assert lab.view.lab is not None
         self._lab = lab
         self._file = file
+        self._application = application
         self._volumes = Volumes(lab, file)
         self._perform_line = perform_line
         self._servers = lab.view.lab.servers
@@ -82,12 +88,23 @@ class Operations:
     async def execute(self, words: Sequence[str]) -> str:
         """Run an operation and return its output. Raise `UsageError` if it fails."""
         match words:
+            case ["app", *arguments]:
+                return run_app_command(self._application, arguments)
+            case ["status" | "start" | "stop" | "restart" as verb, name] if self._means_application(name):
+                return run_app_command(self._application, [verb])
             case ["fault", *command]:  # only the scripts of a cause have this one
                 return await self._inject(" ".join(command))
             case [action, "-h" | "--help"] if action in ACTIONS:
                 return next(line.strip() for line in HELP.splitlines() if line.split()[0] == action)
             case [action, *_] if action in ACTIONS:
                 return self._perform_line(escape_line(" ".join(words)))
+        return await self._execute_on_servers(words)
+
+    def _means_application(self, name: str) -> bool:
+        return name.lower() == APPLICATION and all(server.group != APPLICATION for server in self._servers)
+
+    async def _execute_on_servers(self, words: Sequence[str]) -> str:
+        match words:
             case [_, "-h" | "--help"]:
                 return ": ".join(_ALL_USAGES[words[0]])
             case ["status", *names]:
@@ -142,6 +159,8 @@ class Operations:
         selected = []
         for name in names:
             found = [server for server in self._servers if name.lower() in (server.name, server.group, "all")]
+            if self._means_application(name):
+                raise UsageError("app is not a server; `app help` lists its commands")
             if not found:
                 raise UsageError(f"unknown server {name!r}{did_you_mean(name, known)}; choose from {', '.join(known)}")
             selected += found

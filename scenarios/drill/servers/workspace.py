@@ -167,7 +167,7 @@ def _list_commands(run_dir: Path, shell: ShellTable) -> dict[str, str]:
     refusals |= dict.fromkeys(_HOST_FIREWALLS, _HOST_FIREWALL_WARNING) | {"fault": _FAULT_WARNING}
     commands = {name: f"echo {shlex.quote(f'{name}: {reason}')} >&2; exit 127" for name, reason in refusals.items()}
     commands["sudo"] = _SUDO_SCRIPT
-    for name in ("firewall", "volume"):
+    for name in (APPLICATION, "firewall", "volume"):
         commands[name] = f"exec {build_client_command(run_dir, name)}"
     for name in ("connect", "on"):
         commands[name] = _build_program_command("connectivity", run_dir, name)
@@ -191,9 +191,10 @@ def _build_environment(folder: Path, shell: ShellTable, search_path: str) -> str
 
 
 def _build_help(shell: ShellTable, infrastructure: Sequence[str]) -> str:
-    # One row serves three commands, so that the help fits 24 lines.
+    # Some rows serve several commands, so that the help fits 24 lines.
     usages = USAGES | {"start": ("start|stop|restart NAME...", "control servers; NAME can also be a group, or all")}
-    rows = [usage for name, usage in usages.items() if name not in ("stop", "restart")]
+    usages["primary"] = ("primary, port NAME [PORT]", "print the leader's name, or a server's port")
+    rows = [usage for name, usage in usages.items() if name not in ("stop", "restart", "port")]
     rows += [INFRASTRUCTURE_USAGES[name] for name in infrastructure if name not in shell.command | shell.programs]
     rows.append(("data/NAME, logs/", "the data directories and the whole logs"))
     commands = "\n".join(f"  {line}" for line in align_columns(rows))

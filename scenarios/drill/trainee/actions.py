@@ -191,7 +191,7 @@ def require_available(verb: str, spec: IncidentSpec) -> None:
         return
     if verb == Verb.SHELL:
         raise UsageError(NO_SHELL)
-    raise UsageError("a server drill has no settings or releases; repair it with `shell`")
+    raise UsageError("in a server drill, settings and releases are in the shell; try `shell app help`")
 
 
 def parse_drill_script(
@@ -361,6 +361,8 @@ def _parse_shell_command(argument: str, spec: IncidentSpec) -> str:
 
 def _parse_process(argument: str, spec: IncidentSpec) -> str:
     known = visible_processes(spec)
+    if spec.scenario.family == SERVER_FAMILY:
+        known += ("app",)
     if argument not in known:
         problem = f"unknown process {argument!r}{did_you_mean(argument, known)}" if argument else "expected a process"
         raise UsageError(f"{problem}; choose from {', '.join(known)}")

@@ -22,6 +22,11 @@ NS = 1_000_000_000  # nanoseconds per second
 TRAFFIC = "traffic"
 ERRORS = "errors"
 LATENCY = "p99 latency"
+# Those of a server drill's application.
+ATTEMPTS = "attempts"
+POOL_USE = "pool in use"
+POOL_QUEUE = "pool queue"
+APPLICATION_SIGNALS = (ATTEMPTS, POOL_USE, POOL_QUEUE)
 
 
 class Signal(msgspec.Struct, frozen=True):

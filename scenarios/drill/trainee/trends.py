@@ -17,12 +17,28 @@ from itertools import takewhile
 from statistics import fmean
 from typing import NamedTuple
 
-from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, Signal
+from scenarios.drill.trainee.observations import (
+    ATTEMPTS,
+    ERRORS,
+    LATENCY,
+    POOL_QUEUE,
+    POOL_USE,
+    TRAFFIC,
+    BatchObservation,
+    Signal,
+)
 
 BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
 # Measured rates and latencies are noisy, so a tolerance is added to their margin. Each tolerance is a pair: a share of
 # the baseline mean, and a constant in the signal's unit. For latency, (1.0, 20.0) adds 100% of the mean plus 20 ms.
-_TOLERANCES = {TRAFFIC: (0.25, 0.0), ERRORS: (0.25, 1.0), LATENCY: (1.0, 20.0)}
+_TOLERANCES = {
+    TRAFFIC: (0.25, 0.0),
+    ERRORS: (0.25, 1.0),
+    LATENCY: (1.0, 20.0),
+    ATTEMPTS: (0.25, 0.0),
+    POOL_USE: (1.0, 1.0),
+    POOL_QUEUE: (1.0, 0.5),
+}
 _BUSINESS_TOLERANCE = (0.05, 0.0)  # for any other signal: the business metric that the incident defines
 
 

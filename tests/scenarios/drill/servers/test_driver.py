@@ -38,7 +38,7 @@ class ScriptedDriver(driver.ServerDriver):
         self._lab = SimpleNamespace(view=SimpleNamespace(lab=no_servers, nodes={}))
         self._operations = SimpleNamespace(stopped=set())
         self._observer = ServerObserver(folder, pytest.fail)
-        self._application = SimpleNamespace(audit=audit or self._audit)
+        self._application = SimpleNamespace(audit=audit or self._audit, is_up=True, find_risk=lambda: "")
         self._tasks = asyncio.get_running_loop()
         for order in (1, 2, 3):
             self._ledger.record_write(order, 1, 2)

@@ -57,7 +57,7 @@ def test_each_cause_is_complete_and_varies_by_seed(system):
         assert all((cause.wrong_repair, cause.detail, cause.hints, cause.lesson, cause.action_items)), name
         assert cause.other_repair not in ((), cause.repair), name
         assert 2 <= len(cause.diagnostics) <= 3, name
-        assert len({file.cause[name] for file in files}) > 1, name
+        assert len({repr(file.cause[name]) for file in files}) > 1, name
         assert len({file.cause[name].diagnosis for file in files}) == 1, name
 
 

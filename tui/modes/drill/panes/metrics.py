@@ -6,6 +6,7 @@ whose counts deviate most from the healthy baseline batches come first. Pressing
 
 from __future__ import annotations
 
+from scenarios.drill.trainee.observations import APPLICATION_SIGNALS
 from scenarios.drill.trainee.trends import BatchState, EventTrend, baseline_observations, event_trends, signal_trends
 from tui.modes.drill.panes.charts import chart_rows
 from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_item_index
@@ -45,6 +46,11 @@ def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) ->
 
 def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     trends = signal_trends(view.observed_batches)
+    # In a low pane, the application's charts give way, beginning with those that have always been normal.
+    optional = [trend for trend in reversed(trends) if trend.name in APPLICATION_SIGNALS]
+    excess = max(0, 1 + len(trends) + EVENT_ROWS_MIN - height)
+    for trend in sorted(optional, key=lambda trend: any(trend.directions))[:excess]:
+        trends.remove(trend)
     charts: list[Row] = []
     if trends and height >= 1 + len(trends) + EVENT_ROWS_MIN:
         chart_height = min(CHART_ROWS_MAX, max(1, (height - 1 - EVENT_ROWS_PREFERRED) // len(trends)))
