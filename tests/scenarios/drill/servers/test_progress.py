@@ -15,6 +15,7 @@ from scenarios.drill.servers.progress import Progress, list_next_causes, summari
 from tests.programs import needs
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill
 from tests.scenarios.drill.servers.files import CAUSES, write_drill
+from tests.scenarios.drill.servers.test_choice import plan
 from tui.cli.drill import drills
 from tui.cli.drill.choice import choose_server_drill
 from tui.cli.user_paths import drills_home
@@ -61,13 +62,21 @@ def test_next_cause_is_unseen_or_failed(past, expected):
 
 @needs("redis-server", "redis-cli")
 @pytest.mark.parametrize("has_script", [False, True])
-def test_chosen_seed_repeats_the_unseen_cause(save_history, has_script):
+def test_code_repeats_the_unseen_cause_and_its_menu(save_history, has_script):
     *seen, unseen = REDIS_CAUSES
     save_history(*map(build, seen))
     drill = choose_server_drill("redis", None, 1, "", has_script=has_script)
-    assert drill.cause_name == unseen
-    assert load_server_drill("redis", drill.seed).cause == drill.cause
+    assert (drill.seed, drill.cause_name) == (1, unseen)
+    repeated = choose_server_drill("redis", 1, 1, drill.code, has_script=has_script)
+    assert (repeated.file, plan(repeated)) == (drill.file, plan(drill))
     assert load_server_drill("redis", drill.seed, is_scripted=True).cause_name in seen[:5]  # as in earlier releases
+
+
+@needs("redis-server", "redis-cli")
+@pytest.mark.parametrize("seed", [None, 1])
+def test_family_outranks_the_history(save_history, seed):
+    save_history(build("damaged_aof"))
+    assert choose_server_drill("redis", seed, 1, "", "Restore", has_script=False).cause_name == "damaged_aof"
 
 
 def test_drills_names_only_the_solved_causes(save_history):

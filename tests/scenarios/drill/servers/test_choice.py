@@ -1,0 +1,77 @@
+"""The cause and the menu that a seed, a code or a family selects."""
+
+import hashlib
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from cluster.core.errors import UsageError
+from scenarios.drill.servers import definition
+from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
+from scenarios.drill.servers.detail_candidates import list_detail_candidates
+from tests.programs import needs
+from tests.scenarios.drill.servers.files import CAUSES, write_drill
+
+pytestmark = needs("redis-server", "redis-cli")
+
+
+def plan(drill, level=2):
+    return plan_server_drill(build_spec(drill), drill.seed, level, drill=drill)
+
+
+def build_causes(names, family=""):
+    table = '\n[cause.{0}]\nfamily = "{1}"\ndiagnosis = "{0}"\ninject = "x"\ncheck = "x"\nrepair = ["x"]\n'
+    return "".join(table.format(name, family) for name in names.split())
+
+
+@pytest.mark.exhaustive
+@needs("postgres")
+def test_seeds_keep_the_drills_of_0_7_0(monkeypatch):
+    """A failure means that shared seeds change. Append causes, and leave the file's other lists as they are."""
+    monkeypatch.setattr(definition, "explain_unavailable", lambda *requirements: "")
+    digest = hashlib.sha256()
+    for seed in range(70_994, 71_006):
+        for cause, is_scripted in (("", False), ("", True), ("deleted_rows", False)):
+            drill = load_server_drill("postgres", seed, cause, is_scripted=is_scripted)
+            menu = plan(drill)
+            shown = (menu.choices, menu.former_choices, drill.cause.change, drill.file.other_changes)
+            digest.update(msgspec.json.encode((menu.cause, shown, drill.cause.detail, list_detail_candidates(drill))))
+    assert digest.hexdigest()[:16] == "5ac1d40e3346ffc9"
+
+
+@pytest.mark.exhaustive
+@needs("postgres")
+def test_every_cause_is_a_wrong_entry_for_some_new_seed():
+    drills = [load_server_drill("postgres", seed, "read_only", is_new_seed=True) for seed in range(16)]
+    tables = msgspec.toml.decode(Path(definition.find_files("postgres")[1]).read_text())["cause"]
+    assert {choice.id for drill in drills for choice in plan(drill).choices} >= tables.keys()
+
+
+def test_code_survives_appended_causes_but_not_another_seed(tmp_path):
+    causes = CAUSES + build_causes("second third")
+    drill = load_server_drill(write_drill(tmp_path, causes), 5, "second", is_new_seed=True)
+    path = write_drill(tmp_path, causes + build_causes("fourth"))
+    assert plan(load_server_drill(path, 5, drill.code)) == plan(drill)
+    with pytest.raises(UsageError, match="needs the --seed"):
+        load_server_drill(path, 6, drill.code)
+
+
+def test_menu_offers_the_whole_requested_family(tmp_path):
+    causes = CAUSES + build_causes("a1 a2 a3 a4 a5 a6") + build_causes("b1 b2 b3 b4 b5", "network")
+    drill = load_server_drill(write_drill(tmp_path, causes), 1, family="network")
+    assert sorted(plan(drill, level=1).choice_texts) == ["b1", "b2", "b3", "b4", "b5"]
+
+
+@pytest.mark.parametrize(
+    ("cause", "family", "advice"),
+    [
+        ("damaged", "", "--family restore"),
+        ("", "backup", "choose from restore"),
+        ("maxmemory", "restore", "not in the family restore"),
+    ],
+)
+def test_error_names_no_other_cause(cause, family, advice):
+    with pytest.raises(UsageError, match=advice) as error:
+        load_server_drill("redis", 1, cause, family=family)
+    assert {name for name in load_server_drill("redis", 1).file.cause if name in str(error.value)} <= {cause}
