@@ -51,6 +51,7 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     diagnosis: str
     family: str = ""
     requires: tuple[Requirement, ...] = ()
+    precondition: str = ""
     prepare: str = ""
     releases: tuple[Release, ...] = ()
     inject: str = ""

@@ -38,7 +38,7 @@ from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
 from scenarios.drill.servers.application import APPLICATION, OBJECTIVE
 from scenarios.drill.servers.causes_file import CausesFile, ServerCause, read_causes_file
-from scenarios.drill.servers.requirements import explain_unavailable, find_missing_key
+from scenarios.drill.servers.requirements import check_precondition, explain_unavailable, find_missing_key
 from scenarios.drill.trainee.actions import SERVER_FAMILY
 from scenarios.spec.causes import RANDOM_CAUSE
 from scenarios.spec.diagnoses import Diagnosis
@@ -130,7 +130,13 @@ def load_server_drill(
         file = replace(file, cause=dict(list(file.cause.items())[:count]))
     servers = load_server_file(server_path, WORKLOADS, file.param)
     _check_servers(servers, file, causes_path)
-    unavailable = {name: reason for name, each in file.cause.items() if (reason := explain_unavailable(each.requires))}
+    search_path = _build_search_path(servers)
+    _require_clients(file, search_path, slug)
+    unavailable = {
+        name: reason
+        for name, each in file.cause.items()
+        if (reason := explain_unavailable(each.requires) or check_precondition(each.precondition, search_path))
+    }
     candidates = [requested] if requested else file.list_family(family)
     names = [name for name in candidates if name not in unavailable]
     if not names:
@@ -141,8 +147,6 @@ def load_server_drill(
     cause = _draw_cause(file, names, seed)
     code = _encode_cause(cause, len(file.cause), seed) if has_code else ""
 
-    search_path = _build_search_path(servers)
-    _require_clients(file, search_path, slug)
     options = UserNodeOptions(command=(), python_path=user_python_path())
     lab = build_server_spec(server_path, workload="lin-kv", rate=0, seed=seed, params=file.param, options=options)
     return ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable, family, code)
@@ -197,7 +201,7 @@ def _list_seeded_causes(slug: str, names: list[str], seed: int, *, is_scripted: 
 def _draw_cause(file: CausesFile, names: Sequence[str], seed: int) -> str:
     # Two draws, so that a seed picks the same cause on every machine, unless that cause has requirements.
     drawn = random.Random(f"{seed}/requirements").choice(names)
-    portable = [name for name in names if not file.cause[name].requires]
+    portable = [name for name in names if not (file.cause[name].requires or file.cause[name].precondition)]
     return random.Random(f"{seed}/cause").choice(portable) if drawn in portable else drawn
 
 

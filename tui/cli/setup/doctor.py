@@ -305,13 +305,13 @@ def _check_server_drills() -> Finding:
     unavailable: list[str] = []  # one reason for each cause, whose name would reveal an answer
     for system in SYSTEMS:
         try:
-            unavailable += load_server_drill(system, seed=0).unavailable.values()
+            unavailable += load_server_drill(system, seed=0, is_new_seed=True).unavailable.values()
         except EnvironmentFailed as error:
             obstacles[system] = str(error)
     runnable = ", ".join(system for system in SYSTEMS if system not in obstacles)
     detail = f"--servers {runnable}" if runnable else "no drill with --servers can run"
     if unavailable:
-        detail += f", without {len(unavailable)} of their causes, which need network or disk faults"
+        detail += f", without {len(unavailable)} of their causes, which need network faults, disk faults or TLS"
     return Finding("drills", "note" if obstacles or unavailable else "ok", detail, ". ".join(obstacles.values()))
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.drill.servers import definition
 from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
@@ -55,6 +55,15 @@ def test_code_survives_appended_causes_but_not_another_seed(tmp_path):
     assert plan(load_server_drill(path, 5, drill.code)) == plan(drill)
     with pytest.raises(UsageError, match="needs the --seed"):
         load_server_drill(path, 6, drill.code)
+
+
+def test_cause_is_drawn_only_if_its_precondition_holds(tmp_path):
+    causes = CAUSES + build_causes("met", "tools") + 'precondition = "command -v redis-server"'
+    causes += build_causes("unmet", "tools") + 'precondition = "echo looking; echo no such tool; false"'
+    path = write_drill(tmp_path, causes)
+    assert {load_server_drill(path, seed, family="tools").cause_name for seed in range(6)} == {"met"}
+    with pytest.raises(EnvironmentFailed, match="unmet cannot run here: no such tool"):
+        load_server_drill(path, 1, "unmet")
 
 
 def test_menu_offers_the_whole_requested_family(tmp_path):

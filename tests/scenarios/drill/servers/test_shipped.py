@@ -22,6 +22,7 @@ PROGRAMS = {
     "etcd": ("etcd", "etcdctl"),
     "patroni": ("postgres", "etcd", "etcdctl", "patroni"),
 }
+CAUSE_PROGRAMS = {"expired_certificate": ("openssl",)}
 IDLE_BATCHES = 3
 CI_SEED = 2
 
@@ -38,7 +39,7 @@ def list_runs(seed, systems=SYSTEMS):
             name,
             seed,
             marks=[
-                needs(*PROGRAMS[system]),
+                needs(*PROGRAMS[system], *CAUSE_PROGRAMS.get(name, ())),
                 pytest.mark.exhaustive if (index, seed) == (0, CI_SEED) else pytest.mark.slow,
                 pytest.mark.skipif(bool(reason := explain_unavailable(cause.requires)), reason=reason),
             ],
