@@ -9,7 +9,7 @@ import pytest
 import cluster
 from cluster.processes.valkey import find_embedded_valkey
 from scenarios.drill.scoring.score import Reason
-from scenarios.drill.servers.causes_file import read_causes_file
+from scenarios.drill.servers.causes_file import INVENTED_ORDERS, read_causes_file
 from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
 from scenarios.drill.servers.proof import prove_cause
 from scenarios.drill.servers.requirements import explain_unavailable
@@ -53,6 +53,7 @@ def list_runs(seed, systems=SYSTEMS):
 def test_each_cause_is_complete_and_varies_by_seed(system):
     files = [read_shipped(system, seed) for seed in range(8)]
     assert len(files[0].cause) >= 5
+    assert files[0].orders.random_values
     assert all((files[0].health, files[0].failover, any(cause.severity > 1 for cause in files[0].cause.values())))
     for name, cause in files[0].cause.items():
         assert all((cause.wrong_repair, cause.detail, cause.hints, cause.lesson, cause.action_items)), name
@@ -114,7 +115,7 @@ def read_damage(system):
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_each_health_check_has_planted_damage(system):
     caught = {name for damage in read_damage(system).values() for name in damage["findings"]}
-    assert caught == read_shipped(system).health.keys()
+    assert caught == {*read_shipped(system).health, INVENTED_ORDERS}
 
 
 @pytest.mark.slow
