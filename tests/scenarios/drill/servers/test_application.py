@@ -10,6 +10,7 @@ from cluster.telemetry.events import CommandDone
 from scenarios.drill.servers import application
 from scenarios.drill.servers.application import Application, Request
 from scenarios.drill.servers.ledger import Ledger
+from tests.scenarios.drill.servers.virtual_time import run_in_virtual_time
 
 NOW_S = 7
 
@@ -38,7 +39,6 @@ class Store:
 def _stop_time(monkeypatch):
     monkeypatch.setattr(application, "now_us", lambda: NOW_S * SECOND)
     monkeypatch.setattr(application, "_AUDIT_PAUSE_S", 0)
-    monkeypatch.setattr(application, "_REQUEST_INTERVAL_S", 0)
 
 
 def write_orders(store, count):
@@ -49,7 +49,11 @@ def write_orders(store, count):
     return ledger
 
 
-async def serve(store, ledger, count):
+def serve(store, ledger, count):
+    return run_in_virtual_time(collect_requests(store, ledger, count))
+
+
+async def collect_requests(store, ledger, count):
     requests = asyncio.Queue()
     async with asyncio.TaskGroup() as tasks:
         traffic = tasks.create_task(
@@ -88,30 +92,30 @@ async def test_order_that_stays_unreadable_on_working_servers_is_lost(monkeypatc
     assert (ledger.lost_count, ledger.count_unread_since(NOW_S)) == (lost, 0)
 
 
-async def test_only_acknowledged_orders_are_read():
-    assert await serve(Store(failing=["order-1001"]), Ledger(), 3) == [
+def test_only_acknowledged_orders_are_read():
+    assert serve(Store(failing=["order-1001"]), Ledger(), 3) == [
         Request("write", 1001, 7, 7.25, "timeout"),
         Request("write", 1002, 7, 7.25),
         Request("read", 1002, 7, 7.25),
     ]
 
 
-async def test_read_of_a_missing_order_fails_and_starts_an_audit():
+def test_read_of_a_missing_order_fails_and_starts_an_audit():
     store = Store()
     ledger = write_orders(store, 50)
     store.values.clear()
-    write, read, *_ = await serve(store, ledger, 40)
+    write, read, *_ = serve(store, ledger, 40)
     assert (write.has_failed, read.has_failed, ledger.lost_count) == (False, True, 50)
 
 
-async def test_single_order_that_the_cause_removed_fails_requests_until_it_is_restored():
+def test_single_order_that_the_cause_removed_fails_requests_until_it_is_restored():
     store = Store()
     ledger = write_orders(store, 500)
     ledger.onset_s = (3, 5)
     del store.values["order-7"]
     ledger.record_read(7, 4, 4, is_present=False)
-    assert sum(request.has_failed for request in await serve(store, ledger, 40)) == 10
+    assert sum(request.has_failed for request in serve(store, ledger, 40)) == 10
     assert len(store.requested) < 50, "a known loss starts no further audits"
     store.values["order-7"] = "7"
-    assert not any(request.has_failed for request in await serve(store, ledger, 40))
+    assert not any(request.has_failed for request in serve(store, ledger, 40))
     assert ledger.lost_count == 0
