@@ -160,7 +160,9 @@ class Application:
         assert task is not None
         was_missing = operation == "read" and self._ledger.is_missing(order)
         sent_s = self._clock()
-        for attempt in count(1):
+        attempt = 0
+        while True:
+            attempt += 1
             request, is_missing = await self._attempt(operation, order, is_retry=attempt > 1)
             self._in_progress[task] = request = request._replace(sent_s=sent_s, attempts=attempt)
             if not request.error or attempt > self.deployment.settings["retries"]:
@@ -204,15 +206,15 @@ class Application:
 
     async def _read(self, order: int) -> tuple[Request, bool]:
         """Look for an order under each of its keys, and update the ledger. Also return whether it is missing."""
-        is_present = False
-        for key in self._ledger.list_keys(order):
-            request, value = await self._send("read", order, f"get {key}")
+        keys = self._ledger.list_keys(order)
+        while True:
+            request, value = await self._send("read", order, f"get {keys.pop(0)}")
             if request.error:
                 return request, False
-            if is_present := value == self._ledger.value_of(order):
-                break
-        self._ledger.record_read(order, request.sent_s, request.answered_s, is_present=is_present)
-        return request, not is_present
+            is_present = value == self._ledger.value_of(order)
+            if is_present or not keys:
+                self._ledger.record_read(order, request.sent_s, request.answered_s, is_present=is_present)
+                return request, not is_present
 
     async def _send(self, operation: str, order: int, command: str) -> tuple[Request, str | None]:
         sent_s = self._clock()

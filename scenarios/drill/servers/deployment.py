@@ -49,7 +49,7 @@ SETTINGS: Final = {
     # These two limits keep the backlog of requests at about a thousand.
     "retries": Setting(0, 0, 20, "", "further attempts after an error or timeout"),
     "backoff": Setting(100, 0, 5_000, "ms", "wait before a retry; doubles, up to 1 s"),
-    "idempotency": Setting(1, 0, 1, "on/off", "a retry reuses its order's key"),
+    "idempotency": Setting(1, 0, 1, "on/off", "if on, a retry reuses its order's key"),
 }
 # The limits are generous, since shedding load with a small pool or a short timeout is a valid repair.
 _SAFE_VALUES: Final[dict[str, tuple[Callable[[int], bool], str]]] = {

@@ -25,6 +25,7 @@ PROGRAMS = {
 CAUSE_PROGRAMS = {"expired_certificate": ("openssl",)}
 IDLE_BATCHES = 3
 CI_SEED = 2
+CI_CAUSE = "bad_release"
 
 
 def read_shipped(system, seed=0):
@@ -32,7 +33,7 @@ def read_shipped(system, seed=0):
 
 
 def list_runs(seed, systems=SYSTEMS):
-    """List every cause with a seed. Only the first cause of a system, with `CI_SEED`, is not slow."""
+    """List every cause with a seed. With `CI_SEED`, the first cause of a system and `CI_CAUSE` are not slow."""
     return [
         pytest.param(
             system,
@@ -40,7 +41,7 @@ def list_runs(seed, systems=SYSTEMS):
             seed,
             marks=[
                 needs(*PROGRAMS[system], *CAUSE_PROGRAMS.get(name, ())),
-                pytest.mark.exhaustive if (index, seed) == (0, CI_SEED) else pytest.mark.slow,
+                pytest.mark.exhaustive if seed == CI_SEED and (index == 0 or name == CI_CAUSE) else pytest.mark.slow,
                 pytest.mark.skipif(bool(reason := explain_unavailable(cause.requires)), reason=reason),
             ],
         )
@@ -171,3 +172,20 @@ async def test_restore_that_discards_newer_orders_is_data_loss(system, cause):
     assert [record.description for record in saved.log.actions if record.exit_code] == []
     assert saved.log.servers.lost_by_trainee
     assert saved.score.total <= 40
+
+
+@pytest.mark.processes
+@pytest.mark.timeout(600)
+@needs(*PROGRAMS["postgres"])
+async def test_retry_storm_outlasts_its_trigger_and_a_restart_until_the_retries_are_limited():
+    # Waits until ten orders that were placed after the restart have needed all their attempts.
+    await_storm = """
+        newest=$(grep -o 'order-[0-9]*' logs/app.log | sort | tail -n 1)
+        later=$(seq -f 'order-%g .* 11 attempts' $((${newest#order-} + 10)) $((${newest#order-} + 200)))
+        until (($(grep -c "$later" logs/app.log) >= 10)); do sleep 0.5; done
+    """
+    commands = ["grep finished logs/billing.log logs/reports.log", "restart $(primary)"]
+    commands += ["; ".join(line.strip() for line in await_storm.strip().splitlines()), "app set retries 0"]
+    saved = await Responder(load_server_drill("postgres", CI_SEED, "retry_storm")).run(commands)
+    assert [record.description for record in saved.log.actions if record.exit_code] == []
+    assert saved.succeeded, saved.log.servers

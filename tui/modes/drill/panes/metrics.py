@@ -48,9 +48,10 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     trends = signal_trends(view.observed_batches)
     # In a low pane, the application's charts give way, beginning with those that have always been normal.
     optional = [trend for trend in reversed(trends) if trend.name in APPLICATION_SIGNALS]
-    excess = max(0, 1 + len(trends) + EVENT_ROWS_MIN - height)
-    for trend in sorted(optional, key=lambda trend: any(trend.directions))[:excess]:
-        trends.remove(trend)
+    for trend in sorted(optional, key=lambda trend: any(trend.directions)):
+        event_rows = EVENT_ROWS_MIN if any(trend.directions) else EVENT_ROWS_PREFERRED
+        if height < 1 + len(trends) + event_rows:
+            trends.remove(trend)
     charts: list[Row] = []
     if trends and height >= 1 + len(trends) + EVENT_ROWS_MIN:
         chart_height = min(CHART_ROWS_MAX, max(1, (height - 1 - EVENT_ROWS_PREFERRED) // len(trends)))
