@@ -26,7 +26,7 @@ from scenarios.drill.engine.plan import LEVELS, Plan, plan_incident_drill
 from scenarios.drill.engine.selection import SEEDED_SLUGS, pick_cause
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.alerts import LabAlertMonitor
-from scenarios.drill.lab.driver import LabDriver
+from scenarios.drill.lab.driver import SHORT_BASELINE_S, LabDriver
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.lab.plan import plan_lab_drill
@@ -58,12 +58,12 @@ def load_drill_spec(slug: str, seed: int, cause: str = "") -> IncidentSpec:
     return spec_for_cause(spec, pick_cause(spec, seed) if cause == RANDOM_CAUSE else cause)
 
 
-def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
+def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0, servers: ServerDrill | None = None) -> Plan:
     """Plan a drill at the difficulty `level`. `batches` limits the number of batches; 0 uses the level's default."""
     if spec.slug == LAB:
         return plan_lab_drill(seed, level, batches)
     if spec.scenario.family == SERVER_FAMILY:
-        return plan_server_drill(spec, seed, level, batches)
+        return plan_server_drill(spec, seed, level, batches, servers)
     measured = None if spec.drill.cause_name else read_shipped(spec.slug)
     harmless = measured.harmless if measured is not None else ()
     helpful = measured.helpful_changes if measured is not None else ()
@@ -97,6 +97,7 @@ def create_session(
     listener: Listener,
     blind: bool = False,
     servers: ServerDrill | None = None,
+    has_short_baseline: bool = False,
 ) -> DrillSession:
     """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`.
 
@@ -106,19 +107,30 @@ def create_session(
         backends: The URLs of external servers, by backend name.
         blind: Whether the incident's name is hidden from the trainee.
         servers: For a server drill, the definition from which `spec` was built.
+        has_short_baseline: Whether a lab drill shortens its baseline, so that the page comes sooner.
     """
     journal = Journal(listener, partial(describe_batch_for_console, spec.slug, spec.drill))
     measured = None if spec.slug == LAB or plan.cause else read_shipped(spec.slug)
     driver: Driver
     server_driver = None
+    short_batch_s = SHORT_BASELINE_S / plan.baseline_batches if has_short_baseline else 0.0
     if servers is not None:
         driver = server_driver = ServerDriver(servers, LEVELS[plan.level].batch_interval_s * scale, journal)
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
         requires_faulty_nodes = bool(rubric.detail_question) and not is_v1_script(script)
+        # Beside the totals of short batches, those of any full batch would look like a surge of traffic.
+        observer = LabObserver(counts_requests=not has_short_baseline)
         driver = LabDriver(
-            spec, plan, scale, journal, LabObserver(), LabAlertMonitor(), requires_faulty_nodes=requires_faulty_nodes
+            spec,
+            plan,
+            scale,
+            journal,
+            observer,
+            LabAlertMonitor(),
+            requires_faulty_nodes=requires_faulty_nodes,
+            short_batch_s=short_batch_s,
         )
     else:
         monitor = AlertMonitor(spec, scale, journal.page)
@@ -126,6 +138,7 @@ def create_session(
         rubric = build_rubric(spec, plan.level, measured)
     console = Console(journal, driver, spec.drill.hints, plan, server_driver)
     session = DrillSession(plan, script, scale, journal, driver, console, rubric)
+    session.short_batch_s = short_batch_s
     if server_driver is not None:
         server_driver.perform_line = partial(_perform_from_shell, session, TextPrompt(session, spec, plan))
     if measured is not None:

@@ -45,6 +45,7 @@ class Level(msgspec.Struct, frozen=True):
     max_decoys: int
 
 
+BASELINE_BATCHES_MAX = 4
 DETAIL_LEVEL_MIN = 2  # from this level on, the trainee must also name a fact from the logs, such as the affected node
 # Difficulty level -> its parameters.
 LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level(15.0, 36, 8, 0.75, 2)}
@@ -90,6 +91,10 @@ class Plan(msgspec.Struct, frozen=True):
             force_setattr(self, "choices", tuple(Choice(text, text) for text in self.choice_texts))
             force_setattr(self, "root_cause_id", self.root_cause)
 
+    @property
+    def baseline_batches(self) -> int:
+        return sum(not batch.affected for batch in self.batches)
+
     def ordered_settings(self, spec: IncidentSpec) -> tuple[SettingSpec, ...]:
         """Return the settings that the trainee can change, with the settings and their values shuffled by seed."""
         rng = random.Random(f"{self.seed}/{self.slug}/settings")
@@ -129,7 +134,7 @@ def plan_incident_drill(
         share_decoys: Whether to prefer the innocent releases of all causes to the cause's own.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
-    baseline_batches = rng.randint(2, 4)
+    baseline_batches = rng.randint(2, BASELINE_BATCHES_MAX)
     difficulty = LEVELS[level]
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))

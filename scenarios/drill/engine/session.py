@@ -29,7 +29,7 @@ from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver, ResultCal
 from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.log import DrillLog, Remark, Rubric
-from scenarios.drill.engine.plan import LEVELS, Batch, Plan
+from scenarios.drill.engine.plan import BASELINE_BATCHES_MAX, LEVELS, Batch, Plan
 from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, Question, next_question
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.setting_change import setting_name
@@ -48,6 +48,7 @@ from scenarios.drill.trainee.console import RERUN_NOTICE, Console
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.records.outcome import AlertFired
 
+ALERT_DELAY_S = 8.0  # most alerts fire within this time after the incident begins
 MEMBER_ACTIONS_MAX = 500  # per responder in a team drill, not counting the commander's final `resolve`
 
 
@@ -66,6 +67,7 @@ class DrillSession:
         are_settings_a_fix: Returns whether the given settings are known to fix the incident. If a batch fails despite
             such settings, the session checks whether the host was short of CPU time.
         scale: The present time scale. It is never below the one that the drill started with.
+        short_batch_s: The length of a baseline batch if the baseline is shortened, and otherwise 0.
         is_rerunning_unmitigated: Whether the unmitigated rerun has started.
         was_ended_early: Whether `end_early` cut the drill short.
         rules_version: The version of the scoring rules: 2 if an earlier release could have run this drill and script,
@@ -99,6 +101,7 @@ class DrillSession:
         self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
         self._may_start_batch.set()
         self.interactive = False
+        self.short_batch_s = 0.0
         self.load_probes = LoadProbes()
         self._load_samples = LoadSamples()  # of the latest batch
         self.are_settings_a_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
@@ -223,7 +226,8 @@ class DrillSession:
             if self._is_finished(script_task) or batch is self._plan.batches[-1]:
                 return
             self._ask_question()
-            await self._wait_for_next_batch(began_s + self.batch_interval_s)
+            if batch.affected or not self.short_batch_s:
+                await self._wait_for_next_batch(began_s + self.batch_interval_s)
 
     def _ask_question(self) -> None:
         """Let the stakeholder ask a question, if the batch that has just ended prompts one."""
@@ -271,6 +275,8 @@ class DrillSession:
     async def _run_batch_and_sample_load(self, batch: Batch) -> BatchResult:
         """Run a batch while sampling the load on the host. Mark the result invalid if the load may have changed it."""
         if self.servers is not None:  # their timeouts are long, and the load may come from the trainee's commands
+            return replace(await self._driver.run_batch(batch), scale=self.scale)
+        if self.short_batch_s and not batch.affected:  # one or two samples cannot show that the host is overloaded
             return replace(await self._driver.run_batch(batch), scale=self.scale)
         samples = self._load_samples = LoadSamples()
         has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
@@ -439,6 +445,18 @@ class DrillSession:
     def batch_interval_s(self) -> float:
         """The time between the starts of two batches at the present time scale."""
         return LEVELS[self._plan.level].batch_interval_s * self.scale
+
+    @property
+    def page_wait_s(self) -> float:
+        """Roughly the longest time until the first page; 0 if it is overdue."""
+        # Where the baseline's length varies, assume the longest: the trainee must find out when the incident began.
+        is_length_known = self.short_batch_s or self.servers is not None
+        baseline_batches = self._plan.baseline_batches if is_length_known else BASELINE_BATCHES_MAX
+        interval_s = self.short_batch_s or self.batch_interval_s
+        wait_s = baseline_batches * interval_s + ALERT_DELAY_S * self.scale
+        if self.current_batch is not None and self.batch_began_monotonic_s:
+            wait_s -= (self.current_batch.number - 1) * interval_s + time.monotonic() - self.batch_began_monotonic_s
+        return max(0.0, wait_s)
 
     @property
     def batch_began_monotonic_s(self) -> float:

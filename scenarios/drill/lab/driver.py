@@ -25,6 +25,7 @@ from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession
+from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec
 from scenarios.drill.engine.action_records import ActionOutcome, last_action, last_diagnosis
@@ -48,6 +49,7 @@ from scenarios.spec.model import IncidentSpec
 
 LEADER_TIMEOUT_S = 20.0
 CLIENT_WARMUP_S = 2.0  # time for the clients to find the first leader
+SHORT_BASELINE_S = 6.0  # twice the window over which the alerts measure throughput
 LEADER_TRANSFER_ATTEMPTS_MAX = 5
 LEADER_TRANSFER_WAIT_S = 1.0
 FAULT_STEP_INTERVAL_S = 0.5  # between the steps of a fault that is injected gradually
@@ -65,6 +67,7 @@ class LabDriver:
         observer: Turns the cluster's state into the logs and metrics that the trainee sees.
         monitor: Decides which alerts are firing.
         requires_faulty_nodes: Whether the repair crew needs the names of the faulty nodes as well as the root cause.
+        short_batch_s: The length of a baseline batch; 0 for the same length as other batches.
     """
 
     needs_unmitigated_rerun = False  # see `measure_unmitigated_violations`
@@ -79,6 +82,7 @@ class LabDriver:
         monitor: LabAlertMonitor,
         *,
         requires_faulty_nodes: bool = False,
+        short_batch_s: float = 0.0,
     ) -> None:
         self._spec = spec
         self._plan = plan
@@ -88,6 +92,7 @@ class LabDriver:
         self._monitor = monitor
         self._requires_faulty_nodes = requires_faulty_nodes
         self._batch_s = LEVELS[plan.level].batch_interval_s * scale
+        self._short_batch_s = short_batch_s
         self._fault = pick_fault(plan.seed)
         self._fault_injected = False
         self._is_running = False
@@ -95,6 +100,7 @@ class LabDriver:
         self._firing_us: Micros = 0  # how long any alert has been firing in this batch
         self._last_node_number = len(NODES)
         self._baseline_per_s = 0.0  # successful requests
+        self._first_ops: OpsCounted | None = None  # the report at the start of a short baseline
         self._observations: dict[int, BatchObservation] = {}  # by batch number
         self._background: list[asyncio.Task[None]] = []
         self._repairs_in_progress: set[int] = set()  # the indexes of their actions in the journal
@@ -187,16 +193,20 @@ class LabDriver:
         began_s = self._journal.batch_began_monotonic_s = time.monotonic()
         self._observer.begin(self._view)
         self._firing_us = 0
-        succeeded_before = self._success_count
+        ops_before = self._view.ops
         fault_offset_s = None
         if batch.affected and not self._fault_injected:
             await self._make_target_leader()
             fault_offset_s = round(time.monotonic() - began_s, 3)
             await self._inject_planned_fault()
-        await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
-        elapsed_s = time.monotonic() - began_s
-        succeeded_per_s = (self._success_count - succeeded_before) / elapsed_s
-        if not batch.affected:
+        is_short = self._short_batch_s and not batch.affected
+        length_s = self._short_batch_s if is_short else self._batch_s
+        await asyncio.sleep(max(0.0, began_s + length_s - time.monotonic()))
+        succeeded_per_s = self._measure_throughput(ops_before)
+        if is_short:  # such batches are too noisy to compare with each other, so they form one measurement
+            self._first_ops = self._first_ops or ops_before
+            succeeded_per_s = self._baseline_per_s = self._measure_throughput(self._first_ops)
+        elif not batch.affected:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
         observation = self._observations[batch.number] = self._observer.snapshot()
         alerting_s = round(self._firing_us / SECOND)
@@ -221,10 +231,13 @@ class LabDriver:
             truth=truth,
         )
 
-    @property
-    def _success_count(self) -> int:
-        """The number of successful client requests since the lab started."""
-        return self._view.ops.ok if self._view.ops is not None else 0
+    def _measure_throughput(self, before: OpsCounted | None) -> float:
+        """Return the successful requests per second since the report `before`."""
+        # Use the reports' own times: in a short batch, one report more or less would distort the rate.
+        after = self._view.ops
+        if before is None or after is None or after.at_us <= before.at_us:
+            return 0.0
+        return (after.ok - before.ok) * SECOND / (after.at_us - before.at_us)
 
     async def _make_target_leader(self) -> None:
         """If the planned fault is a slow leader, make its target node the leader. Retry if the transfer fails."""

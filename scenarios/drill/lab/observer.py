@@ -62,7 +62,8 @@ _STATUS_INTERVAL_S = 5
 class LabObserver:
     """Collects the observations of one batch. Call `begin` when a batch starts and `update` for each new view."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, counts_requests: bool = True) -> None:
+        self._counts_requests = counts_requests
         self._began_us: Micros = 0
         self._log_total = self._sent_before = self._succeeded_before = 0
         self._sampled_us: Micros = 0
@@ -168,7 +169,7 @@ class LabObserver:
         """Summarize the batch so far."""
         view = self._view
         counts = self._counts | {name: round(median(values)) for name, values in self._samples.items()}
-        if view.ops is not None:
+        if view.ops is not None and self._counts_requests:
             counts[f"{CLIENTS} requests sent"] = view.ops.invoked - self._sent_before
             counts[f"{CLIENTS} requests ok"] = view.ops.ok - self._succeeded_before
         processes = tuple(

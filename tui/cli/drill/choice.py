@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
 
 DEFAULT_LEVEL = 2
-# A first drill is one of these: each has two processes, needs no server, and assumes no knowledge of a protocol.
+# A first incident is one of these: each has two processes, needs no server, and assumes no knowledge of a protocol.
 _FIRST_SLUGS = ("double-refund", "idempotency-key-collision")
 
 
@@ -57,7 +57,8 @@ def choose_incident(
     if family:
         candidates = filter_by_family(candidates, family)
     history = [] if any_incident or seed is not None else load_all(drills_home())[0]
-    is_first = seed is None and not (any_incident or family or any(drill.is_own_practice for drill in history))
+    has_practised = any(drill.is_own_practice and drill.log.plan.slug != LAB for drill in history)
+    is_first = seed is None and not (any_incident or family or has_practised)
     if is_first:
         candidates = [spec for spec in candidates if spec.slug in _FIRST_SLUGS] or candidates
     if seed is None:  # if none can run, the drill's error says what to install
@@ -66,6 +67,14 @@ def choose_incident(
     if seed is None:
         return spec_for_cause(spec, pick_cause(spec, effective_seed, history))
     return load_drill_spec(spec.slug, seed, cause)
+
+
+def is_newcomer() -> bool:
+    """Return whether the user has yet to finish a drill."""
+    from scenarios.drill.report.history import load_all
+
+    history, _ = load_all(drills_home())
+    return not any(drill.ended for drill in history)
 
 
 def find_missing_backend(spec: IncidentSpec) -> str:

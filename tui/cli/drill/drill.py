@@ -26,7 +26,7 @@ from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_scale
 from tui.cli.completers import THEME_OPTION, complete, list_causes, list_incidents, list_systems
-from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill, is_server_system
+from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill, is_newcomer, is_server_system
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
 from tui.cli.drill.text_mode import run_text_drill
@@ -211,7 +211,7 @@ def command(
     After you are paged, you investigate, mitigate and resolve the incident. Without SLUG, the drill uses an incident
     that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
     incident's name or number, or the path of its directory. To repair real servers, give postgres, redis, etcd or
-    patroni instead.
+    patroni instead. Your first drill without these choices is a --lab drill, on the cluster from the tour.
     """
     from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
@@ -257,6 +257,9 @@ def command(
             cause = find_invited_cause(chosen)
             level = chosen.level
             batches = chosen.batches
+    has_chosen = seed is not None or any((slug, servers, family, cause, any_incident, lab, script))
+    is_first_drill = not has_chosen and is_newcomer()
+    lab = lab or is_first_drill  # a newcomer knows this cluster from the tour
     requested_seed = seed
     seed = choose_seed(seed)
     server_drill = None
@@ -267,7 +270,7 @@ def command(
     else:
         spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab, cause=cause)
     runs_path = ensure_runs_dir(runs)
-    plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
+    plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0, server_drill)
     actions = _read_actions(script, spec, plan) if script else ()
     if resumed is None:
         plan = adapt_plan_to_script(spec, plan, actions)
@@ -298,6 +301,7 @@ def command(
         session_context=partial(export_drill_metrics, spec),
         rules_version=rules,
         servers=server_drill,
+        has_short_baseline=is_first_drill,
     )
     if share is not None:
         return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
@@ -509,12 +513,14 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
 def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
     """Print the last drill's result, if there is one, and say which files were written."""
     from scenarios.drill.report.debrief.timeline import format_repeat_command
+    from scenarios.drill.report.history import load_all
     from scenarios.drill.report.saved_drill import QUIT
     from tui.cli.drill.report import build_drill_json, format_drill_report
 
     if (drill := sink.latest) is None:
         return
-    text = with_launcher_name(_QUIT_NOTICE) if drill.stop_reason == QUIT else format_drill_report(drill)
+    history, _ = load_all(drills_home())
+    text = with_launcher_name(_QUIT_NOTICE) if drill.stop_reason == QUIT else format_drill_report(drill, history)
     print_result(build_drill_json(drill), lambda: text, as_json=as_json)
     if as_json and interactive and not sys.stdout.isatty():
         print(text, file=sys.stderr)

@@ -66,6 +66,7 @@ def command(
     from scenarios.drill.report.comparison import compare
     from scenarios.drill.report.results import read_results
     from tui.cli.drill.comparison import format_comparison
+    from tui.cli.drill.trends import format_trends, list_trends
 
     if debrief + postmortem + timeline + due + rescore + as_csv > 1:
         raise UsageError("choose only one of --due, --score, --debrief, --postmortem, --timeline and --csv")
@@ -86,16 +87,18 @@ def command(
     elif as_csv:
         _print_csv(found)
     elif files:
+        trends = list_trends(found.results)
         document = {
             **_build_results_json(found.results),
             "comparisons": compare(found.results),
             "duplicates": found.duplicates,
+            "trends": trends,
         }
-        print_result(document, lambda: format_comparison(found), as_json=as_json)
+        print_result(document, lambda: "\n".join([format_comparison(found), *format_trends(trends)]), as_json=as_json)
     elif due:
         _print_due(drills, as_json=as_json)
     else:
-        _print_history(drills, as_json=as_json)
+        _print_history(found.results, as_json=as_json)
     return GOOD
 
 
@@ -135,7 +138,7 @@ def _open_debrief(drills: Sequence[SavedDrill]) -> int:
     newest = _find_newest(drills, "open a debrief")
     if not supports_full_screen():
         raise UsageError("--debrief needs a terminal; use --score for a text report")
-    return INTERRUPTED if asyncio.run(show_debrief(newest)) else GOOD
+    return INTERRUPTED if asyncio.run(show_debrief(newest, drills)) else GOOD
 
 
 def _print_postmortem_or_timeline(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
@@ -165,9 +168,10 @@ def _rescore_and_print(result_set: ResultSet, *, as_json: bool) -> None:
     from tui.cli.drill.report import format_drill_report
 
     results = [replace(result, drill=_recompute_score(result.drill)) for result in result_set.results]
+    drills = [result.drill for result in results]
     print_result(
         _build_results_json(results),
-        lambda: "\n\n".join(format_drill_report(result.drill) for result in results) or _NO_DRILLS,
+        lambda: "\n\n".join(format_drill_report(drill, drills) for drill in drills) or _NO_DRILLS,
         as_json=as_json,
     )
 
@@ -192,15 +196,25 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
 # ---- the user's own drills ------------------------------------------------------------------------------------------
 
 
-def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
+def _print_history(results: Sequence[Result], *, as_json: bool) -> None:
     from scenarios.drill.report.practice import due_times_by_slug
     from scenarios.drill.servers.progress import summarize_progress
+    from tui.cli.drill.trends import format_trends, list_trends
 
+    drills = [result.drill for result in results]
+    trends = list_trends(results)
     progress = summarize_progress(drills)
     when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
     print_result(
-        {"drills": drills, "due": when, "progress": progress},
-        lambda: "\n".join([_format_history(drills, when), *_format_progress(progress), *_describe_resumable_drills()]),
+        {"drills": drills, "due": when, "progress": progress, "trends": trends},
+        lambda: "\n".join(
+            [
+                _format_history(drills, when),
+                *format_trends(trends),
+                *_format_progress(progress),
+                *_describe_resumable_drills(),
+            ]
+        ),
         as_json=as_json,
     )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from tui.cli.drill.output import is_terminal_lost
@@ -63,7 +64,7 @@ async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
         await drill.close(keep_checkpoint=interrupted)
 
 
-async def show_debrief(drill: SavedDrill) -> bool:
+async def show_debrief(drill: SavedDrill, history: Sequence[SavedDrill]) -> bool:
     """Show the debrief of a saved drill. Return True if a signal ended it."""
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
@@ -76,7 +77,7 @@ async def show_debrief(drill: SavedDrill) -> bool:
 
     require_terminal()
     session = IdleSession()
-    mode = DrillMode(PastDrill(drill))
+    mode = DrillMode(PastDrill(drill, history))
     options = DashboardOptions([mode], lambda app: app.context.controller_for_class(DrillMode).enter())
     app = build_app(session, EMPTY, UiState(screen=CONSOLE_SCREEN, has_lab=False), "", options)
     return bool(await run_app(app, session))

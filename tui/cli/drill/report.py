@@ -10,7 +10,7 @@ incident.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Any
 
@@ -21,6 +21,7 @@ from cluster.text.wrapping import wrap_words
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import current_pins, last_diagnosis
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.report.attempts import format_attempts, list_attempts
 from scenarios.drill.report.debrief.change_notes import annotate_change, look_up_rating
 from scenarios.drill.report.debrief.diagnosis import (
     describe_evidence,
@@ -53,8 +54,8 @@ _PINS_SHOWN_MAX = 8  # pins are the log lines that the trainee attached as evide
 _POINTS_COLUMNS_MIN = 50
 
 
-def format_drill_report(drill: SavedDrill) -> str:
-    """Format the text report: the score and its reasons, the trainee's actions, and the incident's lesson."""
+def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -> str:
+    """Format the text report: the score and its reasons, the trainee's actions, the lesson and earlier attempts."""
     spec = spec_for_reports(drill)
     drill = with_effects(drill)
     facts = [
@@ -71,6 +72,8 @@ def format_drill_report(drill: SavedDrill) -> str:
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
         *(wrap_words(mask_controls(text), output_width()) for text in explanations if text),
     ]
+    if len(attempts := list_attempts(drill, history)) > 1:
+        paragraphs.append([f"  {mask_controls(line)}" for line in format_attempts(attempts, output_width() - 2)])
     if sys.stdout.isatty():  # the first line scrolls off a small terminal
         paragraphs.append([_wrap(_format_headline(drill))])
     return "\n\n".join("\n".join(lines) for lines in paragraphs)

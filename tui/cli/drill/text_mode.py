@@ -56,6 +56,7 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
         lambda text: None if in_shell.is_set() else _print_event(time.monotonic() - began_s, text),
         options.blind,
         options.servers,
+        options.has_short_baseline,
     )
     session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
     session.interactive = interactive
@@ -153,6 +154,8 @@ def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:
     if session.servers is not None:
         print(wrap_labelled("Before you resolve, restore any safeguard that is off: the cluster is tested at the end."))
     print("\n".join(map(wrap_labelled, format_help(spec))), flush=True)
+    if not session.alerts:
+        print(f"Expect a page within about {session.page_wait_s:.0f} s.", flush=True)
     if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
         for alert in session.alerts[-1:]:
             _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.message}")

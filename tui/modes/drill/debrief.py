@@ -6,6 +6,8 @@ each batch.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from scenarios.catalog import command_argument
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.engine.action_records import last_action
@@ -13,6 +15,7 @@ from scenarios.drill.engine.batch_states import batch_state
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.report.attempts import list_attempts
 from scenarios.drill.report.debrief.change_notes import describe_partial_mitigation
 from scenarios.drill.report.debrief.diagnosis import (
     describe_evidence,
@@ -61,7 +64,11 @@ ACTION_LETTERS: dict[str, str] = {
 
 
 def build_debrief(
-    drill: SavedDrill, spec: IncidentSpec, measured_effects: Effects | None, warnings: tuple[str, ...] = ()
+    drill: SavedDrill,
+    spec: IncidentSpec,
+    measured_effects: Effects | None,
+    warnings: tuple[str, ...] = (),
+    history: Sequence[SavedDrill] = (),
 ) -> Debrief:
     """Build the debrief of a finished drill.
 
@@ -105,6 +112,7 @@ def build_debrief(
         expected_severity=spec.drill.severity,
         servers=log.servers,
         repair_facts=tuple(list_repair_facts(log)),
+        attempts=list_attempts(drill, history),
     )
 
 

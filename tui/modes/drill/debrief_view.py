@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.report.attempts import Attempt
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import AssessedPin
 from scenarios.drill.trainee.trends import BatchState
@@ -132,3 +133,4 @@ class Debrief(msgspec.Struct, frozen=True):
     command_argument: str = ""  # the slug or path that selects the incident in a suggested command
     servers: ServerOutcome | None = None  # set only in a server drill
     repair_facts: tuple[tuple[str, str], ...] = ()  # a server drill's labels and texts, in place of `mitigations`
+    attempts: tuple[Attempt, ...] = ()  # see `list_attempts`

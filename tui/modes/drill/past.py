@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
@@ -18,7 +18,7 @@ from tui.modes.drill.view import DrillView
 class PastDrill:
     """Implements the `Drill` protocol for a drill that has ended."""
 
-    def __init__(self, drill: SavedDrill) -> None:
+    def __init__(self, drill: SavedDrill, history: Sequence[SavedDrill] = ()) -> None:
         self._drill = drill
         self._spec = spec_for_reports(drill)
         log = drill.log
@@ -29,7 +29,7 @@ class PastDrill:
             now_s=log.duration_s,
             batches=tuple(replace(build_batch_view(batch), impact=meter.count([batch])) for batch in log.batches),
             impact_unit=meter.plural,
-            debrief=build_debrief(drill, self._spec, drill.effects),
+            debrief=build_debrief(drill, self._spec, drill.effects, history=history),
             can_repeat=False,
         )
 

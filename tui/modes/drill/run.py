@@ -87,6 +87,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         team: The participants of a team drill; None for a solo drill.
         rules_version: The version of the scoring rules, or None for the session's default.
         servers: For a server drill, the definition from which `spec` was built.
+        has_short_baseline: Whether a lab drill shortens its baseline, so that the page comes sooner.
     """
 
     spec: IncidentSpec
@@ -109,6 +110,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     team: Team | None = None
     rules_version: int | None = None
     servers: ServerDrill | None = None
+    has_short_baseline: bool = False
 
     def save_result(self, log: DrillLog, stop_reason: str = "") -> SavedDrill:
         """Score a drill, pass it to `on_finished`, and add it to the history."""
@@ -160,7 +162,7 @@ class DrillRun:
         if self._options.checkpoint is not None:
             return self._options.checkpoint.log.plan
         options = self._options
-        return plan_drill(options.spec, options.seed, options.level, options.batches)
+        return plan_drill(options.spec, options.seed, options.level, options.batches, options.servers)
 
     def _new_session(self) -> DrillSession:
         options = self._options
@@ -174,6 +176,7 @@ class DrillRun:
             lambda text: None,
             options.blind,
             options.servers,
+            options.has_short_baseline,
         )
         session.interactive = True
         session.rules_version = options.rules_version or session.rules_version
@@ -244,7 +247,8 @@ class DrillRun:
         warnings: list[str] = []
         is_measured = slug != LAB and not self._plan.cause  # effects are measured for the spec as it is written
         measured = load_effects(self._options.matrix_results_dir, slug, warnings.append) if is_measured else None
-        return build_debrief(drill, self._options.spec, measured, tuple(warnings))
+        history, _ = load_all(self._options.history_dir)
+        return build_debrief(drill, self._options.spec, measured, tuple(warnings), history)
 
     async def _run_session(self) -> DrillLog:
         """Run the drill session while updating the view periodically."""
@@ -344,6 +348,7 @@ class DrillRun:
             batches_max=len(self._plan.batches),
             now_s=now_s,
             next_batch_in_s=max(0.0, session.batch_began_monotonic_s + interval_s - time.monotonic()),
+            page_wait_s=session.page_wait_s,
             batches=batches,
             impact_unit=meter.plural,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),

@@ -88,6 +88,7 @@ class DrillView(ModeView, frozen=True):
     older_batch: BatchView | None = None  # an earlier batch that the trainee selected, with its log lines loaded
     search: SearchResult = SearchResult()  # the latest search of the completed batches
 
+    page_wait_s: float = 0.0  # roughly the longest time until the first page
     pages: tuple[Page, ...] = ()  # oldest first
     alerts: tuple[AlertState, ...] = ()  # the present state of each alert that has paged
     acknowledged_s: float | None = None

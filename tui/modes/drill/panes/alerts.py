@@ -21,13 +21,11 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         if sum(map(len, blocks)) >= height:  # make room by leaving out the former values of cleared alerts
             blocks = [block if alert.is_firing else block[:1] for alert, block in zip(alerts, blocks, strict=True)]
         body = [*chain(*blocks), _page_row(view, ui)]
-    elif view.objective:
-        body = [
-            *wrap_to_rows(f"{view.objective}.", width - 2, "text", " Service objective: "),
-            ((" No alerts.", "dim"),),
-        ]
     else:
-        body = [((" No alerts.", "dim"),)]
+        wait = f"within about {view.page_wait_s:.0f} s" if view.page_wait_s >= 1 else "soon"
+        body = [((" No alerts.", "dim"), ("" if view.is_paused else f" Expect a page {wait}.", "accent"))]
+        if view.objective:
+            body += wrap_to_rows(f"{view.objective}.", width - 2, "text", " Service objective: ")
     questions = [wrap_to_rows(asked.text, width - 2, "warn", " Stakeholder: ") for asked in view.open_questions[:1]]
     lines = [*chain(*questions), *chain(*hints[:1]), *body, *chain(*hints[1:])]
     return fit(visible_rows(ui, "alerts", lines, height), width, height, ascii=ui.ascii)

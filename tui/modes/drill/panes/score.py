@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from scenarios.drill.report.attempts import format_attempts
 from tui.modes.drill.debrief_view import LostPoints, ScorePart
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
@@ -27,6 +28,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         lines += wrap_to_rows(
             f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ", lines_max=REASON_LINES_MAX
         )
+    if len(debrief.attempts) > 1:
+        heading, current, *earlier = format_attempts(debrief.attempts, width - 1)
+        lines += [((f" {heading}", "axis"),), ((f" {current}", "title"),)]
+        lines += [*(((f" {line}", "text"),) for line in earlier), ()]
     name_cells = max(len(part.name) for part in debrief.parts) + 1
     parts = [row for part in debrief.parts for row in _part_rows(part, name_cells, width, ascii=ui.ascii)]
     penalties: list[Row] = []

@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from scenarios.drill.report.attempts import Attempt
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, selected_older_batch
 from tui.modes.drill.state import LOG_PANE, DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, fit, width_of
+from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render which log is shown and how it is filtered, the keys that apply to it, and the last action's result.
 
-    In the debrief, only the last action's result is shown.
+    In the debrief, compare the drill with the last attempt at the same cause.
     """
     state = ui.mode_state(DrillState)
     if view.debrief is not None:
-        return fit([((f" {ui.status.text}" if ui.status else "", "dim"),)], width, height, ascii=ui.ascii)
+        text = _describe_progress(view.debrief.attempts)
+        return fit(wrap_to_rows(text, width, "accent", " ", lines_max=max(1, height)), width, height, ascii=ui.ascii)
     batch = view.shown_batch(state.batch)
     if batch is None:
         return [()]
@@ -47,6 +51,19 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if ui.status:
         spans += [("   last: ", "dim"), (ui.status.text, "text")]
     return fit([spans], width, height, ascii=ui.ascii)
+
+
+def _describe_progress(attempts: Sequence[Attempt]) -> str:
+    if not attempts:
+        return ""
+    now, *earlier = attempts
+    last = next((past for past in earlier if past.same_cause), None)
+    if last is None:
+        return f"First try at this cause: recovery {now.recovery_text}, {now.impact_unit} {now.impact:,}"
+    text = f"Same cause: recovery {last.recovery_text} → {now.recovery_text}"
+    if last.impact_unit == now.impact_unit:
+        text += f", {now.impact_unit} {last.impact:,} → {now.impact:,}"
+    return f"{text} (see SCORE)" if last.caveats or now.caveats else text
 
 
 def _describe_search(view: DrillView, ui: UiState) -> str:

@@ -1,0 +1,50 @@
+"""A newcomer's first drill: the cluster of the tour, with a short baseline."""
+
+from __future__ import annotations
+
+import json
+from unittest import mock
+
+import pytest
+
+from scenarios.drill.report.history import save
+from tests.scenarios.drill.lab.seeds import SEED_COUNT
+from tests.scenarios.drill.saved_drills import build_drill
+from tui.cli import run
+from tui.cli.user_paths import drills_home
+
+pytestmark = pytest.mark.exhaustive
+
+
+@pytest.fixture(autouse=True)
+def _own_state(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+
+
+def choose(*arguments):
+    with mock.patch("tui.cli.drill.drill._run_solo_drill_and_report", return_value=0) as start:
+        run(["drill", "--scale", "1", *arguments])
+    options = start.call_args.args[0]
+    return options.spec.slug, options.has_short_baseline
+
+
+def test_only_a_first_drill_without_a_choice_uses_the_short_lab(tmp_path):
+    small = {("double-refund", False), ("idempotency-key-collision", False)}
+    script = tmp_path / "script.txt"
+    script.write_text("at 1 ack")
+    assert choose() == choose("--level", "1") == ("lab", True)
+    assert choose("--lab") == ("lab", False)
+    assert choose("--seed", "103") == ("split-brain-scheduler", False)
+    assert choose("--script", str(script)) in small
+    save(drills_home(), build_drill("..✖✖", slug="lab"))
+    assert choose() in small
+
+
+@pytest.mark.processes
+@pytest.mark.timeout(300)
+def test_first_drill_pages_about_the_cluster(monkeypatch, capsys):
+    monkeypatch.setattr("scenarios.run.runner.choose_seed", lambda seed: SEED_COUNT["crashed_process-1"])
+    run(["drill", "--level", "3", "--batches", "1", "--json"])
+    log = json.loads(capsys.readouterr().out)["log"]
+    assert log["plan"]["slug"] == "lab"
+    assert "MemberSuspected" in [alert["name"] for alert in log["alerts"]]
