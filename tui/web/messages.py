@@ -93,10 +93,10 @@ class Wheel(_Message, frozen=True):
 
 
 class Resize(_Message, frozen=True):
-    """The screen size that fits the browser's window. The page scales smaller windows down to 80x24."""
+    """The screen size that fits the browser's window. The minimum suits a phone in either orientation."""
 
-    columns: Annotated[int, msgspec.Meta(ge=80, le=COLUMNS_MAX)]
-    rows: Annotated[int, msgspec.Meta(ge=24, le=ROWS_MAX)]
+    columns: Annotated[int, msgspec.Meta(ge=48, le=COLUMNS_MAX)]
+    rows: Annotated[int, msgspec.Meta(ge=20, le=ROWS_MAX)]
 
 
 Input = Key | Text | Paste | Click | Wheel | Resize

@@ -109,7 +109,7 @@ async def test_interactive_page_sends_input_and_downloads(browser: Browser) -> N
     async with serve(ShareSettings(), PATIENT) as links:
         link = links.add("responder", screen.connect, downloads={"a.md": lambda: b"report"})
         page = await browser.open(link.url, width=900, height=300)
-        assert await screen.inputs.get() == ("resize", 100, 24)
+        assert await screen.inputs.get() == ("resize", 120, 20)
         await wait_for_text(page, "line 23")
         for pressed, key, character in (
             ("/", "slash", "/"),

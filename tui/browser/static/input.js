@@ -5,8 +5,8 @@ import { confineSelection, copyPaneText } from "./selection.js";
 // The same limits as in tui/web/limits.py and tui/web/messages.py.
 const TEXT_CHARS_MAX = 64;
 const PASTE_CHARS_MAX = 2000;
-const COLUMNS = { min: 80, max: 300 };
-const ROWS = { min: 24, max: 100 };
+const COLUMNS = { min: 48, max: 300 };
+const ROWS = { min: 20, max: 100 };
 // Wheel and resize events are combined over this time, to stay within the server's rate limit.
 const COALESCE_MS = 50;
 const WHEEL_PX_PER_LINE = 35;
@@ -33,6 +33,7 @@ const truncate = (text, length) => [...text.replace(LONE_SURROGATES, "\ufffd")].
 export class Input {
   // A hidden text area receives the typing, so that dead keys, input methods and on-screen keyboards work.
   #keyboard = document.getElementById("keyboard");
+  #touchKeys = document.getElementById("touch-keys");
   #screen;
   #send;
   #lastKey = null;
@@ -53,6 +54,10 @@ export class Input {
     document.addEventListener("copy", copyPaneText);
     viewport.addEventListener("click", (event) => this.#onClick(event));
     viewport.addEventListener("wheel", (event) => this.#onWheel(event), { passive: true });
+    this.#touchKeys.addEventListener("click", ({ target }) => {
+      if (target.value === "keyboard") this.#keyboard.focus({ preventScroll: true });
+      else if (target.value) this.#send({ type: "key", key: target.value });
+    });
     new ResizeObserver(() => {
       clearTimeout(this.#resizeTimer);
       this.#resizeTimer = setTimeout(() => this.#sendSize(), COALESCE_MS);
@@ -66,12 +71,14 @@ export class Input {
   setEnabled(isEnabled) {
     if (isEnabled === this.#isEnabled) return;
     this.#keyboard.disabled = !isEnabled;
+    this.#touchKeys.hidden = !isEnabled;
     this.focus();
     this.#sendSize();
   }
 
   focus() {
-    this.#keyboard.focus({ preventScroll: true });
+    // On a touch screen, the focus opens a keyboard that covers half of the console, so that has its own button.
+    if (!matchMedia("(pointer: coarse)").matches) this.#keyboard.focus({ preventScroll: true });
   }
 
   #sendSize() {
@@ -82,7 +89,7 @@ export class Input {
   #onKeyDown(event) {
     this.#lastKey = event;
     if (!this.#isEnabled || event.isComposing || event.keyCode === COMPOSITION_KEY_CODE || event.metaKey) return;
-    const isOnButton = event.target instanceof HTMLButtonElement;
+    const isOnButton = event.target instanceof HTMLButtonElement && !this.#touchKeys.contains(event.target);
     if (event.key === "F6") {
       // The console uses the tab key, so the buttons need another key.
       event.preventDefault();
@@ -96,7 +103,7 @@ export class Input {
       event.preventDefault();
       this.#send({ type: "key", key });
     } else if (event.key.length === 1 && !event.ctrlKey) {
-      this.focus(); // selecting text moves the focus
+      this.#keyboard.focus({ preventScroll: true }); // selecting text moves the focus
     }
   }
 

@@ -58,7 +58,7 @@ function disconnect(code) {
   socket.onopen = socket.onmessage = socket.onclose = null;
   socket.close();
   input.setEnabled(false);
-  for (const button of document.querySelectorAll("button")) button.disabled = true;
+  for (const button of document.querySelectorAll("footer button")) button.disabled = true;
   if (code in FINAL_STATES) {
     showState(...FINAL_STATES[code]);
     return;

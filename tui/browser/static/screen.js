@@ -15,8 +15,12 @@ const ASPECT_MIN = 1.9;
 const ASPECT_MAX = 2.2;
 // Cells are laid out at least this wide and then scaled down, because browsers enforce a minimum font size.
 const CELL_WIDTH_MIN_PX = 6;
-// The cell size for which an interactive screen is requested.
-const PREFERRED_CELL_PX = { width: 9, height: 18 };
+// The cell width for which an interactive screen is requested. It shrinks so that a standard terminal fits, but only
+// down to a font of about 12 px. A phone gets fewer cells instead.
+const PREFERRED_CELL_WIDTH_PX = 9;
+const READABLE_CELL_WIDTH_PX = 7.5;
+const PREFERRED_ASPECT = 2;
+const STANDARD_SIZE = { columns: 80, rows: 24 };
 
 const cssColour = (rgb) => `#${rgb.toString(16).padStart(6, "0")}`;
 
@@ -57,10 +61,11 @@ export class Screen {
 
   /** Return the number of columns and rows that fit the window at a comfortable font size. */
   preferredSize() {
-    return {
-      columns: Math.floor(this.#viewport.clientWidth / PREFERRED_CELL_PX.width),
-      rows: Math.floor(this.#viewport.clientHeight / PREFERRED_CELL_PX.height),
-    };
+    const width = this.#viewport.clientWidth;
+    const height = this.#viewport.clientHeight / PREFERRED_ASPECT;
+    const fitting = Math.floor(Math.min(width / STANDARD_SIZE.columns, height / STANDARD_SIZE.rows));
+    const cell = Math.max(READABLE_CELL_WIDTH_PX, Math.min(PREFERRED_CELL_WIDTH_PX, fitting));
+    return { columns: Math.floor(width / cell), rows: Math.floor(height / cell) };
   }
 
   /** Return the cell under the pointer of a mouse event, or null if it is outside the screen. */

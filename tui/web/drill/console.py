@@ -51,7 +51,7 @@ class BrowserConsole:
     """The console of `member` in the drill `shared`. `spawn` runs a coroutine in the background.
 
     Attributes:
-        size: The columns and rows of the screen, at least 80 by 24.
+        size: The columns and rows of the screen.
         on_change: Called after a change that affects only this console, such as a key press or a temporary message.
         on_bell: Called when an alert needs the user's attention.
     """
@@ -150,8 +150,10 @@ class BrowserConsole:
         elif ui.prompt is None and not ui.mode_state(TeamState).overlay:
             panes = list_focusable_panes(ui)
             if (click := self._locate_click(column, line)) is not None and click.pane in panes:
+                boxes = self.visible_panes(click.pane)
                 self.store.dispatch(r.PaneChosen(len(panes), to=panes.index(click.pane) + 1))
-                self._controller.click(click)
+                if self.visible_panes(click.pane) == boxes:  # on a small screen, the focus can move the rows
+                    self._controller.click(click)
         self._end_input()
 
     def scroll(self, lines: int) -> None:

@@ -26,6 +26,9 @@ from tui.web.drill.view import TeamState, TeamView
 
 TEAM_PANE_WIDTH_MIN = 140  # a narrower screen needs its whole width for the log
 BORDER_CELLS = 2
+NARROW_WIDTH = 80  # a screen with fewer columns, such as an upright phone, has no panes side by side
+CHANGES_HEIGHT = 8  # a server drill's three changes, on two rows each
+FOCUSED_HEIGHT_MIN = 8  # CHANGES is not added above a pane that would get less than this
 
 
 class PaneBox(NamedTuple):
@@ -107,20 +110,30 @@ def _arrange_console(view: DrillView, ui: UiState, size: tuple[int, int], height
 def _arrange_single(view: DrillView, ui: UiState, width: int, height: int) -> list[Band]:
     """Lay out a small screen, which shows the focused pane below the ALERTS pane.
 
-    A zoomed pane, a dialog or a pane of the debrief is shown alone.
+    If ALERTS has the focus, CHANGES and LOG join it. A zoomed pane, a dialog or a pane of the debrief is shown alone.
     """
     focused = find_focused_pane(ui)
     if ui.zoom or focused not in CONSOLE_PANES:
         return [_band(width, height, {focused: 1})]
     alerts_height = ALERTS_HEIGHT_SMALL + count_extra_alert_lines(view)
+    if width < NARROW_WIDTH:  # the alerts wrap
+        alerts_height = max(alerts_height, min(alerts_height + 2, height - CHANGES_HEIGHT - FOCUSED_HEIGHT_MIN))
     below = "log" if focused == "alerts" else focused
-    return [_band(width, alerts_height, {"alerts": 1}), _band(width, height - alerts_height, {below: 1})]
+    bands = [_band(width, alerts_height, {"alerts": 1})]
+    if view.changes and focused == "alerts":
+        if height - alerts_height - CHANGES_HEIGHT >= FOCUSED_HEIGHT_MIN:
+            bands.append(_band(width, CHANGES_HEIGHT, {"changes": 1}))
+        elif width >= NARROW_WIDTH:
+            bands = [_band(width, CHANGES_HEIGHT, {"alerts": 2, "changes": 3})]
+    return [*bands, _band(width, height - sum(band[0].height for band in bands), {below: 1})]
 
 
 def _arrange_overview(view: TeamView, size: tuple[int, int], height: int) -> list[Band]:
     width = size[0]
     if is_small(size):
         upper, lower = _divide(height, (3, 2))
+        if width < NARROW_WIDTH:
+            return [_band(width, upper, {"overview": 1}), _band(width, lower, {"roster": 1})]
         return [_band(width, upper, {"overview": 1}), _band(width, lower, {"roster": 2, "activity": 3})]
     lower = min(height // 2, max(len(view.participants) + 1 + BORDER_CELLS, ALERTS_HEIGHT_WIDE))
     return [

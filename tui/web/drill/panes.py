@@ -98,7 +98,7 @@ def render_team_bar(view: TeamView, ui: UiState, width: int, height: int) -> lis
 def render_next_step(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the next step for the user's role."""
     text, style = _suggest_next_step(view, ui)
-    return fit(wrap_to_rows(text, width - 2, style, " ", lines_max=2), width, height)
+    return fit(wrap_to_rows(text, width - 2, style, " ", lines_max=height), width, height)
 
 
 def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:

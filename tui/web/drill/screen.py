@@ -24,13 +24,14 @@ from tui.shell.mode_set import ModeSet
 from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.web.drill import panes
-from tui.web.drill.layout import Band, PaneBox, arrange, find_focused_pane, is_small, list_focusable_panes
+from tui.web.drill.layout import NARROW_WIDTH, Band, PaneBox, arrange, find_focused_pane, is_small, list_focusable_panes
 from tui.web.drill.view import TeamState, TeamView
 from tui.widgets.borders import border_row, fill_to_width, make_row_printable
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 TOP_ROWS = 3  # the title bar, the team bar and the results of the workload runs
 MESSAGE_ROWS = 3  # normally the suggested next step and the status line; an open prompt replaces both
+MESSAGE_ROWS_NARROW = 5  # the same texts need more rows
 _TEAM_PANES = {
     "team_bar": panes.render_team_bar,
     "narrator": panes.render_next_step,
@@ -91,8 +92,10 @@ class Screen:
         if ui.prompt is not None:
             rows = _pad(prompt_rows(ui.prompt, width, height), height)
         else:
-            rows = _pad(self.painter.rows("narrator", view, ui, width, height - 1), height - 1)
-            rows.append(() if ui.mode_state(TeamState).overlay else self._render_bar("drill_status", view, ui, width))
+            status = self._render_pane_content("drill_status", view, ui, width, height // 2)
+            room = height - len(status)
+            rows = _pad(self.painter.rows("narrator", view, ui, width, room), room)
+            rows += _pad([] if ui.mode_state(TeamState).overlay else status, len(status))
             if toast:
                 lines = wrap_to_rows(toast[0][0], width - 2, toast[0][1], " ", lines_max=height)
                 rows[-len(lines) :] = lines
@@ -157,9 +160,10 @@ def _pane_footer(name: str, ui: UiState, size: tuple[int, int]) -> Row:
 
 def _count_message_rows(ui: UiState, size: tuple[int, int]) -> int:
     """Return the height of the message area. It grows for a prompt's preview, up to a quarter of the screen."""
+    rows = MESSAGE_ROWS_NARROW if size[0] < NARROW_WIDTH else MESSAGE_ROWS
     if ui.prompt is None:
-        return MESSAGE_ROWS
-    return max(MESSAGE_ROWS, min(1 + preview_height(ui.prompt, size[0]), size[1] // 4))
+        return rows
+    return max(rows, min(1 + preview_height(ui.prompt, size[0]), size[1] // 4))
 
 
 def _pad(rows: list[Row], height: int) -> list[Row]:

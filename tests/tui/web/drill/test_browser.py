@@ -15,7 +15,8 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from scenarios.drill.report.history import load_all
+from scenarios.drill.report.history import load_all, save
+from tests.scenarios.drill.saved_drills import build_drill
 from tests.tui.web.browser import TIMEOUT_MS, Browser, screen_lines, wait_for_state, wait_for_text
 from tests.tui.web.drill.host_process import run_host
 from tests.tui.web.drill.stepped import (
@@ -222,3 +223,26 @@ async def test_team_completes_drill_on_real_processes(browser: Browser, tmp_path
     (saved,), _ = load_all(tmp_path / "state" / "faultline" / "drills")
     actors = {(record.actor, record.action.verb) for record in saved.log.actions}
     assert actors >= {("Bob", "take"), ("Bob", "pin"), ("Bob", "set"), ("Ann", "severity"), ("Ann", "over")}
+
+
+@pytest.mark.exhaustive
+async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: SteppedDrill, tmp_path: Path) -> None:
+    save(tmp_path / "drills", build_drill("..✖✖"))
+    await drill.run_to_page()
+    drill.shared.execute(BOB, "mitigate ttl_ms 2000")
+    phone = await browser.open(drill.url(BOB), width=390, height=664, pixel_ratio=3, is_mobile=True, has_touch=True)
+    await phone.get_by_role("button", name="enter").tap()
+    for width, height, rows in ((750, 342, 20), (390, 664, 39)):
+        await phone.set_viewport_size({"width": width, "height": height})
+        await expect(phone.locator("#rows > div")).to_have_count(rows, timeout=TIMEOUT_MS)
+        await wait_for_text(phone, "CHANGES")
+        box = await phone.locator("#graphics").bounding_box()
+        assert box["width"] / max(map(len, await screen_lines(phone))) >= 7
+    await phone.get_by_role("button", name="type").tap()
+    await press(phone, "a")
+    await wait_for_text(phone, "acked after")
+    await drill.run_to_debrief()
+    await wait_for_text(phone, "Same cause: recovery never →")
+    await phone.get_by_role("button", name="tab").tap()
+    await wait_for_text(phone, "this drill")
+    await save_screenshots("debrief", {"phone": phone})

@@ -23,6 +23,7 @@ from tui.widgets.drawing.spans import pad
 
 VALUE_WIDTH = 10
 CHART_WIDTH_MIN = 16
+SHORT_NAME_WIDTH = len("p99 latency")  # the standard signals keep their names beside their charts, even on a phone
 BATCH_SLOTS_MIN = 4  # the axis has room for at least this many batches, even if fewer have run
 # With fewer columns than this per batch, the chart shows one value for each batch and no gaps between batches.
 SAMPLED_BATCH_WIDTH_MIN = 3
@@ -45,7 +46,7 @@ class _Column(NamedTuple):
 def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, height: int, *, ascii: bool) -> list[Row]:
     """Render a heading with the batch numbers, and a chart of `height` rows for each trend."""
     room = width - _NAME_INDENT - 2 * VALUE_WIDTH - 2
-    fitting = (len(trend.name) for trend in trends if len(trend.name) <= room - CHART_WIDTH_MIN)
+    fitting = (len(trend.name) for trend in trends if len(trend.name) <= max(SHORT_NAME_WIDTH, room - CHART_WIDTH_MIN))
     name_cells = max((len("batch"), *fitting))
     chart_start = _NAME_INDENT + name_cells + 1
     chart_cells = max(1, room - name_cells)

@@ -123,7 +123,9 @@ def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[list[
     for index, (severity, meaning) in enumerate(SEVERITIES.items()):
         is_selected = index == state.dialog_index
         lead = f"{'▸' if is_selected else ' '}SEV{severity} {'●' if severity == view.severity else ' '} "
-        lines.append(wrap_to_rows(meaning, width - 2, "title+cursor" if is_selected else "text", lead, "key"))
+        lines.append(
+            wrap_to_rows(meaning, width - 2, "title+cursor" if is_selected else "text", lead, "key", lines_max=6)
+        )
     return lines
 
 
