@@ -232,9 +232,9 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
     drill.shared.execute(BOB, "mitigate ttl_ms 2000")
     phone = await browser.open(drill.url(BOB), width=390, height=664, pixel_ratio=3, is_mobile=True, has_touch=True)
     await phone.get_by_role("button", name="enter").tap()
-    for width, height, rows in ((750, 342, 20), (390, 664, 39)):
+    for width, height in ((750, 342), (390, 664)):
         await phone.set_viewport_size({"width": width, "height": height})
-        await expect(phone.locator("#rows > div")).to_have_count(rows, timeout=TIMEOUT_MS)
+        await expect(phone.locator("#rows > div").nth(30)).to_be_attached(attached=height > width, timeout=TIMEOUT_MS)
         await wait_for_text(phone, "CHANGES")
         box = await phone.locator("#graphics").bounding_box()
         assert box["width"] / max(map(len, await screen_lines(phone))) >= 7

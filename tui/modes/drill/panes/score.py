@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.report.attempts import format_attempts
+from scenarios.drill.report.attempts import Attempt, format_attempts
 from tui.modes.drill.debrief_view import LostPoints, ScorePart
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
@@ -28,10 +28,6 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         lines += wrap_to_rows(
             f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ", lines_max=REASON_LINES_MAX
         )
-    if len(debrief.attempts) > 1:
-        heading, current, *earlier = format_attempts(debrief.attempts, width - 1)
-        lines += [((f" {heading}", "axis"),), ((f" {current}", "title"),)]
-        lines += [*(((f" {line}", "text"),) for line in earlier), ()]
     name_cells = max(len(part.name) for part in debrief.parts) + 1
     parts = [row for part in debrief.parts for row in _part_rows(part, name_cells, width, ascii=ui.ascii)]
     penalties: list[Row] = []
@@ -39,9 +35,17 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         total = sum(penalty.points for penalty in debrief.penalties)
         penalties.append(((f" {'penalties':<{name_cells}}", "text"), (f"{-total:>4g}", "bad")))
         penalties += _deduction_rows(debrief.penalties, width)
+    attempts = _attempt_rows(debrief.attempts, width)
     # In a server drill, a cap can decide the total although every part has full points.
-    lines += [*parts, *penalties] if debrief.servers is None else [*penalties, *parts]
+    lines += [*attempts, *parts, *penalties] if debrief.servers is None else [*penalties, *attempts, *parts]
     return fit(visible_rows(ui, "score", lines, height), width, height, ascii=ui.ascii)
+
+
+def _attempt_rows(attempts: tuple[Attempt, ...], width: int) -> list[Row]:
+    if len(attempts) < 2:
+        return []
+    heading, current, *earlier = (f" {line}" for line in format_attempts(attempts, width - 1))
+    return [((heading, "axis"),), ((current, "title"),), *(((line, "text"),) for line in earlier), ()]
 
 
 def _part_rows(part: ScorePart, name_width: int, width: int, *, ascii: bool) -> list[Row]:
