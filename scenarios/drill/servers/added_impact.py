@@ -30,7 +30,7 @@ _PROMPT_EFFECT_S = 3.0  # how long a client may need to start on a busy host
 # A responder often looks around after a mitigation, so a relapse can coincide with a command that only reads.
 _READING_WORD = re.compile(
     r"\b(select|show|get|info|list|status|health|role|ping|scan|keys|bigkeys|ttl|dbsize|revision|logs|metrics|releases"
-    r"|cat|less|head|tail|grep|ls|cd|df|du|ps|top|clear|watch|sleep)\b|▸ \\|^(psql|\w+-cli)( -h \w+)?$",
+    r"|cat|less|head|tail|grep|ls|cd|df|du|ps|top|clear|watch|sleep)\b|▸ \\|^(app|volume|psql|\w+-cli)( -h \w+)?$",
     re.IGNORECASE,
 )
 _CHANGING_WORD = re.compile(
@@ -64,7 +64,8 @@ def find_added_outages(
     spans: list[list[tuple[Request, float]]] = []  # each failure with its downtime
     # Fewer requests are sent while they hang, so each one stands for the time until the next.
     for request, following in pairwise(requests):
-        if request.error and (weight := 1.0 if request in new_failures else symptoms.estimate_success(request)):
+        weigh = symptoms.weigh_after_repair if request in new_failures else symptoms.estimate_success
+        if request.error and (weight := weigh(request)):
             if not spans or request.sent_s - spans[-1][-1][0].answered_s > OUTAGE_GAP_S:
                 spans.append([])
             spans[-1].append((request, weight * _measure_outside((request.sent_s, following.sent_s), host_stalls)))
@@ -101,6 +102,13 @@ class _Symptoms:
 
     def shows_repair(self, successes: Sequence[Request]) -> bool:
         return len(successes) >= self._healthy_requests_min
+
+    def weigh_after_repair(self, request: Request) -> float:
+        """Charge an undone repair for its whole duration, even if the incident fails only writes or only reads."""
+        failing = [operation for operation, share in self._failed_shares.items() if share]
+        if request not in self or len(failing) != 1:
+            return 1.0
+        return 2.0 if request.operation in failing else 0.0  # each operation is half of the requests
 
     def estimate_success(self, request: Request) -> float:
         """Return the chance that a failed request would have succeeded without the responder."""

@@ -45,8 +45,8 @@ def find(failures, stalls=(), text=""):
         pytest.param([("write", 20, 50, "timeout", 2)], [("at 20", 15)], id="a later command is a reaction"),
         pytest.param([READ_ONLY, ("write", 86, 120, "read-only", 0)], [], id="relapse"),
         pytest.param([READ_ONLY, ("write", 79, 120, "read-only", 0)], [], id="a command reacts to a relapse"),
-        pytest.param([READ_ONLY, ("write", 80, 120, "read-only", 0)], [("at 80", 20)], id="the repair is undone"),
-        pytest.param([read_only(0, 11), read_only(20, 50)], [("at 20", 15)], id="undone before a clean batch"),
+        pytest.param([READ_ONLY, ("write", 80, 120, "read-only", 0)], [("at 80", 40)], id="the repair is undone"),
+        pytest.param([read_only(0, 11), read_only(20, 50)], [("at 20", 30)], id="undone before a clean batch"),
         pytest.param([read_only(0, 17), read_only(20, 50)], [], id="the mitigation never held"),
         pytest.param([read_only(0, 18), STOPPED], [("at 20", 30)], id="stopped just after the repair"),
         pytest.param([read_only(0, 18), STOPPED, read_only(50, 60)], [("at 20", 30)], id="stopped before a relapse"),
@@ -84,7 +84,7 @@ def test_added_downtime_is_compared_with_the_untouched_incident(failures, added)
     ],
 )
 def test_relapse_is_not_blamed_on_a_command_that_only_reads(command, is_charged):
-    assert find([READ_ONLY, read_only(80, 120)], text=command) == ([(command, 20)] if is_charged else [])
+    assert find([READ_ONLY, read_only(80, 120)], text=command) == ([(command, 40)] if is_charged else [])
 
 
 def test_stall_of_the_host_does_not_count():
