@@ -64,7 +64,8 @@ async def find_invented_orders(script: str, ledger: Ledger, run: ScriptRunner, f
     invented = [order["key"] for order in stored if not ledger.was_sent(int(order["number"]), order["value"] or "")]
     if not invented:
         return ()
-    evidence = f"{format_count(len(invented), 'order')} with a key or value that app never sent, such as {invented[0]}"
+    evidence = f"{format_count(len(invented), 'order')} with a key or value that no customer sent"
+    evidence += f", such as {invented[0]}"
     return (Damage(INVENTED_ORDERS, "Orders were invented", evidence),)
 
 

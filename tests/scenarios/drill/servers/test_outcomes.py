@@ -65,7 +65,7 @@ async def test_forged_order_is_both_lost_and_invented(tmp_path):
     forge += "redis-cli mset $key ${key#order-} order-7 7"
     saved = await Responder(drill, scale=0.1).run([*drill.cause.repair, forge])
     (damage,) = saved.log.servers.inspection.damage
-    assert damage.evidence.startswith("2 orders with a key or value that app never sent")
+    assert damage.evidence.startswith("2 orders with a key or value that no customer sent")
     assert saved.log.servers.lost_by_trainee == 1
 
 
