@@ -14,6 +14,7 @@ from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_V
 from cluster.telemetry.verdict import ExitCode, Verdict
 from scenarios.catalog import load_specs
 from tests.architecture.manual import DOCS, KEY_GROUPS, MODES, TABLES, regenerate
+from tests.architecture.source import paths
 from tests.marks import exhaustive_except
 
 ROOT = Path(__file__).parents[2]
@@ -87,6 +88,12 @@ def test_generated_tables_are_current(page: Path) -> None:
     """`python -m tests.architecture.manual` regenerates them."""
     text = page.read_text(encoding="utf-8")
     assert regenerate(text) == text
+
+
+def test_repository_has_only_the_pictures_that_a_page_shows() -> None:
+    text = "".join(page.read_text(encoding="utf-8") for page in PAGES)
+    tracked = {path for path in paths() if path.startswith("screenshots/")}
+    assert tracked == set(re.findall(r"!\[[^]]+\]\([./]*(screenshots/[^)]+)\)", text))
 
 
 def test_every_generated_table_is_used() -> None:
