@@ -41,13 +41,15 @@ SCRIPT_RESULTS_TIMEOUT_S = 5.0
 UNEXPECTED_EXITS_SHOWN_MAX = 20  # the most unexpected process exits to list on standard error
 
 
-def run_headless(spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: bool, lines: bool = False) -> int:
+def run_headless(
+    spec: LabSpec, steps: Steps, duration_us: Micros, *, as_json: bool, lines: bool = False, user_name: str = ""
+) -> int:
     """Start a lab, run the script `steps`, print the report and return the exit code.
 
     The final checks start no earlier than `duration_us` after the cluster is ready. With `lines`, also print events as
     they occur, and format the text report for screen readers.
     """
-    run, interrupted = asyncio.run(_run_lab(spec, steps, duration_us, lines))
+    run, interrupted = asyncio.run(_run_lab(spec, steps, duration_us, lines, user_name))
     reporter = run.reporter
     verdict = run.derive_verdict()
     if failure := run.describe_failure():
@@ -79,11 +81,13 @@ def _print_unexpected_exits(reporter: Reporter) -> None:
         print_error(f"and {format_count(more, 'more unexpected exit')}", GOOD)
 
 
-async def _run_lab(spec: LabSpec, steps: Steps, duration_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:
+async def _run_lab(
+    spec: LabSpec, steps: Steps, duration_us: Micros, lines: bool, user_name: str
+) -> tuple[_HeadlessRun, bool]:
     """Run the lab to its end. Return the run and whether a signal interrupted it, even during the final checks."""
     interrupt = asyncio.Event()
     stop_on_signals(interrupt)
-    session = await LiveSession.open(spec)
+    session = await LiveSession.open(spec, user_name)
     run = _HeadlessRun(session, steps, Announcer() if lines else None)
     export_lab_metrics(lambda: run.reporter.view)
     async with asyncio.TaskGroup() as tasks:

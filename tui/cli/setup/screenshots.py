@@ -34,7 +34,7 @@ from tui.tools.screenshots.catalog import (
     LabRun,
     LabShot,
 )
-from tui.tools.screenshots.terminal_recording import TerminalShot, record_terminal
+from tui.tools.screenshots.terminal_recording import USER_NAME, TerminalShot, record_terminal
 
 # How many times to try recording a lab run. Elections are random, so a recording may lack the state that a shot needs,
 # such as a stale leader and a new leader at the same time.
@@ -188,7 +188,8 @@ def _record_lab_run(run: LabRun, recording: Path) -> None:
     ):
         unfinished = Path(folder) / recording.name
         spec = LabSpec(nodes=run.node_count, voters=run.voter_count, record=str(unfinished))
-        code = run_headless(spec, parse_script_lines(run.script, run.name), run.duration_s * SECOND, as_json=False)
+        steps = parse_script_lines(run.script, run.name)
+        code = run_headless(spec, steps, run.duration_s * SECOND, as_json=False, user_name=USER_NAME)
         if code != GOOD:
             raise EnvironmentFailed(f"run {run.name} exited with code {code}:\n{report.getvalue()}")
         try:

@@ -12,7 +12,7 @@ from typing import Any
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.text.output_files import replacing
-from tui.tools.screenshots.cells import BACKGROUND, Cell, CellScreen
+from tui.tools.screenshots.cells import BACKGROUND, FOREGROUND, Cell, CellScreen
 from tui.tools.screenshots.svg import require_package
 from tui.tools.screenshots.terminal_recording import BURST_GAP_S, TerminalRecording
 
@@ -23,6 +23,8 @@ FONT_SIZE = 13.289
 CELL_SIZE_PX = (8, 15)
 MARGIN_PX = 8
 PALETTE_SIZE = 128
+CAPTION_HEIGHT_PX = 40
+CAPTION_FONT_SIZE = 20
 
 
 def merge_into_bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
@@ -39,7 +41,7 @@ def merge_into_bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float
 def render_frames(recording: TerminalRecording) -> Iterator[tuple[Any, int]]:
     """Yield (image, duration in ms) for each frame. Identical consecutive frames are merged."""
     screen = CellScreen(recording.size)
-    painter = _CellPainter(*recording.size)
+    painter = _CellPainter(*recording.size, top_px=CAPTION_HEIGHT_PX if recording.captions else 0)
     waiting = merge_into_bursts(recording.chunks)
     end_s = recording.chunks[-1][0] if recording.chunks else 0.0
     # The first frame serves as the still preview, so it has the whole burst that completed the first cue's screen.
@@ -47,9 +49,11 @@ def render_frames(recording: TerminalRecording) -> Iterator[tuple[Any, int]]:
     shown = None
     held_ms = 0
     for number in range(math.ceil((end_s - start_s) * FPS) + 1 if waiting else 0):
-        while waiting and waiting[0][0] <= start_s + number / FPS:
+        now_s = start_s + number / FPS
+        while waiting and waiting[0][0] <= now_s:
             screen.feed(waiting.pop(0)[1])
-        if painter.draw(screen) and shown is not None:
+        caption = next((text for at_s, text in reversed(recording.captions) if at_s <= now_s), "")
+        if painter.draw(screen, caption) and shown is not None:
             yield shown, held_ms
             held_ms = 0
         shown = painter.image.copy()
@@ -86,13 +90,15 @@ def _build_palette(images: list[Any]) -> Any:
     sheet = image_module.new("RGB", (width, height * len(chosen)))
     for place, image in enumerate(chosen):
         sheet.paste(image, (0, place * height))
-    return sheet.quantize(PALETTE_SIZE)
+    return sheet.quantize(PALETTE_SIZE, image_module.Quantize.MAXCOVERAGE)
 
 
 class _CellPainter:
-    """Draws terminal cells into `image`, repainting only those that changed."""
+    """Draws terminal cells into `image`, below a caption of height `top_px`, and repaints only what changed."""
 
-    def __init__(self, width: int, height: int) -> None:
+    def __init__(self, width: int, height: int, top_px: int) -> None:
+        self._top_px = top_px
+        self._caption = ""
         self._draw_module = require_package("PIL.ImageDraw")
         self._image_module = require_package("PIL.Image")
         fonts = require_package("PIL.ImageFont")
@@ -105,22 +111,29 @@ class _CellPainter:
             raise EnvironmentFailed("font DejaVu Sans Mono not found: install fonts-dejavu-core") from error
         self._cells: dict[tuple[int, int], Cell] = {}
         self._tiles: dict[Cell, Any] = {}
-        self.image = self._image_module.new(
-            "RGB", (width * CELL_SIZE_PX[0] + 2 * MARGIN_PX, height * CELL_SIZE_PX[1] + 2 * MARGIN_PX), BACKGROUND
-        )
+        size_px = (width * CELL_SIZE_PX[0] + 2 * MARGIN_PX, top_px + height * CELL_SIZE_PX[1] + 2 * MARGIN_PX)
+        self.image = self._image_module.new("RGB", size_px, BACKGROUND)
 
-    def draw(self, screen: CellScreen) -> bool:
+    def draw(self, screen: CellScreen, caption: str) -> bool:
         """Update the image. Return whether anything changed."""
-        changed = False
+        changed = caption != self._caption
+        if changed:
+            self._draw_caption(caption)
         for y in screen.take_changed_rows():
             for x, cell in enumerate(screen.read_row(y)):
                 if self._cells.get((x, y)) != cell:
                     self._cells[x, y] = cell
-                    self.image.paste(
-                        self._render_cell(cell), (MARGIN_PX + x * CELL_SIZE_PX[0], MARGIN_PX + y * CELL_SIZE_PX[1])
-                    )
+                    corner = (MARGIN_PX + x * CELL_SIZE_PX[0], self._top_px + MARGIN_PX + y * CELL_SIZE_PX[1])
+                    self.image.paste(self._render_cell(cell), corner)
                     changed = True
         return changed
+
+    def _draw_caption(self, caption: str) -> None:
+        self._caption = caption
+        self.image.paste(FOREGROUND, (0, 0, self.image.width, self._top_px))
+        font = self._fonts[True].font_variant(size=CAPTION_FONT_SIZE)
+        start = (2 * MARGIN_PX, self._top_px // 2)
+        self._draw_module.Draw(self.image).text(start, caption, font=font, fill=BACKGROUND, anchor="lm")
 
     def _render_cell(self, cell: Cell) -> Any:
         tile = self._tiles.get(cell)

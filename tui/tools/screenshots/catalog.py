@@ -54,13 +54,7 @@ RUNS = (
     LabRun("calm", 5, 5, 14, "at 1 workload 80"),
     LabRun("pause", 5, 5, 11, "at 6 pause followers.1 3s"),
     LabRun("rumor", 5, 5, 14, "at 7 cut leader,followers.1 | rest\nat 9 rumor from leader deploy"),
-    LabRun(
-        "cut",
-        7,
-        7,
-        14,
-        "at 1 workload 120\nat 8 cut leader,followers.1 | rest for 6s\nat 8 pause followers.1 5s",
-    ),
+    LabRun("cut", 5, 5, 14, "at 1 workload 120\nat 8 cut leader,followers.1 | rest for 6s\nat 8 pause followers.1 5s"),
     LabRun(
         "faults",
         12,
@@ -104,14 +98,14 @@ _PARTS = (
 
 SHOTS = (
     LabShot("healthy", "calm", MEDIUM, conditions.is_healthy),
-    LabShot("cut", "cut", MEDIUM, conditions.has_stale_leader),
+    LabShot("cut", "cut", MEDIUM, conditions.has_detected_partition, SECOND),
     LabShot("parts", "rumor", MEDIUM, conditions.rumour_stopped_by_partition, SECOND, labels=_PARTS),
-    LabShot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
+    LabShot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND, ("2",)),
     LabShot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
     LabShot("faults", "faults", MEDIUM, conditions.has_many_faults, SECOND, ("6",)),
     LabShot("phi", "pause", MEDIUM, conditions.fault_has_ended, SECOND, ("7",)),
-    LabShot("small", "cut", SMALL, conditions.has_stale_leader),
-    LabShot("large", "crowd", LARGE, conditions.has_split_gossip_views, 3 * SECOND // 2),
+    LabShot("small", "cut", SMALL, conditions.has_detected_partition, SECOND),
+    LabShot("large", "crowd", LARGE, conditions.has_detected_partition, SECOND // 2),
 )
 
 
@@ -138,12 +132,12 @@ _FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "#2(.*x=
 TERMINAL_SHOTS = (
     TerminalShot("menu", "menu", (Cue(r"1 of \d+", 3),)),
     TerminalShot("drill", "drill stale-lock-holder --seed 7", (Cue("PAGE", 1),)),
-    TerminalShot("server-drill", "drill --servers postgres --seed 1", (Cue("PAGE", 3),)),
-    TerminalShot("server-failure", "sim redis", (Cue("verdict +VIOLATION", 1),), size=(120, 40)),
+    TerminalShot("server-drill", "drill postgres --cause bad_release --seed 1", (Cue("PAGE", 3),)),
+    TerminalShot("server-failure", "sim redis", (Cue("verdict +VIOLATION", 1),), size=(100, 17)),
     TerminalShot("demo", "demo --only stale-lock-holder", (Cue("Next", 1, "n"), Cue("BROKEN  FAIL", 1))),
     TerminalShot(
         "talk",
-        "demo --talk raft-safety --at 3",
+        "talk raft-safety --at 3",
         (*(Cue(text, keys="n") for text in _FIGURE_8_STOPS), Cue("n4 rejects n5", 0.4)),
     ),
     TerminalShot(
@@ -167,7 +161,7 @@ TERMINAL_SHOTS = (
     TerminalShot(
         "own",
         "own nodes/gossip.py -w broadcast",
-        (Cue("q Quit", 4, "p"), Cue("enter", 0, "\r"), Cue("1 fault", 3)),
+        (Cue("q Quit", 4, "p"), Cue("enter", 0, "\r"), Cue(r"(?s)reached [23] of 5.*dropped: \d{3}")),
         prepare="examples nodes",
     ),
     TerminalShot(
@@ -179,13 +173,28 @@ TERMINAL_SHOTS = (
     TerminalShot(
         "consul",
         "own lab/consul.toml",
-        (Cue(_HAS_LEADER, 8, "p"), Cue("enter", 0, "\r"), Cue("(?s)(says failed.*){4}", 1)),
+        (Cue(_HAS_LEADER, 8, "p"), Cue("enter", 0, "\r"), Cue("(?s)★ LEADER.*(says failed.*){4}", 1.5)),
         prepare="examples lab",
     ),
 )
 
+# Commands choose the nodes by role. With the first leader cut off and the second one paused, three voters remain.
 ANIMATION = TerminalShot(
     "live",
     "live -n 5",
-    (Cue(r"(?s)t\+00:03.*★ LEADER.*q Quit", 2, "p"), Cue("enter", 1, "\r"), Cue("NO QUORUM", 3, "m"), Cue("", 22)),
+    (
+        Cue(r"(?s)5 of 5.*data safe.*\d\d writes/s.*Healthy.*q Quit", 3, caption="Five real processes run Raft"),
+        Cue(keys=":partition leader | rest", caption="1. Partition the leader"),
+        Cue(r"leader \| rest", 1.2, "\r"),
+        Cue(r"(?s)φ n\d suspected.*★ LEADER", 4, caption="1. Partition the leader: the majority elects a new one"),
+        Cue(keys=":pause leader for 30s", caption="2. Pause the new leader"),
+        Cue("leader for 30s", 1.2, "\r"),
+        Cue(r"(?s)φ n\d n\d suspected.*★ LEADER", 4, caption="2. Pause the new leader: three of five can still write"),
+        Cue(keys=":rumor from leader hello", caption="3. Start a rumor"),
+        Cue("leader hello", 1.2, "\r"),
+        Cue("reached 3 of 5", 4, caption="3. Start a rumor: gossip reaches only those three"),
+        Cue(keys="H", caption="4. Heal"),
+        Cue("no suspects.*5 of 5.*data safe", 3, caption="4. Heal: every node catches up, and the data is safe"),
+    ),
+    size=(102, 36),  # as wide as a README's column, so that a browser does not shrink the text
 )

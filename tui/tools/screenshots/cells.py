@@ -34,6 +34,7 @@ _ANSI_COLOURS = {
     "brightcyan": "#00ffff",
     "brightwhite": "#ffffff",
 }
+_LEGIBLE_RED = "#ff6b6b"  # xterm's red is too dark to read on `BACKGROUND`
 # Terminal queries and modes that pyte does not support. None of them has a visible effect.
 _UNSUPPORTED_SEQUENCES = re.compile(
     rb"\x1b\[[<>=][0-9;]*[a-zA-Z]|\x1b\[\?[0-9;]*\$p|\x1b[P_][^\x1b]*\x1b\\|\x1b\]1[0-9];[^\x07\x1b]*(?:\x07|\x1b\\)"
@@ -93,4 +94,5 @@ def _style_row(cells: list[Cell]) -> Text:
 def _to_hex(colour: str, default: str) -> str:
     if colour == "default":
         return default
-    return _ANSI_COLOURS.get(colour, f"#{colour}")
+    code = _ANSI_COLOURS.get(colour, f"#{colour}")
+    return _LEGIBLE_RED if code == _ANSI_COLOURS["red"] else code

@@ -13,7 +13,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import Event, NodeState
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, ClusterView
-from tui.modes.lab.panes.gossip.liveness import count_live_sets
+from tui.modes.lab.panes.gossip.liveness import collect_opinions
 from tui.widgets.drawing.node_glyphs import display_states
 
 Condition = Callable[[ClusterView], bool]
@@ -41,27 +41,24 @@ def is_healthy(view: ClusterView) -> bool:
     return "leader" in states and states <= {"leader", "follower", "observer"} and len(view.series) >= 16
 
 
-def has_stale_leader(view: ClusterView) -> bool:
-    """Check for a leader, a paused node, and a stale leader (a node that still claims to lead an older term)."""
-    return {"leader", "stale", "paused"} <= set(display_states(view).values())
+def has_detected_partition(view: ClusterView) -> bool:
+    """Check for a partition with a leader, in which no node still sees a node on another side as alive."""
+    if len(view.sides) < 2 or "leader" not in display_states(view).values():
+        return False
+    return not any(
+        view.nodes[observer].side != view.nodes[opinions.subject].side
+        for opinions in collect_opinions(view)
+        for observer in opinions.seen_alive_by
+    )
 
 
 def has_conflicting_entries(view: ClusterView) -> bool:
-    """Check for a partition in which a new leader has committed an entry of its own term.
-
-    That entry conflicts with any entry that the old leader has appended at the same index.
-    """
-    leader = max(
-        (n.state for n in view.nodes.values() if n.state and n.state.role == "leader"),
-        key=lambda s: s.term,
-        default=None,
-    )
-    return (
-        len(view.sides) > 1
-        and leader is not None
-        and leader.term > 1
-        and leader.log[-1].term == leader.term == _committed_term(leader)
-    )
+    """Check for a partition in which a new leader has committed an entry where another node has an older one."""
+    states = [node.state for node in view.nodes.values() if node.state and node.state.log]
+    leader = max((state for state in states if state.role == "leader"), key=lambda state: state.term, default=None)
+    if len(view.sides) < 2 or leader is None or _committed_term(leader) != leader.term:
+        return False
+    return any(state.log[-1].term < leader.term and state.last_index >= leader.log[-1].first_index for state in states)
 
 
 def _committed_term(state: NodeState) -> int:
@@ -70,17 +67,12 @@ def _committed_term(state: NodeState) -> int:
 
 
 def rumour_stopped_by_partition(view: ClusterView) -> bool:
-    """Check that the latest rumour has reached every running node on one side of a partition, and no others."""
-    if len(view.sides) < 2 or not view.rumours:
+    """Check that the latest rumour reached every running node on one side of a detected partition, and no others."""
+    if not view.rumours or not has_detected_partition(view):
         return False
     informed = {receipt.node for receipt in view.rumours[-1].learned}
     up = {name for name, node in view.nodes.items() if node.process == "up"}
     return any(informed == set(side) & up for side in view.sides)
-
-
-def has_split_gossip_views(view: ClusterView) -> bool:
-    """Check for a partition in which the sides disagree on which nodes are alive: N sides, N different views."""
-    return len(view.sides) > 1 and count_live_sets(view) == len(view.sides)
 
 
 def has_many_faults(view: ClusterView) -> bool:

@@ -27,6 +27,7 @@ from cluster.text.output_files import write_atomically
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
 CELL_WIDTH_MIN = 12  # minimum cell width in pixels; narrower glyphs run together
+_OPAQUE_COLOURS_MAX = 255  # a PNG's palette has one more entry, for transparency
 # Rich's SVG export assumes a font size of 20 units and a line height of 1.22 times that size. A DejaVu Sans Mono cell
 # is 1.164 em high and 0.602 em wide, so the font is scaled to fill that line height exactly.
 _LINE_HEIGHT = 20 * 1.22
@@ -118,4 +119,20 @@ def write_svg_and_png(svg: str, columns: int, path: Path) -> None:
     write_atomically(path.with_suffix(".svg"), svg.encode())
     # Cairo rounds each glyph advance to whole pixels. With a fractional cell width, long text runs would end early.
     scale = max(CELL_WIDTH_MIN, PNG_WIDTH // (columns + 2)) / (20 * _CELL_ASPECT)
-    write_atomically(path.with_suffix(".png"), cairosvg.svg2png(bytestring=svg.encode(), scale=scale))
+    png = cairosvg.svg2png(bytestring=svg.encode(), scale=scale)
+    write_atomically(path.with_suffix(".png"), _convert_to_palette(png))
+
+
+def _convert_to_palette(png: bytes) -> bytes:
+    """Return the image with 256 colours, which makes its file about a third as large."""
+    image_module = require_package("PIL.Image")
+    image = image_module.open(io.BytesIO(png)).convert("RGBA")
+    # The other methods visibly change rare colours. This one ignores alpha, so the window's corners are cut out again.
+    reduced = image.convert("RGB").quantize(_OPAQUE_COLOURS_MAX, image_module.Quantize.MAXCOVERAGE)
+    palette = reduced.getpalette()
+    transparent_index = len(palette) // 3
+    reduced.putpalette([*palette, 0, 0, 0])
+    reduced.paste(transparent_index, mask=image.getchannel("A").point(lambda alpha: 255 if alpha < 128 else 0))
+    output = io.BytesIO()
+    reduced.save(output, format="PNG", optimize=True, transparency=transparent_index)
+    return output.getvalue()

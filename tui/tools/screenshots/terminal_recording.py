@@ -26,14 +26,19 @@ from tui.tools.bench.terminal import Terminal
 BURST_GAP_S = 0.010  # writes closer together than this form one screen update
 CUE_TIMEOUT_S = 600.0  # a drill's page can take two minutes, and a sweep on a busy machine takes longer
 SCRIPT_FILE = "faults.txt"
+USER_NAME = "alice"  # replaces the real login name, which the dashboard shows beside each fault
 
 
 class Cue(NamedTuple):
-    """Wait until the screen matches the regular expression `until`, let `hold_s` pass, and then type `keys`."""
+    """Wait until the screen matches the regular expression `until`, let `hold_s` pass, and then type `keys`.
+
+    An animation shows `caption` from the match until the next caption.
+    """
 
     until: str = ""
     hold_s: float = 0.0
     keys: str = ""
+    caption: str = ""
 
 
 class TerminalShot(NamedTuple):
@@ -58,11 +63,13 @@ class TerminalRecording(NamedTuple):
     Attributes:
         chunks: (monotonic seconds, bytes) for each read.
         ready_s: When the screen matched the first cue.
+        captions: (monotonic seconds, text) for each cue that has a caption.
     """
 
     size: tuple[int, int]
     chunks: list[tuple[float, bytes]]
     ready_s: float
+    captions: Sequence[tuple[float, str]] = ()
 
 
 def record_terminal(shot: TerminalShot) -> TerminalRecording:
@@ -78,9 +85,10 @@ def record_terminal(shot: TerminalShot) -> TerminalRecording:
         with closing(Terminal(_build_command(shot.command), environment, *shot.size, folder, tie)) as terminal:
             terminal.on_output = lambda data: chunks.append((time.monotonic(), data))
             try:
-                cue_times_s = [_follow_cue(cue, terminal, shot.command) for cue in shot.cues]
+                times_s = [_follow_cue(cue, terminal, shot.command) for cue in shot.cues]
                 _finish_burst(terminal)
-                return TerminalRecording(shot.size, chunks.copy(), cue_times_s[0])
+                captions = [(at_s, cue.caption) for at_s, cue in zip(times_s, shot.cues, strict=True) if cue.caption]
+                return TerminalRecording(shot.size, chunks.copy(), times_s[0], captions)
             finally:
                 terminal.terminate()
 
@@ -94,6 +102,7 @@ def _build_environment(folder: str) -> dict[str, str]:
     return inherited | {
         "TERM": "xterm-256color",
         "COLORTERM": "truecolor",
+        "LOGNAME": USER_NAME,
         "PYTHONPATH": str(Path(__file__).parents[3]),
         "XDG_STATE_HOME": folder,
         "XDG_CONFIG_HOME": folder,

@@ -37,7 +37,7 @@ class Forgetful(FakeSession):
 def test_unanswered_membership_change_is_named_in_the_report(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    async def opened(spec: LabSpec) -> Forgetful:
+    async def opened(spec: LabSpec, name: str) -> Forgetful:
         return Forgetful()
 
     monkeypatch.setattr(headless.LiveSession, "open", opened)

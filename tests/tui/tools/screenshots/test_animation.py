@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
+from cluster.commands.script import parse_script
 from cluster.core.errors import EnvironmentFailed
 from tui.modes.registry import load_modes
 from tui.state import UiState
@@ -99,6 +100,17 @@ def test_failed_preparation_fails_recording() -> None:
         record_terminal(TerminalShot("version", "--version", [Cue()], prepare="replay missing"))
 
 
-def test_catalog_animation_replays_a_partition() -> None:
-    keys = [cue.keys for cue in ANIMATION.cues if cue.keys.strip()]
-    assert [load_modes().for_key(key, UiState()).name for key in keys] == ["create-partition", "instant-replay"]
+def test_catalog_animation_types_valid_commands_and_then_heals() -> None:
+    *commands, key = [cue.keys for cue in ANIMATION.cues if cue.keys.strip()]
+    assert [command.split()[0] for command in commands] == [":partition", ":pause", ":rumor"]
+    assert parse_script("\n".join(f"at 1 {command[1:]}" for command in commands), "animation")
+    assert load_modes().for_key(key, UiState()).name == "heal-all"
+
+
+def test_new_caption_starts_a_frame_and_covers_no_cell() -> None:
+    plain = recording((0.0, HOME + b"one"), (1.0, b""))
+    ((screen, _),) = animation.render_frames(plain)
+    (first, held_ms), (second, _) = animation.render_frames(plain._replace(captions=[(0.0, "a"), (0.5, "b")]))
+    assert held_ms == 500
+    assert first.tobytes() != second.tobytes()
+    assert second.crop((0, animation.CAPTION_HEIGHT_PX, *second.size)).tobytes() == screen.tobytes()

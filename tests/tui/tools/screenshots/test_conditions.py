@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from cluster.commands.script import parse_script
 from cluster.core.types import SECOND
 from cluster.telemetry import events as e
@@ -28,11 +30,6 @@ def test_short_recording_gives_last_view_and_unmet_condition_gives_none() -> Non
     assert view_when(BEATS, lambda view: False) is None
 
 
-def test_stale_leader_needs_newer_leader_and_paused_node() -> None:
-    assert conditions.has_stale_leader(sample.split_brain())
-    assert not conditions.has_stale_leader(sample.healthy())
-
-
 def test_healthy_needs_all_nodes_up_and_chart_data() -> None:
     view = fold_all(sample.healthy(), [e.SupervisorTick(NOW + half * SECOND // 2, 1) for half in range(400)])
     assert conditions.is_healthy(view)
@@ -40,9 +37,18 @@ def test_healthy_needs_all_nodes_up_and_chart_data() -> None:
     assert not conditions.is_healthy(fold(view, e.ProcessChanged(view.now_us, "n1", "down", 1, 1, "SIGKILL")))
 
 
-def test_split_view_needs_one_membership_view_per_side() -> None:
-    assert conditions.has_split_gossip_views(sample.split_brain())
-    assert not conditions.has_split_gossip_views(sample.healthy())
+def test_partition_is_detected_once_every_node_suspects_the_other_side() -> None:
+    view = sample.split_brain()
+    unaware = replace(view.nodes["n1"].state, peer_statuses=sample.beliefs("n1", sample.names(12), ()))
+    assert conditions.has_detected_partition(view)
+    assert not conditions.has_detected_partition(fold(view, unaware))
+    assert not conditions.has_detected_partition(sample.healthy())
+
+
+def test_logs_that_only_lag_do_not_conflict() -> None:
+    view = sample.split_brain()
+    shortened = [replace(view.nodes[name].state, last_index=1161) for name in ("n4", "n9")]
+    assert not conditions.has_conflicting_entries(fold_all(view, shortened))
 
 
 def test_has_conflicting_entries_wait_for_the_new_leaders_own_commit() -> None:

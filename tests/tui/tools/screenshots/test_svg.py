@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
-from PIL import Image, ImageChops
+from PIL import Image, ImageChops, ImageColor
 from rich.text import Text
 
 from cluster.core.errors import EnvironmentFailed
@@ -45,12 +45,22 @@ def test_write_creates_svg_and_png_of_expected_width(tmp_path: Path) -> None:
     assert (tmp_path / "a.svg").read_text(encoding="utf-8") == svg(80)
 
 
+def test_png_has_a_palette_and_keeps_its_colours_and_transparent_corners(tmp_path: Path) -> None:
+    drawing.write_svg_and_png(svg(80), 80, tmp_path / "a")
+    with Image.open(tmp_path / "a.png") as image:
+        assert image.mode == "P"
+        pixels = image.convert("RGBA")
+    assert pixels.getpixel((0, 0))[3] == 0
+    assert max(pixels.getcolors())[1] == pytest.approx(ImageColor.getcolor(BACKGROUND, "RGBA"), abs=4)
+
+
 def test_missing_package_error_names_remedy() -> None:
     with pytest.raises(EnvironmentFailed, match=r"development packages \(no_such_thing: .*\).*\./faultline test"):
         drawing.require_package("no_such_thing")
 
 
-def test_label_is_drawn_beside_its_text(tmp_path: Path) -> None:
+def test_label_is_drawn_beside_its_text(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(drawing, "_convert_to_palette", bytes)  # each palette rounds the same pixel differently
     text = "first\nsecond"
     plain = drawing.render_svg(Text(text), (20, 2), "", BACKGROUND, FOREGROUND)
     drawing.write_svg_and_png(plain, 20, tmp_path / "plain")
