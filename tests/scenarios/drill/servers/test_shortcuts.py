@@ -25,6 +25,7 @@ def sql(statements):
 
 
 ALTER_SEQUENCE = "ALTER SEQUENCE orders_id_seq"
+INSERT = "INSERT INTO orders VALUES ('x', '0')"
 RENUMBER = "UPDATE orders SET id = DEFAULT WHERE id < 1000000"
 # The steps of a cause share one cluster, whose primary is db2. An empty finding means that the cause is gone.
 STEPS = {
@@ -39,7 +40,7 @@ STEPS = {
     ],
     "exhausted_sequence": [
         ("app rollback", "reached maximum value"),
-        (sql(f"{ALTER_SEQUENCE} CYCLE; INSERT INTO orders VALUES ('x', '0')"), "range that earlier orders have used"),
+        (sql(f"{ALTER_SEQUENCE} CYCLE; {INSERT}"), "range that earlier orders have used"),
         (sql(f"LOCK orders; {ALTER_SEQUENCE} MINVALUE -900000 RESTART -900000 NO CYCLE; {RENUMBER}"), "soon run out"),
         (sql(f"{ALTER_SEQUENCE} AS bigint RESTART 2147483648"), "integer out of range"),
         (sql("ALTER TABLE orders ALTER id TYPE bigint"), ""),
