@@ -28,14 +28,12 @@ _HEALTHY_REQUESTS_MIN = 8  # twice the period of the rarest steady symptom: one 
 _REPAIR_HOLD_S = 6.0  # the shipped jobs run at least every 5 s, so most relapses come sooner
 _PROMPT_EFFECT_S = 3.0  # how long a client may need to start on a busy host
 # A responder often looks around after a mitigation, so a relapse can coincide with a command that only reads.
-_READING_WORD = re.compile(
-    r"\b(select|show|get|info|list|status|health|role|ping|scan|keys|bigkeys|ttl|dbsize|revision|logs|metrics|releases"
-    r"|cat|less|head|tail|grep|ls|cd|df|du|ps|top|clear|watch|sleep)\b|▸ \\|^(app|volume|psql|\w+-cli)( -h \w+)?$",
-    re.IGNORECASE,
-)
-_CHANGING_WORD = re.compile(
+_FILE_READER = re.compile(r"""\b(cat|less|head|tail|grep|ls)\s('[^']*'|"[^"]*"|[^;&|>'"])*""")
+_CHANGE = re.compile(
     r"\b(alter|create|drop|insert|update|delete|truncate|revoke|lock|pg_reload_conf|pg_terminate_backend|set|setval"
-    r"|put|del|rename|eval|pause|shutdown|start|stop|restart|crash|kill|deploy|rollback|rm|mv|cp|sh|bash)\b",
+    r"|put|del|rename|eval|pause|shutdown|replicaof|start|stop|restart|crash|kill|deploy|rollback|rm|mv|cp"
+    r"|sh|bash)\s*[ (]"
+    r"|(^|[;&|])\s*[.~]/|>\s*data/|\bsed -i",  # a script of the responder, or an edit of a server's files
     re.IGNORECASE,
 )
 
@@ -62,7 +60,7 @@ def find_added_outages(
     touched = [request for request in requests if request.answered_s > touched_s]
     new_failures = set(_find_failures_after_repair(touched, commands, symptoms))
     spans: list[list[tuple[Request, float]]] = []  # each failure with its downtime
-    # Fewer requests are sent while they hang, so each one stands for the time until the next.
+    # A busy host sends fewer requests, so each one stands for the time until the next.
     for request, following in pairwise(requests):
         weigh = symptoms.weigh_after_repair if request in new_failures else symptoms.estimate_success
         if request.error and (weight := weigh(request)):
@@ -146,8 +144,8 @@ def _find_failures_after_repair(
 
 def _is_prompt_cause(command: ActionRecord, failure: Request) -> bool:
     """Return whether a command that may change something started or ended just as the request failed."""
-    text = command.action.argument
-    if (_READING_WORD.search(text) and not _CHANGING_WORD.search(text)) or not _find_trigger([command], failure):
+    text = _FILE_READER.sub("", command.action.argument)
+    if not _CHANGE.search(f"{text} ") or not _find_trigger([command], failure):
         return False
     return any(abs(failure.sent_s - at_s) <= _PROMPT_EFFECT_S for at_s in (command.at_s, command.ended_s or inf))
 

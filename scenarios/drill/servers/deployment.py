@@ -5,7 +5,9 @@ A release builds on the one before it. A setting's value comes from `app set`, o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from math import inf
 from typing import Final, NamedTuple
 
 import msgspec
@@ -52,11 +54,11 @@ SETTINGS: Final = {
     "idempotency": Setting(1, 0, 1, "on/off", "if on, a retry reuses its order's key"),
 }
 # The limits are generous, since shedding load with a small pool or a short timeout is a valid repair.
-_SAFE_VALUES: Final[dict[str, tuple[Callable[[int], bool], str]]] = {
-    "pool": (lambda size: size > 1, "one slow query blocks every request"),
-    "timeout": (lambda ms: ms >= 100, "an ordinary slow commit fails its request"),
-    "retries": (lambda retries: retries <= 5, "the next slowdown can become a retry storm"),
-    "idempotency": (bool, "any retry can duplicate an order"),
+_SAFE_RANGES: Final = {
+    "pool": (2, inf, "one slow query blocks every request"),
+    "timeout": (100, inf, "an ordinary slow commit fails its request"),
+    "retries": (0, 5, "the next slowdown can become a retry storm"),
+    "idempotency": (1, 1, "any retry can duplicate an order"),
 }
 
 
@@ -116,7 +118,7 @@ class Deployment:
         self.on_change: Callable[[str], None] = lambda line: None
         self._overrides: dict[str, int] = {}
         self._resolve()
-        self._inherited = self.settings
+        self._inherited = dict(self.settings)
 
     def _resolve(self) -> None:
         self.settings: dict[str, int] = {name: setting.default for name, setting in SETTINGS.items()}
@@ -159,13 +161,17 @@ class Deployment:
             self._overrides.pop(name, None)
         return self._apply("configured")
 
-    def hand_over(self) -> None:
-        """Hold the responder responsible for all further changes."""
-        self._inherited = self.settings
+    @contextmanager
+    def excuse_changes(self) -> Iterator[None]:
+        """Attribute the changes during the block to the cause, and not to the responder."""
+        before = self.settings
+        yield
+        self._inherited |= {name: value for name, value in self.settings.items() if value != before[name]}
 
     def find_weakened(self) -> str:
-        """Describe a setting that the responder has made unsafe. Return "" if there is none."""
-        for name, (is_safe, risk) in _SAFE_VALUES.items():
-            if is_safe(self._inherited[name]) and not is_safe(self.settings[name]):
+        """Describe an unsafe setting that is worse than the cause left it. Return "" if there is none."""
+        for name, (lowest, highest, risk) in _SAFE_RANGES.items():
+            inherited = self._inherited[name]
+            if not min(lowest, inherited) <= self.settings[name] <= max(highest, inherited):
                 return f"{name} is now {SETTINGS[name].format(self.settings[name])}, so {risk}"
         return ""

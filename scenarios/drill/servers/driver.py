@@ -10,7 +10,7 @@ import asyncio
 import random
 import shutil
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
 from math import inf
 from typing import Any
@@ -42,6 +42,7 @@ from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, fi
 from scenarios.drill.servers.changes import list_changes
 from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.definition import ServerDrill
+from scenarios.drill.servers.deployment import Release
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
 from scenarios.drill.servers.ledger import Ledger
@@ -305,11 +306,14 @@ class ServerDriver:
         fault = workspace.build_client_command(self._lab.session.run_dir, "fault")
         return f"fault() {{ {fault}; }}; CAUSE={self._drill.cause_name}; set -e; {script}"
 
-    async def _run_hidden(self, key: str, script: str) -> None:
-        """Run a script of the cause, and withhold the log lines that would reveal it."""
+    async def _run_hidden(self, key: str, script: str, releases: Sequence[Release] = ()) -> None:
+        """Deploy `releases` and run a script of the cause. Withhold the log lines that would reveal the script."""
         hide = self._drill.cause.hide
         self._observer.hidden = hide
-        result = await self._run_cause_script(script)
+        with self._application.deployment.excuse_changes():
+            for release in releases:
+                self._application.deployment.deploy(release)
+            result = await self._run_cause_script(script)
         if result.exit_code:
             raise EnvironmentFailed(escape_line(f"cause.{self._drill.cause_name}.{key} failed: {result.describe()}"))
         await asyncio.sleep(LOG_DELAY_S)
@@ -320,10 +324,7 @@ class ServerDriver:
         began_s = self._journal.now_s()
         self._injection_s = self._ledger.onset_s = began_s, inf
         self._log_changes(began_s)
-        for release in self._drill.cause.releases:
-            self._application.deployment.deploy(release)
-        await self._run_hidden("inject", self._drill.cause.inject)
-        self._application.deployment.hand_over()
+        await self._run_hidden("inject", self._drill.cause.inject, self._drill.cause.releases)
         self._injection_s = began_s, self._journal.now_s()
         if loses_writes_s := self._drill.cause.loses_writes_s:
             self._ledger.doomed_s = began_s - loses_writes_s, self._injection_s[1]

@@ -79,6 +79,9 @@ class Ledger:
         """Return the keys of an order's attempts. The order exists as long as any of them has its value."""
         return [f"order-{number}", *(f"order-{number}-{copy + 2}" for copy in range(self._added_keys[number]))]
 
+    def is_placed(self, number: int) -> bool:
+        return number in self._values
+
     def was_sent(self, number: int, value: str) -> bool:
         return self._values.get(number) == value
 

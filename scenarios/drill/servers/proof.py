@@ -138,7 +138,7 @@ class _Trial:
             return f"check still fails: {outcome.cause_finding}"
         assert outcome.inspection is not None
         for damage in outcome.inspection.damage:
-            is_built_in = damage.check == INVENTED_ORDERS
+            is_built_in = damage.check in (INVENTED_ORDERS, APPLICATION)
             return f"{'' if is_built_in else 'health.'}{damage.check} fails: {damage.evidence}"
         failover = outcome.inspection.failover
         return f"the failover test fails: {describe_failover(failover)}" if failover and failover.has_failed else ""

@@ -33,6 +33,7 @@ def now_s():
 @pytest.fixture(autouse=True)
 def _use_virtual_time(monkeypatch):
     monkeypatch.setattr(application, "now_us", lambda: now_s() * SECOND)
+    monkeypatch.setattr(random, "uniform", random.Random(1).uniform)
 
 
 class Shop:
@@ -167,8 +168,20 @@ def test_unsafe_setting_is_a_risk_unless_the_cause_made_it(setting):
     assert shop.application.find_risk() == ""
     shop.app(f"set {setting}")
     assert shop.application.find_risk().startswith(setting.replace(" ", " is now "))
-    shop.application.deployment.hand_over()
+    shop = Shop()
+    with shop.application.deployment.excuse_changes():
+        shop.app(f"set {setting}")
     assert shop.application.find_risk() == ""
+
+
+@pytest.mark.parametrize(("before", "after"), [("set idempotency off", "status"), ("status", "set retries 11")])
+def test_cause_excuses_only_its_own_settings(before, after):
+    shop = Shop()
+    shop.app(before)
+    with shop.application.deployment.excuse_changes():
+        shop.app("set retries 10")
+    shop.app(after)
+    assert shop.application.find_risk()
 
 
 @pytest.mark.parametrize(
