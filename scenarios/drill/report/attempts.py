@@ -8,38 +8,15 @@ have seen the answer, which "same cause" would reveal.
 
 from __future__ import annotations
 
-import textwrap
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
-import msgspec
-
-from cluster.text.columns import align_columns
+from scenarios.drill.report.attempt_table import Attempt
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 
 EARLIER_ATTEMPTS_MAX = 4  # enough for a trend, and leaves room for the score in a small terminal
-
-
-class Attempt(msgspec.Struct, frozen=True, kw_only=True):
-    """The figures of one drill, and how it differs from the drill that it is compared with.
-
-    Attributes:
-        recover_s: The time from the page to the recovery; None if the service did not recover.
-        caveats: The other reasons why the figures are not directly comparable, such as "level 1".
-    """
-
-    at_s: float
-    recover_s: float | None
-    impact: int
-    impact_unit: str
-    same_cause: bool
-    caveats: tuple[str, ...]
-
-    @property
-    def recovery_text(self) -> str:
-        return "never" if self.recover_s is None else f"{self.recover_s:.0f} s"
 
 
 def identify_cause(drill: SavedDrill) -> str:
@@ -68,7 +45,7 @@ def measure_attempt(drill: SavedDrill, latest: SavedDrill) -> Attempt:
         f"counted in {meter.plural}": meter.plural != latest_meter.plural,
     }
     return Attempt(
-        at_s=drill.at_s,
+        date=time.strftime("%Y-%m-%d", time.localtime(drill.at_s)),
         recover_s=drill.score.times.recover_s if drill.score.recovered else None,
         impact=meter.count(list_unclean_batches(log)),
         impact_unit=meter.plural,
@@ -86,18 +63,3 @@ def list_attempts(drill: SavedDrill, history: Iterable[SavedDrill]) -> tuple[Att
     earlier = [past for past in same_incident if past.has_final_score and past.at_s < drill.at_s]
     earlier.sort(key=lambda past: (identify_cause(past) != cause, -past.at_s))
     return tuple(measure_attempt(each, drill) for each in (drill, *earlier[:EARLIER_ATTEMPTS_MAX]))
-
-
-def format_attempts(attempts: Sequence[Attempt], width: int) -> list[str]:
-    """Format the result of `list_attempts` as a table. A note that does not fit beside its row goes below it."""
-    cells = [("attempt", "recovery", attempts[0].impact_unit)]
-    notes = ["", ", ".join(attempts[0].caveats)]
-    for index, attempt in enumerate(attempts):
-        when = time.strftime("%Y-%m-%d", time.localtime(attempt.at_s)) if index else "this drill"
-        cells.append((when, attempt.recovery_text, f"{attempt.impact:,}"))
-    notes += [", ".join(("same cause" if past.same_cause else "other cause", *past.caveats)) for past in attempts[1:]]
-    lines = []
-    for row, note in zip(align_columns(cells, "<>"), notes, strict=True):
-        joined = f"{row}  {note}".rstrip()
-        lines += [joined] if len(joined) <= width else [row, *textwrap.wrap(f"  {note}", width, subsequent_indent="  ")]
-    return lines

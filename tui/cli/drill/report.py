@@ -21,7 +21,8 @@ from cluster.text.wrapping import wrap_words
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import current_pins, last_diagnosis
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.report.attempts import format_attempts, list_attempts
+from scenarios.drill.report.attempt_table import format_attempts
+from scenarios.drill.report.attempts import list_attempts
 from scenarios.drill.report.debrief.change_notes import annotate_change, look_up_rating
 from scenarios.drill.report.debrief.diagnosis import (
     describe_evidence,

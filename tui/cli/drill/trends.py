@@ -11,7 +11,8 @@ from rich.cells import cell_len
 
 from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
-from scenarios.drill.report.attempts import Attempt, identify_cause, measure_attempt
+from scenarios.drill.report.attempt_table import Attempt
+from scenarios.drill.report.attempts import identify_cause, measure_attempt
 from scenarios.drill.report.results import Result
 from scenarios.drill.report.saved_drill import SavedDrill
 from tui.cli.wrapping import wrap_labelled

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from scenarios.drill.engine.server_outcome import ServerOutcome
-from scenarios.drill.report.attempts import Attempt
+from scenarios.drill.report.attempt_table import Attempt
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import AssessedPin
 from scenarios.drill.trainee.trends import BatchState

@@ -7,6 +7,7 @@ from unittest import mock
 
 import pytest
 
+from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.report.history import save
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.scenarios.drill.saved_drills import build_drill
@@ -38,6 +39,17 @@ def test_only_a_first_drill_without_a_choice_uses_the_short_lab(tmp_path):
     assert choose("--script", str(script)) in small
     save(drills_home(), build_drill("..✖✖", slug="lab"))
     assert choose() in small
+
+
+@pytest.mark.parametrize(("is_short", "wait_s"), [(True, 14), (False, 88)])
+def test_announced_wait_does_not_reveal_the_first_affected_batch(is_short, wait_s, tmp_path):
+    lengths = set()
+    for seed in range(8):
+        spec = load_drill_spec("lab", seed)
+        plan = plan_drill(spec, seed, 2)
+        lengths.add(plan.baseline_batches)
+        assert create_session(spec, plan, (), tmp_path, 1, {}, print, has_short_baseline=is_short).page_wait_s == wait_s
+    assert lengths == {2, 3}
 
 
 @pytest.mark.processes

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.report.attempts import Attempt, format_attempts
+from scenarios.drill.report.attempt_table import Attempt, format_attempts
 from tui.modes.drill.debrief_view import LostPoints, ScorePart
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.drill.report.attempts import Attempt
+from scenarios.drill.report.attempt_table import Attempt
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, selected_older_batch
 from tui.modes.drill.state import LOG_PANE, DrillState
