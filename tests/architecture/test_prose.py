@@ -15,6 +15,8 @@ ALLOWED = {
         "cluster/commands/completion.py",
         "cluster/commands/quantities.py",
         "cluster/sim/overrides.py",
+        "scenarios/drill/engine/action_records.py",
+        "scenarios/drill/servers/added_impact.py",
         "scenarios/drill/trainee/actions.py: (?:release )?(?:rel-)?([0-9]{1,9})",
         "cluster/sim/run_policy.py:  suspected ",
         "tui/modes/lab/panes/live/metrics.py:  for \\S+$",

@@ -17,7 +17,7 @@ from scenarios.drill.servers.causes_file import read_causes_file
 from scenarios.drill.servers.deployment import Release
 from scenarios.drill.servers.ledger import Ledger
 from tests.scenarios.drill.servers.files import CAUSES
-from tests.scenarios.drill.servers.virtual_time import run_in_virtual_time
+from tests.scenarios.drill.servers.virtual_time import pass_virtual_time, run_in_virtual_time
 
 RELEASES = (
     Release(version="1", notes="old"),
@@ -54,7 +54,7 @@ class Shop:
             self.active += 1
             self.most_active = max(self.most_active, self.active)
             async with self.lock:
-                await asyncio.sleep(duration_s)
+                await pass_virtual_time(duration_s)
             self.active -= 1
             (self.values[key],) = value
         return CommandDone(now_s() * SECOND, "app", 1, text, True, "", value=self.values.get(key))
@@ -70,7 +70,7 @@ class Shop:
             shares = []
             for line in lines:
                 self.app(line)
-                await asyncio.sleep(20)
+                await pass_virtual_time(20)
                 late = [request.has_failed for request in self.requests if request.answered_s > now_s() - 10]
                 shares.append(sum(late) / len(late))
             traffic.cancel()

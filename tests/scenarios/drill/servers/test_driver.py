@@ -31,7 +31,9 @@ class ScriptedDriver(driver.ServerDriver):
         cause = replace(file.cause["no_replicas"], alert="Lag")
         no_servers = SimpleNamespace(servers=())
         super().__init__(
-            SimpleNamespace(source="shop", file=file, cause=cause, servers=no_servers), BATCH_S, Journal(print)
+            SimpleNamespace(source="shop", code="", family="", file=file, cause=cause, servers=no_servers),
+            BATCH_S,
+            Journal(print),
         )
         self.now_s = self.check_exit_code = 0
         self._journal.now_s = lambda: self.now_s

@@ -19,3 +19,9 @@ def run_in_virtual_time(coroutine):
     loop.time = lambda: selector.now_s
     with asyncio.Runner(loop_factory=lambda: loop) as runner:
         return runner.run(coroutine)
+
+
+async def pass_virtual_time(seconds):
+    due = asyncio.Event()
+    asyncio.get_running_loop().call_later(seconds, due.set)
+    await due.wait()
