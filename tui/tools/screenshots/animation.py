@@ -13,7 +13,7 @@ from typing import Any
 from cluster.core.errors import EnvironmentFailed
 from cluster.text.output_files import replacing
 from tui.tools.screenshots.cells import BACKGROUND, FOREGROUND, Cell, CellScreen
-from tui.tools.screenshots.svg import require_package
+from tui.tools.screenshots.svg import reduce_colours, require_package
 from tui.tools.screenshots.terminal_recording import BURST_GAP_S, TerminalRecording
 
 FPS = 10
@@ -90,7 +90,7 @@ def _build_palette(images: list[Any]) -> Any:
     sheet = image_module.new("RGB", (width, height * len(chosen)))
     for place, image in enumerate(chosen):
         sheet.paste(image, (0, place * height))
-    return sheet.quantize(PALETTE_SIZE, image_module.Quantize.MAXCOVERAGE)
+    return reduce_colours(sheet, PALETTE_SIZE)
 
 
 class _CellPainter:

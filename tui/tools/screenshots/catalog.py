@@ -73,11 +73,11 @@ RUNS = (
         "crowd",
         50,
         5,
-        14,
+        18,
         "at 1 workload 120\n"
         "at 6 rumour the bridge is out\n"
-        "at 7 cut leader,followers.1,n10,n11,n12,n13,n14,n15,n16,n17,n18,n19,n20 | rest for 6s\n"
-        "at 7.1 pause n30,n31 5s\n"
+        "at 7 cut leader,followers.1,n10,n11,n12,n13,n14,n15,n16,n17,n18,n19,n20 | rest for 10s\n"
+        "at 7.1 pause n30,n31 9s\n"
         "at 7.2 crash n40",
     ),
 )
@@ -98,13 +98,13 @@ _PARTS = (
 
 SHOTS = (
     LabShot("healthy", "calm", MEDIUM, conditions.is_healthy),
-    LabShot("cut", "cut", MEDIUM, conditions.has_detected_partition, SECOND),
+    LabShot("cut", "cut", MEDIUM, conditions.has_failed_over, SECOND),
     LabShot("parts", "rumor", MEDIUM, conditions.rumour_stopped_by_partition, SECOND, labels=_PARTS),
-    LabShot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND, ("2",)),
+    LabShot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
     LabShot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
     LabShot("faults", "faults", MEDIUM, conditions.has_many_faults, SECOND, ("6",)),
     LabShot("phi", "pause", MEDIUM, conditions.fault_has_ended, SECOND, ("7",)),
-    LabShot("small", "cut", SMALL, conditions.has_detected_partition, SECOND),
+    LabShot("small", "cut", SMALL, conditions.has_failed_over, SECOND),
     LabShot("large", "crowd", LARGE, conditions.has_detected_partition, SECOND // 2),
 )
 
@@ -161,7 +161,7 @@ TERMINAL_SHOTS = (
     TerminalShot(
         "own",
         "own nodes/gossip.py -w broadcast",
-        (Cue("q Quit", 4, "p"), Cue("enter", 0, "\r"), Cue(r"(?s)reached [23] of 5.*dropped: \d{3}")),
+        (Cue("q Quit", 4, "p"), Cue("enter", 0, "\r"), Cue(r"(?s)reached [123] of 5.*dropped: \d{3}")),
         prepare="examples nodes",
     ),
     TerminalShot(
@@ -196,5 +196,5 @@ ANIMATION = TerminalShot(
         Cue(keys="H", caption="4. Heal"),
         Cue("no suspects.*5 of 5.*data safe", 3, caption="4. Heal: every node catches up, and the data is safe"),
     ),
-    size=(102, 36),  # as wide as a README's column, so that a browser does not shrink the text
+    size=(100, 30),  # as wide as a README's column, so that a browser does not shrink the text
 )

@@ -12,11 +12,14 @@ from collections.abc import Callable, Iterable
 from cluster.core.types import Micros
 from cluster.telemetry.events import Event, NodeState
 from cluster.telemetry.fold import fold
+from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.lab.panes.gossip.liveness import collect_opinions
 from tui.widgets.drawing.node_glyphs import display_states
 
 Condition = Callable[[ClusterView], bool]
+
+_WRITES_MIN = 5  # a leader's first entries can commit while most clients still wait for its predecessor
 
 
 def view_when(events: Iterable[Event], condition: Condition, delay_us: Micros = 0) -> ClusterView | None:
@@ -52,18 +55,26 @@ def has_detected_partition(view: ClusterView) -> bool:
     )
 
 
+def has_failed_over(view: ClusterView) -> bool:
+    """Check for a detected partition in which the clients write to a new leader."""
+    return _find_new_leader(view) is not None and has_detected_partition(view)
+
+
 def has_conflicting_entries(view: ClusterView) -> bool:
     """Check for a partition in which a new leader has committed an entry where another node has an older one."""
-    states = [node.state for node in view.nodes.values() if node.state and node.state.log]
-    leader = max((state for state in states if state.role == "leader"), key=lambda state: state.term, default=None)
-    if len(view.sides) < 2 or leader is None or _committed_term(leader) != leader.term:
+    leader = _find_new_leader(view)
+    if len(view.sides) < 2 or leader is None:
         return False
+    states = (node.state for node in view.nodes.values() if node.state and node.state.log)
     return any(state.log[-1].term < leader.term and state.last_index >= leader.log[-1].first_index for state in states)
 
 
-def _committed_term(state: NodeState) -> int:
-    """Return the term of the newest committed entry."""
-    return next((run.term for run in reversed(state.log) if run.first_index <= state.commit), 0)
+def _find_new_leader(view: ClusterView) -> NodeState | None:
+    """Return the state of a successor of the first leader, once it has committed the clients' writes."""
+    leader = current_leader(view)
+    if leader is None or leader.term == 1 or not leader.log or leader.log[-1].term != leader.term:
+        return None
+    return leader if leader.commit - leader.log[-1].first_index >= _WRITES_MIN else None
 
 
 def rumour_stopped_by_partition(view: ClusterView) -> bool:

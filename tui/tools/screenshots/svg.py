@@ -14,6 +14,7 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
 from rich.color import Color
 from rich.console import Console, RenderableType
@@ -123,12 +124,17 @@ def write_svg_and_png(svg: str, columns: int, path: Path) -> None:
     write_atomically(path.with_suffix(".png"), _convert_to_palette(png))
 
 
+def reduce_colours(image: Any, count: int) -> Any:
+    """Return an opaque copy of a Pillow image, with a palette of at most `count` colours."""
+    # Maximum coverage keeps the rare colours, and k-means then restores the exact colour of each large area.
+    return image.convert("RGB").quantize(count, require_package("PIL.Image").Quantize.MAXCOVERAGE, kmeans=1)
+
+
 def _convert_to_palette(png: bytes) -> bytes:
     """Return the image with 256 colours, which makes its file about a third as large."""
-    image_module = require_package("PIL.Image")
-    image = image_module.open(io.BytesIO(png)).convert("RGBA")
-    # The other methods visibly change rare colours. This one ignores alpha, so the window's corners are cut out again.
-    reduced = image.convert("RGB").quantize(_OPAQUE_COLOURS_MAX, image_module.Quantize.MAXCOVERAGE)
+    image = require_package("PIL.Image").open(io.BytesIO(png)).convert("RGBA")
+    reduced = reduce_colours(image, _OPAQUE_COLOURS_MAX)
+    # The window's rounded corners need their transparency back.
     palette = reduced.getpalette()
     transparent_index = len(palette) // 3
     reduced.putpalette([*palette, 0, 0, 0])

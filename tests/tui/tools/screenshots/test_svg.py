@@ -51,7 +51,7 @@ def test_png_has_a_palette_and_keeps_its_colours_and_transparent_corners(tmp_pat
         assert image.mode == "P"
         pixels = image.convert("RGBA")
     assert pixels.getpixel((0, 0))[3] == 0
-    assert max(pixels.getcolors())[1] == pytest.approx(ImageColor.getcolor(BACKGROUND, "RGBA"), abs=4)
+    assert max(pixels.getcolors())[1] == ImageColor.getcolor(BACKGROUND, "RGBA")
 
 
 def test_missing_package_error_names_remedy() -> None:
