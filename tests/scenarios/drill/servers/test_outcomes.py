@@ -1,6 +1,7 @@
 """Repairs of a real Redis are scored by their outcome, and `validate` catches planted mistakes in a cause."""
 
 import json
+import re
 
 import pytest
 
@@ -111,6 +112,12 @@ def test_scripted_mitigation_leaves_the_cause_and_its_result_runs_nothing(tmp_pa
     result = json.loads(done.stdout)
     assert [action["exit_code"] for action in result["log"]["deeds"][2:]] == [0, 1, 127, 1, 0, 0], done.stderr
     assert_keeps_keys("drill", result)
+    source, seed, code = re.search(r"drill --servers (.+) --seed (\d+) --cause (\d\S+) --level 2", done.stderr).groups()
+    repeated = Responder(load_server_drill(source, int(seed), code)).plan
+    assert (repeated.seed, [*repeated.choice_texts]) == (
+        result["log"]["plan"]["seed"],
+        result["log"]["plan"]["answers"],
+    )
     assert (done.returncode, result["score"]["recovered"], result["log"]["servers"]["losses"]) == (1, True, [])
     assert Reason.CAUSE_REMAINS in [deduction["code"] for deduction in result["score"]["deductions"]]
     assert marker.read_text() == "a #b \n"
