@@ -257,7 +257,7 @@ def command(
             cause = find_invited_cause(chosen)
             level = chosen.level
             batches = chosen.batches
-    has_chosen = seed is not None or any((slug, servers, family, cause, any_incident, lab, script))
+    has_chosen = seed is not None or any((slug, servers, family, cause, any_incident, lab, script, runs))
     is_first_drill = not has_chosen and is_newcomer()
     lab = lab or is_first_drill  # a newcomer knows this cluster from the tour
     requested_seed = seed
