@@ -35,6 +35,8 @@ def run_app_command(application: Application, words: Sequence[str]) -> str:
             return _format_status(application)
         case ["releases"]:
             return _format_releases(deployment)
+        case ["log" | "logs", *_]:
+            raise UsageError("to read the log, run `logs app`")
         case ["rollback"]:
             return _roll_back(deployment)
         case ["rollback" | "deploy", version]:

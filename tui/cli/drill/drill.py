@@ -106,7 +106,7 @@ In a terminal you respond from the on-call console (or a text prompt, with --lin
 --script. This example is for the incident that `faultline new` creates:
 
 \b
-  at 6 ack                            acknowledge, 6 s after the page
+  at 6 ack                            acknowledge, 6 s × --scale after the page
   at 10 severity 2                    set the severity: 1 (highest) to 3
   at 15 update Investigating          post a status update
   at 18 answer 8                      answer a stakeholder (levels 2, 3)
