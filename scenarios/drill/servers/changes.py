@@ -14,9 +14,9 @@ def list_changes(drill: ServerDrill) -> list[str]:
     rng = random.Random(f"{drill.seed}/{drill.cause_name}/changes")
     deployments = [release.change for release in drill.cause.releases]
     own = [text for text in dict.fromkeys([drill.cause.change, *deployments]) if text]
-    others = drill.file.other_changes
+    earlier = [release.change for release in drill.file.releases] if deployments else []
+    others = [text for text in drill.file.other_changes if text not in (*earlier, *deployments)]
     texts = [*own, *rng.sample(others, len(others))][: max(CHANGES_SHOWN, len(own))]
     rng.shuffle(texts)
-    history = [*(release.change for release in drill.file.releases), *deployments]
-    in_order = iter(sorted((text for text in texts if text in history), key=history.index))
-    return [next(in_order) if text in history else text for text in texts]
+    in_order = iter(deployments)
+    return [next(in_order) if text in deployments else text for text in texts]

@@ -3,6 +3,7 @@
 import os
 import tomllib
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +11,7 @@ import cluster
 from cluster.processes.valkey import find_embedded_valkey
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS, read_causes_file
+from scenarios.drill.servers.changes import list_changes
 from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
 from scenarios.drill.servers.proof import prove_cause
 from scenarios.drill.servers.requirements import explain_unavailable
@@ -189,3 +191,12 @@ async def test_retry_storm_outlasts_its_trigger_and_a_restart_until_the_retries_
     saved = await Responder(load_server_drill("postgres", CI_SEED, "retry_storm")).run(commands)
     assert [record.description for record in saved.log.actions if record.exit_code] == []
     assert saved.succeeded, saved.log.servers
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_changes_list_a_causes_releases_in_order_and_no_earlier_one(seed):
+    file = read_shipped("postgres", seed)
+    name = "duplicate_orders"
+    changes = list_changes(SimpleNamespace(seed=seed, file=file, cause_name=name, cause=file.cause[name]))
+    assert [text.split(":")[0] for text in changes if "deploy app" in text] == ["deploy app 5.13", "deploy app 5.14"]
+    assert len(changes) == 3
