@@ -34,8 +34,8 @@ def _break() -> None:
     raise InvariantViolation("terms never fall", "from 7 to 3")
 
 
-async def _open_fragile(spec: LabSpec) -> LiveSession:
-    return await _open(msgspec.structs.replace(spec, node_entry="tests.e2e.held_run:fragile"))
+async def _open_fragile(spec: LabSpec, name: str) -> LiveSession:
+    return await _open(msgspec.structs.replace(spec, node_entry="tests.e2e.held_run:fragile"), name)
 
 
 async def _hold(submit: Any, steps: Steps, zero_s: float) -> None:
