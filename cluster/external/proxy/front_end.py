@@ -174,7 +174,12 @@ async def _connect(
         elif create_socket is None:
             await loop.create_connection(lambda: end, *target)
         else:
-            await loop.create_connection(lambda: end, sock=await _connect_socket(create_socket(), target))
+            connection = await _connect_socket(create_socket(), target)
+            await loop.create_connection(lambda: end, sock=connection)
+            if not end.is_open:
+                # uvloop has closed the descriptor before adopting the socket object. That object would close the
+                # same number again, when it belongs to another connection.
+                connection.detach()
     except OSError as error:
         on_failure(error)
 
