@@ -2,7 +2,7 @@
 
 Each `_on_*` function returns the view after one type of event: `_on_fault_began` handles `FaultBegan`. To ignore
 an event, it returns the same object. `cluster.telemetry.event_log` then adds the event's log line, if any, and
-`cluster.telemetry.story` places the event under its cause.
+`cluster.telemetry.run_story` places the event under its cause.
 
 Invariants:
 - `fold` is pure. Every event type has one entry in `HANDLERS`. An event about an unknown node changes no node's state.
@@ -30,9 +30,9 @@ from cluster.telemetry.overload import explain_resignation, with_scheduling_dela
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.roster import current_members
+from cluster.telemetry.run_story.builder import with_story
 from cluster.telemetry.series import with_new_sample
 from cluster.telemetry.spreads import fold_spreads
-from cluster.telemetry.story.builder import with_story
 from cluster.telemetry.supervisor_events import STARTED_BY_RESET
 from cluster.telemetry.suspicions import classify_suspicion
 from cluster.telemetry.traffic_view import fold_traffic

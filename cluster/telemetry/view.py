@@ -38,8 +38,8 @@ from cluster.telemetry.events import (
     VoteReported,
 )
 from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.run_story.model import Story
 from cluster.telemetry.servers import ServerInfo, build_server_dialect
-from cluster.telemetry.story.model import Story
 from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.telemetry.traffic_view import TrafficView
 

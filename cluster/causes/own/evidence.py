@@ -10,7 +10,7 @@ from operator import attrgetter
 from typing import Final
 
 from cluster.causes.own.diagnosis import Diagnosis
-from cluster.causes.own.story.records import StoryRecords
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.observed import compile_terms
 from cluster.telemetry.reported_state import StateViolated

@@ -30,6 +30,8 @@ from cluster.causes.own.claims import (
 from cluster.causes.own.elections import conclude_election, explain_election, is_election
 from cluster.causes.own.evidence import Evidence
 from cluster.causes.own.exchanges import build_stderr_claims, find_turn_stderr, is_truncated, record_of
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.layout import format_story
 from cluster.causes.own.rendering import find_leadership_change
 from cluster.causes.own.servers import cite_log
 from cluster.causes.own.states import (
@@ -40,8 +42,6 @@ from cluster.causes.own.states import (
     list_log,
     state_at,
 )
-from cluster.causes.own.story.builder import build_failure_story
-from cluster.causes.own.story.layout import format_story
 from cluster.causes.own.violation import explain_observed_violation, explain_unknown_run
 from cluster.causes.participants import is_node
 from cluster.causes.pattern_events import EventType

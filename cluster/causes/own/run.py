@@ -20,9 +20,9 @@ from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.builder import LabEvent, TraceBuilder
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.causes.own.evidence import SIMULATED_RUN
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.own.servers import ServerEvent
-from cluster.causes.own.story.builder import build_failure_story
-from cluster.causes.own.story.model import FailureStory
 from cluster.causes.participants import sort_participants
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace

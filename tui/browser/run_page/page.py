@@ -12,8 +12,8 @@ from string import Template
 
 from cluster import __version__
 from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
-from cluster.causes.own.story.builder import build_failure_story
-from cluster.causes.own.story.model import FailureStory
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.runtime.platform.system import describe_system
 from cluster.server_file.passwords import mask_credentials, mask_passwords, mask_sentence
 from cluster.telemetry.check_names import display_check

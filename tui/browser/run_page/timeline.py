@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.causes.own.story.records import StoryRecords
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.telemetry import events as e

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator
 
-from cluster.causes.own.story.model import FailureStory
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.core.types import sorted_by_number
 from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.check_names import display_check

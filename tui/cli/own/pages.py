@@ -15,7 +15,7 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
-from cluster.causes.own.story.model import FailureStory
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.external.targets import kind_of
 from cluster.server_file.arguments import is_address
 from cluster.server_file.model import ServerFile
@@ -117,8 +117,8 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
 
 def load_story(spec: LabSpec) -> FailureStory | None:
     """Return the story of a failed run, or None if its recording is missing or lacks a part of the run."""
-    from cluster.causes.own.story.builder import build_failure_story  # a passing run needs none of these
-    from cluster.causes.own.story.records import StoryRecords
+    from cluster.causes.own.failure_story.builder import build_failure_story  # a passing run needs none of these
+    from cluster.causes.own.failure_story.records import StoryRecords
     from cluster.session.recording import Recording
 
     story = None

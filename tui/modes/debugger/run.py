@@ -24,8 +24,8 @@ from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.logged_run import LoggedRun
+from cluster.causes.own.failure_story.steps import find_story_step
 from cluster.causes.own.run import ObservedRun
-from cluster.causes.own.story.steps import find_story_step
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed

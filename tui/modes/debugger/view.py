@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.causes.diagram_rows import DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.own.story.model import FailureStory
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.reasons import Reason
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId

@@ -17,8 +17,8 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import LabOpened
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.overload import RECENT_US
-from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
-from cluster.telemetry.story.wording import describe_action, describe_delay, describe_effect, list_nodes
+from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
+from cluster.telemetry.run_story.wording import describe_action, describe_delay, describe_effect, list_nodes
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import pluralize
 from cluster.text.plaintext import mask_controls

@@ -8,8 +8,8 @@ from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.story.runs import simulate
-from tests.cluster.telemetry.story.test_builder import RELEASED, elect, fault, lab, suspect
+from tests.cluster.telemetry.run_story.runs import simulate
+from tests.cluster.telemetry.run_story.test_builder import RELEASED, elect, fault, lab, suspect
 from tests.tui.golden.scenes import view_at
 from tui.modes.lab.panes import story
 from tui.state import UiState

@@ -9,8 +9,8 @@ from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.rumours import quote_rumour
+from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.story.model import ActionKind, Effect, EffectKind, Entry
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count, pluralize

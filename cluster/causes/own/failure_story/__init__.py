@@ -1,7 +1,7 @@
 """The story of a failure: a headline, and the few events that show what happened, in time order.
 
 Its *proof* is the operations or states that violate a check. Its *context* is the faults and leader changes around
-them, which come from the dashboard's story (`cluster.telemetry.story`).
+them, which come from the dashboard's story (`cluster.telemetry.run_story`).
 
 Invariants:
 - Every line comes from a record of the run. Only a rerun (see `diagnosis`) marks a line as a cause.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
-from cluster.causes.own.story.model import FailureStory
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.text.wrapping import wrap_words
 
 # Takes a text and its part of the story: "label", "headline", "time", "wrong", "rerun", "remark" or a `LineKind`.

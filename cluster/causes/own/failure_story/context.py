@@ -6,14 +6,14 @@ import re
 
 from msgspec.structs import replace
 
-from cluster.causes.own.story.model import StoryLine
-from cluster.causes.own.story.records import StoryRecords
+from cluster.causes.own.failure_story.model import StoryLine
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import MS, Micros, NodeId, Role
 from cluster.telemetry import events, traffic
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.story.model import ActionKind, Entry
-from cluster.telemetry.story.wording import describe_action
+from cluster.telemetry.run_story.model import ActionKind, Entry
+from cluster.telemetry.run_story.wording import describe_action
 from cluster.telemetry.view import EMPTY
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count, join_words, pluralize

@@ -9,10 +9,10 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
-from cluster.causes.own.story.context import Context
-from cluster.causes.own.story.model import FailureStory, StoryLine
-from cluster.causes.own.story.proofs import DURABILITY, describe_violation
-from cluster.causes.own.story.records import StoryRecords
+from cluster.causes.own.failure_story.context import Context
+from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.server_names import name_servers

@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis
-from cluster.causes.own.story.builder import build_failure_story
-from cluster.causes.own.story.layout import format_story
-from cluster.causes.own.story.records import StoryRecords
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.layout import format_story
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.policy import Policy
 from cluster.core.types import MS
 from cluster.supervisor.opened_event import build_opened_event

@@ -9,9 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.records import Operation, StoryRecords
 from cluster.causes.own.legacy_witness import parse_row
-from cluster.causes.own.story.model import FailureStory, StoryLine
-from cluster.causes.own.story.records import Operation, StoryRecords
 from cluster.core.types import MS
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged

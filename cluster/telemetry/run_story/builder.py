@@ -20,8 +20,8 @@ from cluster.telemetry.bounded import truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.rumours import is_new_rumour
-from cluster.telemetry.story import causes
-from cluster.telemetry.story.model import (
+from cluster.telemetry.run_story import causes
+from cluster.telemetry.run_story.model import (
     ALONE,
     ActionKind,
     Effect,

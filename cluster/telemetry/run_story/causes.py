@@ -23,7 +23,7 @@ from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.overload import overload_delay_us
 from cluster.telemetry.quorum import quorum_size, voters_of
-from cluster.telemetry.story.model import ALONE, EntryId, Obstacle
+from cluster.telemetry.run_story.model import ALONE, EntryId, Obstacle
 from cluster.telemetry.view import ClusterView, Rumour
 
 Blockage = Callable[[Sequence[Obstacle]], bool]  # whether these obstacles together prevent something

@@ -12,11 +12,11 @@ from cluster.session.playback import Playback
 from cluster.session.recording import Recording
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.story.model import EFFECTS_MAX, ENTRIES_MAX, Story, list_effects
-from cluster.telemetry.story.wording import describe_action, describe_delay, describe_effect
+from cluster.telemetry.run_story.model import EFFECTS_MAX, ENTRIES_MAX, Story, list_effects
+from cluster.telemetry.run_story.wording import describe_action, describe_delay, describe_effect
 from cluster.telemetry.traffic import KIND_USER_NODES, PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.story.runs import simulate
+from tests.cluster.telemetry.run_story.runs import simulate
 
 RELEASED = Path(__file__).parents[3] / "released"
 

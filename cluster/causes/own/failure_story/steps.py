@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.own.exchanges import outcome_step, record_of
+from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.run import ObservedRun
 from cluster.causes.own.servers import select_notes
-from cluster.causes.own.story.model import StoryLine
 from cluster.causes.trace import RunTrace
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.input_kinds import START

@@ -15,10 +15,10 @@ import pytest
 
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.story import causes
-from cluster.telemetry.story.model import ALONE, ActionKind, EffectKind
+from cluster.telemetry.run_story import causes
+from cluster.telemetry.run_story.model import ALONE, ActionKind, EffectKind
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.story.runs import simulate
+from tests.cluster.telemetry.run_story.runs import simulate
 
 pytestmark = pytest.mark.exhaustive
 
