@@ -39,8 +39,9 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 10: a run of a server file, with its dependencies. Other programs are still saved as version 9.
 # 11: the crash points and waits of servers, and `ProgramSetup.numbers_repetitions`. Other programs need this version
 #     only for a script with `every`.
-VERSION: Final = 11
-PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11)
+# 12: `ProgramSetup.rereads_missing`, and the facts of a story as fields. It replaces version 11.
+VERSION: Final = 12
+PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12)
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
 
 # The `error` of a compare-and-set that found another value. Its history line has the kind `fail`.
 NOT_SWAPPED = "not swapped"
@@ -17,6 +17,9 @@ NOT_SUPPORTED = "not supported"
 
 # Keys with this prefix have one writer, and are checked for lost writes instead of linearizability.
 SINGLE_WRITER_KEY_PREFIX = "slot/"
+# A write counts as lost once it has been missing for this long. That is well above the usual delay of a replica or an
+# index, which is about a second, and short enough to add to each run while it is shrunk.
+LOST_AFTER_US: Micros = 3 * SECOND
 
 # The `f` of the history line that records an operator's `reset` of the cluster.
 RESET_OPERATION = "reset"

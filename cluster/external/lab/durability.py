@@ -4,7 +4,8 @@ A *slot* is a key that the workload writes only once (see `workloads.durable_kv`
 slots back at the end of the run, and each of them must return the written value.
 
 A write is *lost* if its slot was read and no read returned the value. If some reads returned the value and others did
-not, the check also fails, but reports stale reads instead of a loss, because a replica may only be lagging.
+not, the check also fails, but reports stale reads instead of a loss, because a replica or the write may only be
+late.
 """
 
 from __future__ import annotations
@@ -56,9 +57,10 @@ class DurabilityCheck:
     def _list_lost(self) -> list[HistoryLine]:
         return [write for key, write in self._writes.items() if key in self._missed_by and key not in self._found]
 
-    def cite_lost(self) -> set[int]:
-        """Return the request ID of the first lost write, if any."""
-        return {self._requests[write.key] for write in self._list_lost()[:1]}
+    def cite_missed(self) -> set[int]:
+        """Return the request ID of the first lost write, or else of the first that a read missed, if any."""
+        missed = self._list_lost() or [write for key, write in self._writes.items() if key in self._missed_by]
+        return {self._requests[write.key] for write in missed[:1]}
 
     def count_lost(self) -> Counter[NodeId]:
         """Count the lost writes by the server that acknowledged them."""

@@ -85,6 +85,11 @@ class ServerWorkload:
         """When to call `start_due_operations` next, or None if no operation is scheduled."""
         return None if self._clock.is_frozen else (self._final_reads or self._generator).next_due_us
 
+    def skip_rereads(self) -> None:
+        """Do not read a missing write again, so that an older repro gives its stored run."""
+        if isinstance(self._workload, DurableKv):
+            self._workload.may_reread = False
+
     def list_unchecked(self) -> dict[str, str]:
         return self._workload.list_unchecked()
 

@@ -123,6 +123,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         simulates_directories: Whether the seed decides the order of listings, and a power loss follows files that
             were moved between directories or into the data directory. It is also off in older repros.
         checks_recovery: Whether servers fail if they never serve their data again. It is also off in older repros.
+        rereads_missing: Whether a write that the final reads miss is read again later. It is also off in older repros.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
@@ -145,6 +146,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     simulates_disk: bool = False
     simulates_directories: bool = False
     checks_recovery: bool = False
+    rereads_missing: bool = False
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()
     faults: tuple[str, ...] = ()

@@ -2,6 +2,7 @@
 
 The base workload, `LinKv`, overwrites a few keys many times per second, so it detects a lost write only if a read comes
 before the next write. This workload also writes *slots*: keys that are written once, and read back by the final reads.
+A slot that none of them returns is read again for a few seconds, because its write may only be late.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from cluster.external.protocol.message import Body
 from cluster.external.protocol.outbox import Clock
 from cluster.external.workloads.base import Client, Operation, take_field
 from cluster.external.workloads.lin_kv import LinKv, build_read, build_write
-from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
+from cluster.telemetry.history_line import LOST_AFTER_US, SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.specs import UserNodeOptions
 
 SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
@@ -32,6 +33,9 @@ class DurableKv(LinKv):
         self._slots_written = 0
         self._slot_due_us: Micros = 0
         self._acknowledged: deque[str] = deque(maxlen=SLOTS_MAX)
+        self._returned: set[str] = set()
+        self._reread_us: Micros | None = None
+        self.may_reread = True
 
     @property
     def is_slot_due(self) -> bool:
@@ -48,9 +52,24 @@ class DurableKv(LinKv):
         if not operation.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             return super().complete(client, operation, response)
         if operation.is_read:
-            return (take_field(response, "value"),)
+            value = take_field(response, "value")
+            if operation.key == f"{SINGLE_WRITER_KEY_PREFIX}{value}":
+                self._returned.add(operation.key)
+            return (value,)
         self._acknowledged.append(operation.key)
         return operation.value
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
-        return chain(super().final_operations(client), map(build_read, tuple(self._acknowledged)))
+        slots = [key for key in self._acknowledged if self._reread_us is None or key not in self._returned]
+        if self._reread_us is not None:
+            # Thousands can be missing. Until the last round, the newest is enough to show how late they are.
+            if self._clock.lab_us < self._reread_us:
+                return map(build_read, slots[-1:])
+            self.may_reread = False
+        return chain(super().final_operations(client), map(build_read, slots))
+
+    def has_converged(self, nodes: Sequence[NodeId]) -> bool:
+        if not self.may_reread or self._returned.issuperset(self._acknowledged):
+            return True
+        self._reread_us = self._reread_us or self._clock.lab_us + LOST_AFTER_US
+        return False

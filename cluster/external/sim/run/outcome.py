@@ -78,6 +78,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         related: The cited ones, and the other writes to their keys that may have taken effect.
         writes: All writes that may have taken effect.
         violated_us: When each check was first violated, on the setup's time scale.
+        has_lost_write: Whether an acknowledged write stayed missing, as opposed to being only late or stale.
         injected: The faults that began, with their targets resolved to nodes.
         warnings, notes: The first text of each kind, by a code for that kind.
         lost_changes: The file operations that a power loss discarded or tore.
@@ -119,6 +120,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     related: tuple[PlannedOperation, ...] = ()
     writes: tuple[PlannedOperation, ...] = ()
     violated_us: dict[str, Micros] = {}
+    has_lost_write: bool = False
     injected: tuple[ScriptLine, ...]
     script_results: tuple[LineResult, ...]
     warnings: dict[str, str]

@@ -345,7 +345,8 @@ class Run(ABC):
         verdict = derive_user_node_verdict(view, ())  # the sweep merges the script's results over all seeds
         findings = self._list_findings(result)
         vacuous_reason = view.traffic.result.vacuous_reason if view.traffic.result else ""
-        cited = {each.request_id for each in (result.cited if result else ())} | self._checkers.durability.cite_lost()
+        durability = self._checkers.durability
+        cited = {each.request_id for each in (result.cited if result else ())} | durability.cite_missed()
         notes = _index_remarks(view.traffic.result.notes if view.traffic.result else (), {})
         warnings = self._list_warnings()
         machines = self._nodes.machines.values()
@@ -373,6 +374,7 @@ class Run(ABC):
             related=self._invocations.select(cited | self._invocations.find_writes(cited)),
             writes=self._invocations.list_writes(),
             violated_us=self._violated_us,
+            has_lost_write=bool(durability.count_lost()),
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=warnings,

@@ -224,6 +224,9 @@ class Shrinker:
         unwanted = {(UNKNOWN, HANG), (UNKNOWN, TOO_LONG)} - {self.kind}
         if not outcome.find(self.kind) or any(map(outcome.find, unwanted)):
             return False
+        # A lost write and a stale read fail the same check, but have different causes.
+        if self.kind[0] == DurabilityCheck.name and outcome.has_lost_write != self._failing.has_lost_write:
+            return False
         # Without a fault or latency, the clients can send more requests, and the nodes many more messages. Nobody has
         # to read the packets of servers.
         return (
