@@ -459,6 +459,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     traffic.MessagesLogged: _on_messages_logged,
     traffic.StderrLogged: _on_traffic_event,
     traffic.StdinWritten: _keep_state,
+    traffic.CrashObserved: _keep_state,
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,
     reported_state.StateReported: _on_state_reported,

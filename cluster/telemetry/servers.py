@@ -59,6 +59,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         has_members: Whether it has a members probe.
         actions: The names of its actions.
         is_majority_guessed: Whether `needs_majority` is only a guess.
+        damaging_actions: Those of its actions that are declared to damage its data.
     """
 
     node: NodeId
@@ -74,6 +75,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     has_members: bool = False
     actions: tuple[str, ...] = ()
     is_majority_guessed: bool = False
+    damaging_actions: tuple[str, ...] = ()
 
     @property
     def is_attached(self) -> bool:

@@ -36,9 +36,6 @@ MESSAGE_DROPPED: Final = "dropped"
 
 # Starts the lines that the simulator adds to a node's stderr for its file operations.
 DISK_TAG: Final = "[disk]"
-# Follow that tag for a crash point, and for a change that a power loss discarded. Recordings store them.
-DISK_STOPPED: Final = "stopped"
-DISK_LOST: Final = "lost:"
 
 # Limits on the size of an event, and on the number of items that are kept for display.
 BODY_CHARS_MAX: Final = 512
@@ -51,6 +48,7 @@ STDERR_CHARS_MAX: Final = 400
 LINKS_MAX: Final = 2_500
 TYPES_MAX: Final = 64
 INTERVENTIONS_MAX: Final = 200
+LOST_CHANGES_MAX: Final = 64
 
 
 class Alteration(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -251,6 +249,28 @@ class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
     data: bytes
 
 
+class LostChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A file operation, such as "write log", that a node made at `at_us` and never synced."""
+
+    at_us: Micros
+    text: str
+
+
+class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash"):
+    """What the simulator knows about the crash or power loss that strikes `node` at `at_us`. One can have two events.
+
+    Attributes:
+        point: Where the process stopped, such as "between writing `log` and syncing it", or "".
+        lost: The newest `LOST_CHANGES_MAX` changes that were discarded, oldest first.
+    """
+
+    at_us: Micros
+    node: NodeId
+    point: str = ""
+    lost: tuple[LostChange, ...] = ()
+    lost_count: int = 0
+
+
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
     """The run entered a new phase. For `PHASE_FAILED`, `detail` is the error message.
 
@@ -293,6 +313,10 @@ class CitedOperation(msgspec.Struct, frozen=True, array_like=True):
         row: The index of that row in `RunChecked.witness`.
         node: The node to which the client sent the operation.
         request_id, response_id: The IDs of the operation's messages, or 0 if there was no such message.
+        invoked_us: In lab time since the lab opened.
+        is_culprit: For lin-kv, whether no order of the other operations allows this one.
+        description: For other workloads, the relevant part of the operation, such as "T1: append 3 to key 0".
+        reason: In a cycle of transactions, why this one precedes the next.
     """
 
     row: int
@@ -300,8 +324,10 @@ class CitedOperation(msgspec.Struct, frozen=True, array_like=True):
     node: NodeId
     request_id: int = msgspec.field(name="request")
     response_id: int = msgspec.field(name="response")
-    invoked_us: Micros = 0  # in lab time since the lab opened; this and the next field are set only for lin-kv
+    invoked_us: Micros = 0
     is_culprit: bool = False
+    description: str = ""
+    reason: str = ""
 
 
 class WarningGroup(msgspec.Struct, frozen=True, array_like=True):
@@ -354,6 +380,7 @@ TrafficEvent = (
     | MessagesLogged
     | StderrLogged
     | StdinWritten
+    | CrashObserved
     | PhaseChanged
     | MessagesManipulated
     | InterceptionChanged

@@ -22,6 +22,7 @@ from cluster.telemetry.traffic import (
     PHASE_RUNNING,
     PHASE_STARTING,
     STDERR_LINES_MAX,
+    CrashObserved,
     InterceptionChanged,
     MessageRecord,
     MessagesLogged,
@@ -97,7 +98,7 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
             return replace(traffic, states={**traffic.states, event.node: state})
         case StateViolated():
             return replace(traffic, state_violations=(*traffic.state_violations, event)[:_STATE_VIOLATIONS_MAX])
-        case StdinWritten():
+        case StdinWritten() | CrashObserved():
             return traffic
 
 

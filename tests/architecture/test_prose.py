@@ -70,7 +70,7 @@ ALLOWED = {
     ),
     "maps the text of released recordings to codes": (
         "cluster/telemetry/legacy.py",
-        "cluster/causes/own/legacy_witness.py",
+        "cluster/causes/own/failure_story/legacy.py",
     ),
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/watch/reducer.py: goes on",

@@ -26,6 +26,8 @@ class Cause(msgspec.Struct, frozen=True):
         at_us, node: When the event began, and the node that it affected, if any.
         text: The event, and the result of undoing it.
         messages: The IDs of the messages that `text` names.
+        event: What happened, as a story says it. For an unsynced write, it is the file operation, such as "write log".
+        condition: How the experiment undid the event, such as "if in order". It is "" in an older repro.
     """
 
     kind: CauseKind
@@ -34,6 +36,8 @@ class Cause(msgspec.Struct, frozen=True):
     node: NodeId
     text: str
     messages: tuple[int, ...] = ()
+    event: str = ""
+    condition: str = ""
 
 
 class Diagnosis(msgspec.Struct, frozen=True):

@@ -52,6 +52,7 @@ from cluster.causes.trace import RunTrace
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.state_conditions import UNKNOWN
 from cluster.core.types import NodeId
+from cluster.telemetry.check_names import display_check
 from cluster.telemetry.input_kinds import START, TIMER
 from cluster.telemetry.observed import (
     Emitted,
@@ -215,8 +216,14 @@ class ObservedExplainer(Explainer):
         return explain_unknown_run(trace, self.evidence, step)
 
     def describe_failure(self, check: str) -> Sequence[str]:
-        story = build_failure_story(self.evidence.records, self.evidence.diagnosis, check)
-        return [*format_story(story), "Evidence, by step:"] if story else []
+        records = self.evidence.records
+        # One bug often fails several checks. The first violation, where the debugger opens, has the report's story.
+        is_first = check == min(records.violations, key=lambda name: records.violations[name].at_us, default="")
+        story = build_failure_story(records, self.evidence.diagnosis, "" if is_first else check)
+        if story is None:
+            return []
+        subject = "" if story.check == check else f" of the first violation ({display_check(check)})"
+        return [*format_story(story), f"Evidence{subject}, by step:"]
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:
         """List the end of a node's log, or the last lines that it wrote to stderr up to the end of `step`."""

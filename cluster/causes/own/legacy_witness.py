@@ -2,34 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from cluster.causes.own.exchanges import record_of
+from cluster.causes.own.failure_story.legacy import parse_row
 from cluster.causes.trace import RunTrace
-from cluster.core.types import SECOND
 from cluster.telemetry.traffic import ALL_CLIENTS, CitedOperation, MessageRecord
 from cluster.telemetry.turns import SentMessage
-
-# The released forms are "T1  3.052 to 3.053 s, process 3 at n2, …" and "0.4321 to 0.4327 s: c2 wrote …".
-_OPERATION_ROW = re.compile(r"\s*(?:T\d+\s+)?(\d{1,9}\.(\d{3,4})) to \S+ s(?:, process c?|[:,] c)(\d{1,9}) ")
-
-
-class RowStart(NamedTuple):
-    """The client and the rounded start time in a row of a witness."""
-
-    client: str
-    at_us: float
-    precision_us: float
-
-    def is_at(self, at_us: int) -> bool:
-        return abs(at_us - self.at_us) < self.precision_us
-
-
-def parse_row(text: str) -> RowStart | None:
-    parts = _OPERATION_ROW.match(text)
-    return RowStart(f"c{parts[3]}", float(parts[1]) * SECOND, SECOND / 10 ** len(parts[2])) if parts else None
 
 
 def cite_from_text(trace: RunTrace, witness: Sequence[str]) -> Iterator[CitedOperation]:

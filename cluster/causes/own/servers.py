@@ -11,11 +11,12 @@ from typing import Final
 from cluster.causes.claim_builders import build_turn_claim
 from cluster.causes.claims import Claim, ProofItem
 from cluster.causes.own.exchanges import Period
-from cluster.causes.own.legacy_witness import parse_row
+from cluster.causes.own.failure_story.legacy import parse_row
+from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
 from cluster.telemetry.events import SuspicionChanged
-from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.observed import Noted
 from cluster.telemetry.traffic import ALL_CLIENTS, BODY_CHARS_MAX, StderrLine
 from cluster.telemetry.turns import Turn
@@ -77,17 +78,11 @@ def locate_outage(trace: RunTrace, step: int) -> tuple[list[Claim], Period]:
 
 
 def locate_lost_write(trace: RunTrace, step: int) -> tuple[list[Claim], Period]:
-    """Cite the first lost write, or else the first that any read missed, and those reads. Also return their period."""
-    slots: dict[str, list[tuple[Turn, HistoryLine]]] = {}  # each slot's only write, and the reads after it
-    for turn, line in _list_history(trace):
-        is_slot_write = line.f == "write" and line.key.startswith(SINGLE_WRITER_KEY_PREFIX)
-        if line.kind == "ok" and (is_slot_write or line.key in slots):
-            slots.setdefault(line.key, []).append((turn, line))
-    candidates = []
-    for (acknowledged, write), *reads in slots.values():
-        if missed := [turn for turn, read in reads if read.value != write.value]:
-            candidates.append((len(missed) < len(reads), [acknowledged, *missed]))
-    if not candidates:
+    """Cite the writes of the story, and the reads that missed the last. Also return their period."""
+    turns_by_line = {line: turn for turn, line in _list_history(trace)}
+    missed, count = list_missed_writes(turns_by_line)
+    if not missed:
         return [ProofItem(step, "", "incomplete: the recorded history lacks the write")], Period(0, step)
-    _, turns = min(candidates, key=lambda candidate: candidate[0])
+    write, misses, _ = missed[count - 1]
+    turns = [turns_by_line[line] for line in dict.fromkeys((missed[0].write, write, *misses))]
     return [build_turn_claim(trace, turn) for turn in turns], Period(turns[0].step, turns[-1].step)

@@ -51,18 +51,26 @@ class _VoteOnce(VoteOnce):
     def __init__(self) -> None:
         super().__init__()
         self._cleared_us: dict[NodeId, Micros] = {}
+        self._last_votes: dict[NodeId, tuple[int, int]] = {}  # the epoch and the term in which each node last had one
 
     def _on_node_state(self, event: events.NodeState) -> Violation | None:
         violation = super()._on_node_state(event)
+        if event.vote is not None:
+            self._last_votes[event.node] = (event.epoch, event.term)
         if event.vote is None and event.term in self._votes.get(event.node, ()):
             self._cleared_us.setdefault(event.node, event.at_us)
+            if violation and self._last_votes.get(event.node) == (event.epoch, event.term):  # not lost in a restart
+                return replace(violation, observations=(violation.observations[0], _cite_clearing(event, event.at_us)))
             return violation
         cleared_us = self._cleared_us.pop(event.node, None)
         if violation is None or cleared_us is None:
             return violation
         first, second = violation.observations
-        clearing = Observation(event.node, cleared_us, f"clears its vote, still in term {event.term}")
-        return replace(violation, at_us=cleared_us, observations=(first, clearing, second))
+        return replace(violation, at_us=cleared_us, observations=(first, _cite_clearing(event, cleared_us), second))
+
+
+def _cite_clearing(state: events.NodeState, at_us: Micros) -> Observation:
+    return Observation(state.node, at_us, f"clears its vote, still in term {state.term}")
 
 
 class _LogOrder(LogOrder):

@@ -8,7 +8,7 @@ The text is not escaped for any output format.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.log_records import parse_poll_results
@@ -109,26 +109,44 @@ def locate_by_line(operation: Operation) -> str:
     return f"line {operation.line}"
 
 
+class WitnessRow(NamedTuple):
+    """One operation of an anomaly. In a cycle, it has a name such as "T1", and perhaps a dependency on the next one."""
+
+    operation: Operation
+    action: str
+    name: str = ""
+    dependency: str = ""
+
+
+def list_witness_rows(anomaly: Anomaly) -> list[WitnessRow]:
+    if not anomaly.cycle:
+        return [
+            WitnessRow(each, _describe_action(each, anomaly)) for each in anomaly.operations[:_OPERATIONS_SHOWN_MAX]
+        ]
+    shown = anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX]
+    operations = [operation for dependency in shown for operation in (dependency.before, dependency.after)]
+    operations += [dependency.evidence for dependency in shown if dependency.evidence is not None]
+    names = {operation: f"T{number}" for number, operation in enumerate(dict.fromkeys(operations), 1)}
+    dependencies = {dependency.before: _describe_dependency(dependency, names) for dependency in shown}
+    return [
+        WitnessRow(each, _describe_action(each, anomaly), name, dependencies.get(each, ""))
+        for each, name in names.items()
+    ]
+
+
 def explain_anomaly(anomaly: Anomaly, locate: Callable[[Operation], str] = locate_by_line) -> list[str]:
     """Return the summary of an anomaly, followed by the indented lines of its witness.
 
     `locate` describes where an operation is in the history.
     """
-    if anomaly.cycle:
-        return [summarize_anomaly(anomaly), *_explain_cycle(anomaly, locate)]
-    shown = anomaly.operations[:_OPERATIONS_SHOWN_MAX]
-    return [summarize_anomaly(anomaly), *(f"  {locate(each)}, {_describe_operation(each, anomaly)}" for each in shown)]
-
-
-def _explain_cycle(anomaly: Anomaly, locate: Callable[[Operation], str]) -> list[str]:
-    shown = anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX]
-    operations = [operation for dependency in shown for operation in (dependency.before, dependency.after)]
-    operations += [dependency.evidence for dependency in shown if dependency.evidence is not None]
-    names = {operation: f"T{number}" for number, operation in enumerate(dict.fromkeys(operations), 1)}
-    lines = [f"  {name}  {locate(each)}, {_describe_operation(each, anomaly)}" for each, name in names.items()]
-    lines += [f"  {_describe_dependency(dependency, names)}" for dependency in shown]
-    if len(shown) < len(anomaly.cycle):
-        lines.append(f"  {len(anomaly.cycle) - len(shown):,} more dependencies lead back to T1 (--json lists them all)")
+    rows = list_witness_rows(anomaly)
+    lines = [summarize_anomaly(anomaly)]
+    for operation, action, name, _ in rows:
+        label = f"{name}  " if name else ""
+        lines.append(f"  {label}{locate(operation)}, {_name_client(operation)}, {operation.outcome}: {action}")
+    lines += [f"  {row.dependency}" for row in rows if row.dependency]
+    if (omitted := len(anomaly.cycle) - _DEPENDENCIES_SHOWN_MAX) > 0:
+        lines.append(f"  {omitted:,} more dependencies lead back to T1 (--json lists them all)")
     return lines
 
 
@@ -146,8 +164,7 @@ def _describe_dependency(dependency: Dependency, names: dict[Operation, str]) ->
     return f"{before} -> {after} ({dependency.kind}): {reason}"
 
 
-def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
-    at = f" at {operation.node}" if operation.node else ""
+def _describe_action(operation: Operation, anomaly: Anomaly) -> str:
     value = operation.value if operation.result is None else operation.result
     is_cited = _match_cited_elements(anomaly)
     if operation.f == "txn":
@@ -161,10 +178,14 @@ def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
         action = f"{final}{operation.f} {text}"
     if anomaly.name == "lost" and operation is anomaly.operations[-1]:
         action += f", without {format_value(anomaly.details['element'])}"  # the shortened list does not show this
+    return action
+
+
+def _name_client(operation: Operation) -> str:
     # `faultline own` names its clients as the nodes and the debugger do: c10.
     is_client_name = operation.process.startswith("c") and operation.process[1:].isdigit()
     client = operation.process if is_client_name else f"process {operation.process}"
-    return f"{client}{at}, {operation.outcome}: {action}"
+    return f"{client} at {operation.node}" if operation.node else client
 
 
 def _match_cited_elements(anomaly: Anomaly) -> Callable[[Any], bool]:

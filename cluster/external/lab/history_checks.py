@@ -15,12 +15,13 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import WORKLOADS, check_workload
-from cluster.check.workloads.report import explain_anomaly, summarize_anomaly, summarize_result
+from cluster.check.workloads.report import explain_anomaly, list_witness_rows, summarize_anomaly, summarize_result
 from cluster.check.workloads.result import Anomaly, Reason
 from cluster.external.lab.final_result import FinalResult, format_message_ids
 from cluster.external.lab.register_check import RegisterCheck
 from cluster.telemetry.history_json import decode_json_value
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import CitedOperation
 from cluster.telemetry.verdict import Verdict
@@ -134,15 +135,22 @@ class BatchCheck:
 
     def _explain_anomaly(self, anomaly: Anomaly) -> tuple[list[str], list[CitedOperation]]:
         """Return an anomaly's summary and rows, and their operations. Row 0 is the first one after the summary."""
-        cited: list[CitedOperation] = []
-
-        def locate(operation: Operation) -> str:
-            request_id = self._message_ids[operation.line]
-            response_id = self._message_ids[operation.completion_line]
-            cited.append(CitedOperation(len(cited), operation.process, operation.node, request_id, response_id))
-            return _format_time_span(operation) + format_message_ids(cited[-1])
-
-        return explain_anomaly(anomaly, locate), cited
+        rows = list_witness_rows(anomaly)
+        cited = [
+            CitedOperation(
+                row,
+                operation.process,
+                operation.node,
+                self._message_ids[operation.line],
+                self._message_ids[operation.completion_line],
+                invoked_us=(operation.invoked_ns or 0) // 1_000,
+                description=(f"{name}: {action}" if name else action)[:LINE_CHARS_MAX],
+                reason=dependency[:LINE_CHARS_MAX],
+            )
+            for row, (operation, action, name, dependency) in enumerate(rows)
+        ]
+        ids = {row.operation: format_message_ids(each) for row, each in zip(rows, cited, strict=True)}
+        return explain_anomaly(anomaly, lambda each: _format_time_span(each) + ids[each]), cited
 
 
 def _list_lost_values(anomaly: Anomaly) -> list[str]:

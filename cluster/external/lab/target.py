@@ -180,4 +180,5 @@ def describe_server(server: Server, allocation: Allocation) -> ServerInfo:
         is_majority_guessed=server.is_majority_guessed,
         has_members=server.members is not None,
         actions=tuple(server.actions),
+        damaging_actions=tuple(name for name, action in server.actions.items() if action.effect == "damage"),
     )

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.records import StoryRecords
+from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.history_line import NOT_SWAPPED, SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import EMPTY
@@ -161,16 +161,10 @@ class Timeline:
 
     def list_missed_writes(self) -> tuple[str, list[list[Span]]]:
         """Return a heading, and each write that fails `DurabilityCheck` followed by the reads that missed it."""
-        slots = defaultdict[str, list[Operation]](list)
-        for each in sorted(self.operations, key=lambda each: each.end):
-            line = each.result
-            is_slot = line.kind == "ok" and line.key.startswith(SINGLE_WRITER_KEY_PREFIX)
-            if is_slot and (line.f == "write" or line.key in slots):
-                slots[line.key].append(each)
-        lost: list[list[Span]] = []
-        stale: list[list[Span]] = []
-        for write, *reads in slots.values():
-            misses = [self.describe(read, is_wrong=True) for read in reads if read.result.value != write.result.value]
-            if misses:
-                (lost if len(misses) == len(reads) else stale).append([self.describe(write), *misses])
-        return ("Lost writes", lost) if lost else ("Writes that only some reads returned", stale)
+        operations = {each.result: each for each in sorted(self.operations, key=lambda each: each.end)}
+        missed, _ = list_missed_writes(operations)
+        heading = "Writes that only some reads returned" if missed and missed[0].hits else "Lost writes"
+        return heading, [
+            [self.describe(operations[write]), *(self.describe(operations[read], is_wrong=True) for read in misses)]
+            for write, misses, _ in missed
+        ]

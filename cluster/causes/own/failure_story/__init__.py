@@ -1,16 +1,20 @@
-"""The story of a failure: a headline, and the few events that show what happened, in time order.
+"""The story of a failure: a headline, and the few events that could have caused it, in time order.
 
-Its *proof* is the operations or states that violate a check. Its *context* is the faults and leader changes around
-them, which come from the dashboard's story (`cluster.telemetry.run_story`).
+How a line gets onto the screen, with "1.6 s  n0 loses power" as the example:
+
+1. The run emits `FaultBegan` and `CrashObserved`, and `records` keeps them with the history. `legacy` reads the same
+   facts from the text of older recordings.
+2. `proofs` describes the operations or states that violate a check: the *proof*.
+3. `context` replays the events, and makes a line of each fault and restart. `roles` does so for leaders and states.
+4. `suspects` rates each fault against the proof. This one destroyed data of n0 after n0 had acknowledged the write.
+5. `builder` selects the best-rated lines, counts the others, and marks the causes that reruns have found.
+6. `layout` formats the `FailureStory` (see `model`) for the terminal and `why violation`. The page and the debugger
+   draw it themselves, and `steps` finds the debugger's step for each line.
+
+`cluster.telemetry.run_story` is different: it lists every action of a run with its effects, while the run continues.
 
 Invariants:
 - Every line comes from a record of the run. Only a rerun (see `diagnosis`) marks a line as a cause.
+- A plausible fault is shown or counted, and no fault that follows the violation is either.
 - Times are lab times since the lab opened, wherever the story is shown.
-
-- `model`: the types.
-- `records`: collects the events and the history.
-- `context`: describes the faults and leader changes.
-- `proofs`: describes the violation.
-- `builder`: selects the lines.
-- `layout`: formats a story as text.
 """

@@ -1,8 +1,9 @@
-"""Builds the story of a failure from its proof, the causes that reruns found, and the context nearest to the proof."""
+"""Builds the story of a failure from its proof, the causes that reruns found, and the likeliest other causes."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from operator import attrgetter
 
@@ -10,12 +11,15 @@ from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
 from cluster.causes.own.failure_story.context import Context
+from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
 from cluster.causes.own.failure_story.records import StoryRecords
+from cluster.causes.own.failure_story.suspects import PARTITION_VERBS, Fault, Focus, Rating
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.traffic import CrashObserved
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
 
@@ -23,6 +27,17 @@ from cluster.text.plaintext import mask_controls
 _FAULTS_MAX = 3
 _ROLES_MAX = 3
 _PROOF_LINES_MAX = 8
+# The singular and any irregular plural for the verb of each fault. All other verbs are network faults.
+_NOUNS = {
+    "": ("manual command",),
+    "crash": ("crash", "crashes"),
+    "power": ("power loss", "power losses"),
+    "stop": ("shutdown",),
+    "disk": ("disk fault",),
+    **{verb: (verb,) for verb in ("pause", "wipe", "action")},
+    **dict.fromkeys(PARTITION_VERBS, ("partition",)),
+    **dict.fromkeys(("skew", "drift"), ("clock fault",)),
+}
 
 
 def rank_check(check: str) -> int:
@@ -42,13 +57,24 @@ def build_failure_story(
     context = Context(records, records.opened)
     story = describe_violation(records, context.view, records.violations[check])
     proof = sorted(story.lines, key=attrgetter("at_us"))
+    focus = Focus(proof, story.since_us, len(context.view.nodes))
     proof = [line for line in proof if line.is_wrong or line in proof[-_PROOF_LINES_MAX:]]
-    lines = _add_causes(_select_context(context, proof, diagnosis.causes), diagnosis.causes)
-    # A server can restart and be killed again at the same instant, and then the IDs of the faults give the order.
-    lines = sorted([*lines, *proof], key=lambda line: (line.at_us, not line.fault, line.fault))
-    remarks = [*story.remark.splitlines(), _describe_omissions(context, story.lines, lines)]
-    if (diagnosis.runs or diagnosis.untested) and not diagnosis.causes:
+    causes = list(map(read_cause, diagnosis.causes))
+    ranked = focus.rank(context.faults)
+    faults = _select_faults(context, focus, ranked, diagnosis)
+    roles = _list_roles(context, proof)
+    lines = [*_describe_faults(context, focus, faults, proof), *_select_roles(roles, faults, proof), *proof]
+    lines = sorted(_add_causes(lines, causes), key=_order_line)
+    omitted = {
+        "role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),
+        "witness row": sum(line not in lines for line in story.lines),
+    }
+    remarks = [*story.remark.splitlines(), "" if ranked else "No injected fault precedes this."]
+    remarks.append(_describe_omissions(focus, [fault for fault in ranked if fault not in faults], omitted))
+    if (diagnosis.runs or diagnosis.untested) and not causes:
         remarks.append(f"Cause: {summarize_experiments(diagnosis)}.")
+    elif not diagnosis.runs and not diagnosis.runs_max:
+        remarks.append("The causes are not yet established: no rerun has tested these events.")
 
     def display(text: str) -> str:
         return mask_controls(name_servers(context.view, " ".join(text.splitlines())))
@@ -62,76 +88,113 @@ def build_failure_story(
     return FailureStory(check, display(story.headline), tuple(shown), "\n".join(map(display, filter(None, remarks))))
 
 
-def _select_context(context: Context, proof: Sequence[StoryLine], causes: Sequence[Cause]) -> list[StoryLine]:
-    # A lost write is read only at the end of the run, so the events near the proof's first line say the most.
-    first_us, last_us = proof[0].at_us, proof[-1].at_us
+def _order_line(line: StoryLine) -> tuple[Micros, bool, int, int]:
+    """Within one instant, a server can be killed, lose data, restart and be killed again, by the next fault."""
+    return line.at_us, not line.fault, line.fault, {"disk": 1, "repair": 2}.get(line.kind, 0)
+
+
+def _select_faults(context: Context, focus: Focus, ranked: Sequence[Fault], diagnosis: Diagnosis) -> list[Fault]:
+    numbers = {cause.number for cause in diagnosis.causes if cause.kind == "fault"}
+    decisive = [fault for fault in context.faults if fault.line.fault in numbers]
+    others = [fault for fault in ranked if fault not in decisive]
+    if others and not diagnosis.runs:  # otherwise the run is shrunk, and even its unlikely faults could not be removed
+        # Beside a known loss of data, a mere coincidence in time or place would only distract.
+        worst = Rating.DIRECT if focus.rate(others[0]) is Rating.DESTRUCTIVE else Rating.INDIRECT
+        others = [fault for fault in others if focus.rate(fault) <= worst] or others[:1]
+    return decisive + others[: max(0, _FAULTS_MAX - len(decisive))]
+
+
+def _describe_faults(
+    context: Context, focus: Focus, faults: Sequence[Fault], proof: Sequence[StoryLine]
+) -> Iterator[StoryLine]:
+    """Yield the faults with their lost changes and restarts, and the first states of a node that the proof accuses."""
     nodes = {node for line in proof for node in line.nodes}
-    decisive = {cause.number for cause in causes if cause.kind == "fault"}
-    lines = [line for line in (*context.faults.values(), *context.others) if line.at_us <= last_us]
+    for fault in faults:
+        yield fault.line
+        effects = [_describe_loss(fault, crash, focus) for crash in fault.crashes if crash.lost]
+        effects += [line for line in context.repairs if line.fault and line.fault == fault.line.fault]
+        for line in effects:
+            # Of a fault on several nodes, only the effects on the proof's nodes are worth their lines.
+            if line.at_us <= proof[-1].at_us and (line.nodes[0] in nodes or line.nodes == fault.line.nodes):
+                yield line
+    # A first state shows what has survived a restart. Without it, any later bug would look like a missing sync.
+    first_states = {line.nodes: line for line in _list_states(context, proof) if line.kind == "state"}
+    yield from first_states.values()
 
-    def measure_distance_us(line: StoryLine) -> Micros:
-        ended_us = context.ended_us.get(line.fault, last_us) if line.fault else line.at_us
-        return max(line.at_us - first_us, first_us - ended_us, 0)
 
-    faults = [line for line in lines if line.kind == "fault" and line.fault not in decisive]
-    faults = sorted(faults, key=measure_distance_us)[: max(0, _FAULTS_MAX - len(decisive))]
-    faults += [line for number, line in context.faults.items() if number in decisive]
-    numbers = {line.fault for line in faults if line.fault}
-    effects = [line for line in lines if line.kind != "fault" and line.fault in numbers]
-    # Of a fault on several nodes, only the effects on the proof's nodes are worth their lines.
-    effects = [line for line in effects if line.nodes[0] in nodes or line.nodes == context.faults[line.fault].nodes]
-    began_us = min(line.at_us for line in (*faults, *proof))
-    roles = _list_roles(context, proof)
-    earlier = [] if numbers & context.leader_faults else [line for line in roles if line.at_us < began_us][-1:]
-    roles = sorted([*earlier, *(line for line in roles if line.at_us >= began_us)], key=measure_distance_us)
-    return [*faults, *effects, *roles[:_ROLES_MAX]]
+def _describe_loss(fault: Fault, crash: CrashObserved, focus: Focus) -> StoryLine:
+    # A server also loses old changes that do not matter, such as those of its lock files.
+    change = next((each for each in crash.lost if each.at_us >= focus.since_us), crash.lost[-1])
+    more = f", and {format_count(crash.lost_count - 1, 'other change')}" if crash.lost_count > 1 else ""
+    text = f"{crash.node} loses the unsynced '{change.text}'{more}"
+    return StoryLine(crash.at_us, "disk", (crash.node,), text, fault=fault.line.fault)
+
+
+def _list_states(context: Context, proof: Sequence[StoryLine]) -> list[StoryLine]:
+    """List what an accused node has reported since the proof's first fact, and before it broke an invariant."""
+    wrong = next((line for line in proof if line.is_wrong and line.kind == "state"), None)
+    if wrong is None:
+        return []
+    states = (line for line in context.roles.details if line.nodes[0] in wrong.nodes)
+    return [line for line in states if proof[0].at_us <= line.at_us < wrong.at_us]
 
 
 def _list_roles(context: Context, proof: Sequence[StoryLine]) -> list[StoryLine]:
     """List the role changes up to the end of the proof, except those that it shows itself."""
-    if len(context.view.nodes) == 1:
-        return []
-    last_us = max(line.at_us for line in proof)
     stated = {(line.at_us, line.nodes) for line in proof if line.kind == "state"}
-    roles = (line for line in context.others if line.kind == "role" and line.at_us <= last_us)
-    return [line for line in roles if (line.at_us, line.nodes) not in stated]
+    if len(context.view.nodes) == 1 and not stated:
+        return []
+    roles = (line for line in (*context.roles.leader_changes, *_list_states(context, proof)) if line.kind == "role")
+    roles = (line for line in roles if line.at_us <= proof[-1].at_us and (line.at_us, line.nodes) not in stated)
+    return sorted(roles, key=attrgetter("at_us"))
+
+
+def _select_roles(roles: Sequence[StoryLine], faults: Sequence[Fault], proof: Sequence[StoryLine]) -> list[StoryLine]:
+    began_us = min(line.at_us for line in (*(fault.line for fault in faults), *proof))
+    earlier = (
+        [] if any(fault.names_leader for fault in faults) else [line for line in roles if line.at_us < began_us][-1:]
+    )
+    wrong = next((line for line in proof if line.is_wrong and line.kind == "state"), None)
+
+    def rank(line: StoryLine) -> tuple[bool, Micros]:
+        if wrong is not None and line.nodes[0] in wrong.nodes:
+            return False, abs(line.at_us - wrong.at_us)
+        # A lost write is read only at the end of the run, so the events near the proof's first line say the most.
+        return True, abs(line.at_us - proof[0].at_us)
+
+    return sorted([*earlier, *(line for line in roles if line.at_us >= began_us)], key=rank)[:_ROLES_MAX]
 
 
 def _add_causes(lines: list[StoryLine], causes: Sequence[Cause]) -> list[StoryLine]:
     for cause in causes:
+        rerun = mask_controls(f"{cause.condition}, the check passes")
         if cause.kind == "fault":
-            rerun = "without this, the check passes"
             lines = [
                 replace(line, rerun=rerun) if (line.kind, line.fault) == ("fault", cause.number) else line
                 for line in lines
             ]
             continue
-        event, _, rerun = cause.text.rpartition("; ")
-        line = StoryLine(cause.at_us, "cause", (cause.node,), event, message=next(iter(cause.messages), 0))
-        losses = [
-            each for each in lines if (each.kind, each.nodes) == ("disk", line.nodes) and each.at_us >= line.at_us
-        ]
-        if cause.kind == "unsynced-write" and losses:  # the cause has the time of the write, and not of its loss
-            loss = min(losses, key=attrgetter("at_us"))
-            lines.remove(loss)
-            change = event[event.find("'") : event.rfind("'") + 1]
-            line = replace(loss, text=f"{cause.node} loses the unsynced {change}")
-        lines.append(replace(line, rerun=mask_controls(rerun if cause.kind == "thread-switch" else f"if {rerun}")))
+        line = StoryLine(cause.at_us, "cause", (cause.node,), cause.event, message=next(iter(cause.messages), 0))
+        if cause.kind == "unsynced-write":  # the cause has the time of the write, and not of its loss
+            losses = (each for each in lines if (each.kind, each.nodes) == ("disk", line.nodes))
+            loss = min((each for each in losses if each.at_us >= line.at_us), key=attrgetter("at_us"), default=None)
+            lines = [each for each in lines if each is not loss]
+            line = replace(loss or line, text=f"{cause.node} loses the unsynced '{cause.event}'")
+        lines.append(replace(line, rerun=rerun))
     return lines
 
 
-def _describe_omissions(context: Context, proof: Sequence[StoryLine], shown: Sequence[StoryLine]) -> str:
-    lines = (*context.faults.values(), *context.others)
-    fault_count = sum(line.kind == "fault" and line.at_us <= shown[-1].at_us for line in lines)
-    omitted = {
-        "fault": fault_count - sum(line.kind == "fault" for line in shown),
-        "role change": sum(line.at_us >= shown[0].at_us and line not in shown for line in _list_roles(context, proof)),
-        "witness row": sum(line not in shown for line in proof),
-    }
-    sentences = [] if fault_count else ["No injected fault precedes this."]
-    if counts := [format_count(count, f"other {noun}") for noun, count in omitted.items() if count]:
-        sentences.append(f"Not shown: {join_words(counts)}.")
-    return " ".join(sentences)
+def _describe_omissions(focus: Focus, faults: Sequence[Fault], others: dict[str, int]) -> str:
+    """Count the omitted faults, by kind if they are plausible causes, and the `others`, by their noun."""
+    plausible = Counter(
+        _NOUNS.get(each.verb, ("network fault",)) for each in faults if focus.rate(each) < Rating.UNLIKELY
+    )
+    suspects = join_words([format_count(count, *nouns) for nouns, count in plausible.items()])
+    counts = [format_count(count, f"other {noun}") for noun, count in others.items() if count]
+    if unlikely_count := len(faults) - plausible.total():
+        counts.insert(0, format_count(unlikely_count, "less likely fault"))
+    parts = filter(None, (suspects and f"{suspects} that could also be the cause", join_words(counts)))
+    return f"Not shown: {text}." if (text := "; ".join(parts)) else ""
 
 
 def _format_times(times_us: Sequence[Micros]) -> list[str]:

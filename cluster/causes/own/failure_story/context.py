@@ -1,22 +1,27 @@
-"""`Context`: replays a run into the dashboard's story, and describes its faults and leader changes in sentences."""
+"""`Context`: replays a run into the run's story, and describes its faults and restarts in sentences."""
 
 from __future__ import annotations
 
 import re
+import sys
+from collections import defaultdict
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.core.types import MS, Micros, NodeId, Role
+from cluster.causes.own.failure_story.roles import Roles
+from cluster.causes.own.failure_story.suspects import Fault
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.run_story.model import ActionKind, Entry
 from cluster.telemetry.run_story.wording import describe_action
 from cluster.telemetry.view import EMPTY
 from cluster.text.durations import format_duration
-from cluster.text.phrases import format_count, join_words, pluralize
+from cluster.text.phrases import join_words, pluralize
 
 _PREDICATES = {
     "pause": ("is paused", "are paused"),
@@ -36,24 +41,19 @@ _STALE_REPORT_US = range(250 * MS, 1_500 * MS)
 
 
 class Context:
-    """The lines of all faults, restarts and leader changes. They still have node IDs.
-
-    Attributes:
-        faults, ended_us: The line of each fault, and when it ended, by its ID.
-        leader_faults: The faults whose line names a leader.
-        others: The lines of restarts, lost file changes, leader changes and manual changes to messages.
-    """
+    """All faults, restarts and role changes of a run. Their lines still have node IDs."""
 
     def __init__(self, records: StoryRecords, opened: events.LabOpened) -> None:
         self.view = fold(EMPTY, opened)
-        self.faults: dict[int, StoryLine] = {}
-        self.ended_us = {each.id: each.at_us for each in records.context if isinstance(each, events.FaultEnded)}
-        self.leader_faults: set[int] = set()
-        self.others: list[StoryLine] = []
-        self._records = records
-        self._leaders: set[NodeId] = set()
+        self.faults: list[Fault] = []
+        self.repairs: list[StoryLine] = []
+        self.roles = Roles()
+        self._ends = {each.id: each for each in records.context if isinstance(each, events.FaultEnded)}
+        self._crashes = defaultdict[tuple[Micros, NodeId], list[traffic.CrashObserved]](list)
         self._stopped_by: dict[NodeId, int] = {}
-        self._repairs: dict[NodeId, int] = {}  # the index of each node's last restart in `others`
+        self._last_repairs: dict[NodeId, int] = {}  # the index of each node's last restart in `repairs`
+        for crash in records.crashes:
+            self._crashes[crash.at_us, crash.node].append(crash)
         for event in records.context:
             self._add(event)
 
@@ -64,56 +64,63 @@ class Context:
         match event:
             case events.FaultBegan() if is_in_story and event.kind != "every":
                 self._add_fault(event)
-            case events.RoleReported(role=Role.LEADER):
-                self._leaders.add(event.node)
-                term = f" of term {event.term}" if event.term else ""
-                self._add_role(event, f"becomes the leader{term}")
+            case StateReported():
+                self.roles.add_state(event, before.traffic.states.get(event.node))
             case events.RoleReported():
-                if is_in_story and event.node in self._leaders:
-                    self._add_role(event, "steps down")
-                self._leaders.discard(event.node)
+                self.roles.add_role(event, is_known=is_in_story)
             case events.ProcessChanged(state="down"):
-                self._leaders.discard(event.node)
+                self.roles.leaders.pop(event.node, None)
             case events.ProcessChanged(state="starting" | "up") if event.node in before.nodes:
                 if verb := {"paused": "resumes", "down": "restarts"}.get(before.nodes[event.node].process):
-                    self._repairs[event.node] = len(self.others)
+                    self._last_repairs[event.node] = len(self.repairs)
                     fault = self._stopped_by.pop(event.node, 0)
                     line = StoryLine(event.at_us, "repair", (event.node,), f"{event.node} {verb}", fault=fault)
-                    self.others.append(line)
+                    self.repairs.append(line)
             case traffic.TrafficCounted():
-                for node in event.stale_leaders.keys() & self._repairs.keys():
-                    line = self.others[self._repairs[node]]
+                for node in event.stale_leaders.keys() & self._last_repairs.keys():
+                    line = self.repairs[self._last_repairs[node]]
                     if event.at_us - line.at_us in _STALE_REPORT_US:
                         text = f"{line.text}, and still acts as the leader"
-                        self.others[self._repairs.pop(node)] = replace(line, text=text)
+                        self.repairs[self._last_repairs.pop(node)] = replace(line, text=text)
             case traffic.MessagesManipulated():
-                self.others.append(StoryLine(event.at_us, "fault", (), f"command: {event.text}"))
+                self.faults.append(
+                    Fault(StoryLine(event.at_us, "fault", (), f"command: {event.text}"), "", event.at_us)
+                )
 
-    def _add_role(self, event: events.RoleReported, predicate: str) -> None:
-        self.others.append(StoryLine(event.at_us, "role", (event.node,), f"{event.node} {predicate}"))
-
-    def _add_fault(self, fault: events.FaultBegan) -> None:
-        command = _DURATION.sub("", fault.text)
-        nodes = self._find_subjects(fault, command)
-        verb = command.partition(" ")[0]  # a power loss has the kind "crash"
+    def _add_fault(self, began: events.FaultBegan) -> None:
+        command = _DURATION.sub("", began.text)
+        nodes = self._find_subjects(began, command)
+        verb, *arguments = command.split(" ")  # a power loss has the kind "crash"
         if nodes and verb in _PREDICATES:
-            text = f"{self._name_subjects(fault.id, nodes)} {pluralize(len(nodes), *_PREDICATES[verb])}"
+            text = f"{self._name_subjects(nodes)} {pluralize(len(nodes), *_PREDICATES[verb])}"
         else:
-            text = describe_action(self.view, Entry(ActionKind.FAULT, fault.at_us, command))
+            text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
             text = f"{text} runs" if verb == "action" else f"fault: {text}"
-        duration_us = lab_duration_us(self.view, fault.at_us, self.ended_us.get(fault.id, 0))
-        if duration_us >= MS and fault.kind not in _KILLING_VERBS:
+        end = self._ends.get(began.id)
+        duration_us = lab_duration_us(self.view, began.at_us, end.at_us) if end else 0
+        if duration_us >= MS and began.kind not in _KILLING_VERBS:
             text += f" for {format_duration(duration_us)}"
-        if fault.kind in (*_KILLING_VERBS, "pause", "action"):
-            self._stopped_by |= dict.fromkeys(fault.targets, fault.id)
-        for node in fault.targets if fault.kind in _KILLING_VERBS else ():
-            for point in self._read_disk(fault.at_us, node, traffic.DISK_STOPPED):
-                text += f" {point}" if len(nodes) == 1 else f", {node} {point}"
-            if lost := self._read_disk(fault.at_us, node, traffic.DISK_LOST):
-                more = f", and {format_count(len(lost) - 1, 'later change')}" if lost[1:] else ""
-                loss = f"{node} loses the unsynced '{lost[0].rpartition(',')[0]}'{more}"
-                self.others.append(StoryLine(fault.at_us, "disk", (node,), loss, fault=fault.id))
-        self.faults[fault.id] = StoryLine(fault.at_us, "fault", nodes or fault.targets, text, fault=fault.id)
+        if began.kind in (*_KILLING_VERBS, "pause", "action"):
+            self._stopped_by |= dict.fromkeys(began.targets, began.id)
+        killed = began.targets if began.kind in _KILLING_VERBS else ()
+        crashes = [crash for node in killed for crash in self._crashes[began.at_us, node]]
+        for crash in crashes:
+            if crash.point:
+                text += f" {crash.point}" if len(nodes) == 1 else f", {crash.node} {crash.point}"
+        damaging = {name for each in self.view.servers if each.node in began.targets for name in each.damaging_actions}
+        line = StoryLine(began.at_us, "fault", nodes or began.targets, text, fault=began.id)
+        self.faults.append(
+            Fault(
+                line,
+                verb,
+                end.at_us if end else sys.maxsize,
+                has_struck_leader=not self.roles.leaders.keys().isdisjoint(line.nodes),
+                names_leader=verb in _PREDICATES and not self.roles.leaders.keys().isdisjoint(nodes),
+                had_effect=not (end and end.no_effect),
+                is_damaging=verb == "wipe" or (verb == "action" and arguments[0] in damaging),
+                crashes=crashes,
+            )
+        )
 
     def _find_subjects(self, fault: events.FaultBegan, command: str) -> tuple[NodeId, ...]:
         """Return the nodes that a fault strikes as a whole, or () if only its command describes it exactly."""
@@ -122,19 +129,12 @@ class Context:
             return tuple(smaller) if {*smaller, *larger} == self.view.nodes.keys() else ()
         return fault.targets if set(command.partition(" ")[2].split(",")) == set(fault.targets) else ()
 
-    def _name_subjects(self, fault: int, nodes: tuple[NodeId, ...]) -> str:
-        if len(nodes) == len(self.view.nodes):
-            return nodes[0] if len(nodes) == 1 else f"all {'servers' if self.view.servers else 'nodes'}"
-        if self._leaders.intersection(nodes):
-            self.leader_faults.add(fault)
-        role = "the leader" if len(self._leaders) == 1 else "a leader"
-        ordered = sorted(nodes, key=lambda node: node not in self._leaders)
-        names = [f"{node}, {role}," if node in self._leaders else node for node in ordered]
+    def _name_subjects(self, nodes: tuple[NodeId, ...]) -> str:
+        if len(nodes) == len(self.view.nodes) > 1:
+            return f"all {'servers' if self.view.servers else 'nodes'}"
+        role = "the leader" if len(self.roles.leaders) == 1 else "a leader"
+        ordered = sorted(nodes, key=lambda node: node not in self.roles.leaders)
+        names = [f"{node}, {role}," if node in self.roles.leaders else node for node in ordered]
         if len(names) > _NAMES_MAX:
             names[1:] = [f"{len(names) - 1} others"]
         return join_words(names).replace(",,", ",")
-
-    def _read_disk(self, at_us: Micros, node: NodeId, tag: str) -> list[str]:
-        prefix = f"{traffic.DISK_TAG} {tag} "
-        texts = (line.text for line in self._records.disk_lines if line.at_us == at_us and line.node == node)
-        return [text.removeprefix(prefix) for text in texts if text.startswith(prefix)]

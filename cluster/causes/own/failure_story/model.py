@@ -20,6 +20,7 @@ class StoryLine(msgspec.Struct, frozen=True):
         rerun: What a rerun has established, such as "without this, the check passes", or "".
         fault, message: The ID of the fault that it begins or ends, and of its message, or 0.
         is_wrong: Whether the event shows the violation.
+        requested_us, is_final: When an operation was sent, and whether it is a final read.
     """
 
     at_us: Micros
@@ -31,15 +32,23 @@ class StoryLine(msgspec.Struct, frozen=True):
     fault: int = 0
     message: int = 0
     is_wrong: bool = False
+    requested_us: Micros = 0
+    is_final: bool = False
 
 
 class FailureStory(msgspec.Struct, frozen=True):
-    """How `check` was violated. `remark` follows the lines, and says for example how many faults they omit."""
+    """How `check` was violated.
+
+    Attributes:
+        remark: Follows the lines, and says for example how many faults they omit.
+        since_us: If not 0, the lines show damage to data of this time, which no earlier crash can have destroyed.
+    """
 
     check: str
     headline: str
     lines: tuple[StoryLine, ...]
     remark: str = ""
+    since_us: Micros = 0
 
     def document(self) -> dict[str, object]:
         lines = [

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from itertools import groupby, takewhile
+from itertools import groupby
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.records import Operation, StoryRecords
-from cluster.causes.own.legacy_witness import parse_row
+from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.core.types import MS
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX, HistoryLine
+from cluster.telemetry.history_line import LOST_AFTER_US, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.traffic import CitedOperation
 from cluster.telemetry.view import ClusterView
@@ -30,7 +29,6 @@ _LOST = "An acknowledged write was lost."
 _STALE = "A read was stale: it missed an acknowledged write."
 _CLOCK_ERROR_US = 50 * MS  # the checker measures a freeze with its own clock
 _UNCITED_WRITES_MAX = 3  # a counter's witness is only a read, but a shrunk run has few enough writes to show all
-_TRANSACTION_NAME = re.compile(r"\s*(T\d+)\s")
 
 _Cited = list[tuple[CitedOperation, Operation]]
 
@@ -47,10 +45,10 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
     if check in history_checks and (cited := _find_cited(records, view, operations)):
         if check == _LINEARIZABILITY:
             return _describe_register(cited, operations)
-        return _describe_anomaly(status, cited, records.result.witness, operations)
+        return _describe_anomaly(status, cited, operations)
     # A run has one witness, which goes to the revisions only if the values are right.
     if check == "revisions" and not history_checks and (cited := _find_cited(records, view, operations)):
-        lines = tuple(_describe_revision(each.result, is_wrong=each is cited[-1][1]) for _, each in cited)
+        lines = tuple(_describe_revision(each, is_wrong=each is cited[-1][1]) for _, each in cited)
         return FailureStory(check, f"{display_check(check)}: {status.evidence}", lines)
     nodes = status.detail.nodes if status.detail else ()
     line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
@@ -78,18 +76,19 @@ def _describe_result(result: HistoryLine, action: str = "", *, is_wrong: bool = 
     else:
         text = f"answers {action}" if result.is_json else f"returns {value} for {key}"
     line = StoryLine(result.at_us, "operation", (result.node,), f"{result.node} {text}")
-    return replace(line, message=result.message_id, is_wrong=is_wrong)
+    return replace(line, message=result.message_id, is_wrong=is_wrong, is_final=result.is_final)
 
 
 def _describe_operation(operation: Operation, action: str = "", *, is_wrong: bool = False) -> StoryLine:
     request, result = operation
     # An operation that timed out can take effect at any time after its request.
     shown = replace(request, kind="info") if result.kind == "info" else result
-    return _describe_result(shown, action, is_wrong=is_wrong)
+    return replace(_describe_result(shown, action, is_wrong=is_wrong), requested_us=request.at_us)
 
 
-def _describe_revision(result: HistoryLine, *, is_wrong: bool) -> StoryLine:
-    line = _describe_result(result, f"a {result.f}" if result.is_json else "", is_wrong=is_wrong)
+def _describe_revision(operation: Operation, *, is_wrong: bool) -> StoryLine:
+    result = operation.result
+    line = _describe_operation(operation, f"a {result.f}" if result.is_json else "", is_wrong=is_wrong)
     if result.revisions is None:
         return line
     _, current, modified = result.revisions
@@ -118,40 +117,36 @@ def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> F
 
 
 def _describe_missed_write(status: CheckStatusChanged, operations: Sequence[Operation]) -> FailureStory | None:
-    """Describe the first write that no read returned, or else the first that some read missed."""
-    slots: dict[str, list[HistoryLine]] = {}  # each slot's only write, and the reads after it
-    for _, line in operations:
-        if line.kind == "ok" and line.key.startswith(SINGLE_WRITER_KEY_PREFIX) and (line.is_write or line.key in slots):
-            slots.setdefault(line.key, []).append(line)
-    missed = [slot for slot in slots.values() if any(read.value != slot[0].value for read in slot)]
+    missed, count = list_missed_writes(each.result for each in operations)
     if not missed:
         return None
-    write, *reads = min(missed, key=lambda slot: any(read.value == slot[0].value for read in slot[1:]))
-    misses = [read for read in reads if read.value != write.value]
-    hits = [read for read in reads if read.value == write.value]
-    wrong = _describe_result(misses[-1], is_wrong=True)
+    write, misses, hits = missed[count - 1]
+    wrong = _describe_result(misses[0], is_wrong=True)
     if not hits and all(read.value == (None,) for read in misses):
         nodes = tuple(sorted({read.node for read in misses}))
         text = f"{join_words(nodes)} {pluralize(len(nodes), 'has', 'have')} no value for {write.key}"
         wrong = replace(wrong, nodes=nodes, text=text)
-    headline = _STALE if hits else _LOST
-    lines = (_describe_result(write), wrong, *map(_describe_result, hits[-1:]))
-    return FailureStory(DURABILITY, headline, lines, f"In total, {status.evidence}." if missed[1:] else "")
+    writes = [_describe_operation(each) for each in operations if each.result in (missed[0].write, write)]
+    if count > 1:
+        first, last = writes
+        series = f"the first of {count:,} {'missed' if hits else 'lost'} in a row"
+        writes = [replace(first, text=f"{first.text}, {series}"), replace(last, text=f"{last.text}, the last of them")]
+    total = f"reads missed {len(missed):,} acknowledged writes" if hits else status.evidence
+    lines = (*writes, wrong, *map(_describe_result, hits[:1]))
+    remark = f"In total, {total}." if len(missed) > count else ""
+    return FailureStory(DURABILITY, _STALE if hits else _LOST, lines, remark, since_us=writes[-1].requested_us)
 
 
 def _find_cited(records: StoryRecords, view: ClusterView, operations: Sequence[Operation]) -> _Cited:
     """Return the operations of the witness's first anomaly, or [] if the history lacks any of them."""
     found: _Cited = []
     opened_us = view.lab.at_us if view.lab else 0
-    rows = dict(enumerate(records.result.witness))
     for cited in records.result.cited:
-        if cited.row not in rows or (found and cited.row != found[-1][0].row + 1):
+        if found and cited.row != found[-1][0].row + 1:
             break
         # In real time, requests to servers all have the ID 0, so the time decides.
-        start = parse_row(rows[cited.row])
-        invoked_us = cited.invoked_us or (start.at_us if start else 0)
         errors = {
-            abs(lab_duration_us(view, opened_us, each.request.at_us) - invoked_us): each
+            abs(lab_duration_us(view, opened_us, each.request.at_us) - cited.invoked_us): each
             for each in operations
             if each.request.message_id == cited.request_id and f"c{each.request.process}" == cited.client
         }
@@ -198,25 +193,23 @@ def _classify_miss(write: Operation, culprit: Operation, history: Sequence[Opera
     if hits and culprit.request.f == "read" and all(each.request.value[-1:] != value for each in others):
         return _STALE, hits[:1]
     is_last = all(each.result.kind == "ok" and each.result.at_us < write.request.at_us for each in others)
-    if is_last and not hits and any(read.is_final and read.node == write.result.node for read in reads):
+    late_reads = [read for read in reads if read.is_final and read.at_us >= write.result.at_us + LOST_AFTER_US]
+    if is_last and not hits and any(read.node == write.result.node for read in late_reads):
         return _LOST, []
-    return f"A {culprit.request.f} missed an acknowledged write.", []  # a later write hides which of the two it was
+    # A later write, or the end of the run, hides which of the two it was.
+    return f"A {culprit.request.f} missed an acknowledged write.", []
 
 
-def _describe_anomaly(
-    status: CheckStatusChanged, cited: _Cited, rows: Sequence[str], operations: Sequence[Operation]
-) -> FailureStory:
-    """Use the checker's text for each operation, which keeps only the relevant part of a long value."""
+def _describe_anomaly(status: CheckStatusChanged, cited: _Cited, operations: Sequence[Operation]) -> FailureStory:
     last_us = max(operation.result.at_us for _, operation in cited)
-    lines = []
-    for each, operation in cited:
-        action = rows[each.row].partition(": ")[2]
-        if name := _TRANSACTION_NAME.match(rows[each.row]):
-            action = f"{name[1]}: {action}"
-        lines.append(_describe_operation(operation, action, is_wrong=operation.result.at_us == last_us))
+    lines = [
+        _describe_operation(operation, each.description, is_wrong=operation.result.at_us == last_us)
+        for each, operation in cited
+    ]
     writes = [each for each in operations if each.request.is_write and each.result.kind != "fail"]
     if len(writes) <= _UNCITED_WRITES_MAX and not any(operation.request.is_write for _, operation in cited):
         lines += (_describe_operation(each) for each in writes if each.request.at_us < last_us)
-    dependencies = takewhile(_TRANSACTION_NAME.match, rows[cited[-1][0].row + 1 :])
     headline = f"{display_check(status.check_name)}: {status.evidence}"
-    return FailureStory(status.check_name, headline, tuple(lines), "\n".join(map(str.strip, dependencies)))
+    return FailureStory(
+        status.check_name, headline, tuple(lines), "\n".join(each.reason for each, _ in cited if each.reason)
+    )

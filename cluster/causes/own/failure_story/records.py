@@ -8,12 +8,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from cluster.causes.own.failure_story import legacy
+from cluster.core.types import NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.reported_state import StateViolated
+from cluster.telemetry.reported_state import StateReported, StateViolated
 
 _RECORDS_MAX = 200_000  # of each kind, because a live lab can run for days
-_DISK_PREFIXES = (f"{traffic.DISK_TAG} {traffic.DISK_STOPPED}", f"{traffic.DISK_TAG} {traffic.DISK_LOST}")
 _CONTEXT_EVENTS = (
     events.FaultBegan,
     events.FaultEnded,
@@ -36,12 +37,14 @@ class StoryRecords:
     def __init__(self, items: Iterable[events.Event | HistoryLine] = ()) -> None:
         self.opened: events.LabOpened | None = None
         self.context = deque[events.Event](maxlen=_RECORDS_MAX)
-        self.disk_lines = deque[traffic.StderrLine](maxlen=_RECORDS_MAX)
+        self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
         self._completed = deque[Operation](maxlen=_RECORDS_MAX)
         self._pending: dict[int, HistoryLine] = {}
+        self._epochs: dict[NodeId, int] = {}  # of each node's last state
+        self._has_crash_events = False
         for item in items:
             self.add(item)
 
@@ -51,8 +54,15 @@ class StoryRecords:
                 self._pending[item.process] = item
             case HistoryLine() if item.process in self._pending:
                 self._completed.append(Operation(self._pending.pop(item.process), item))
-            case traffic.StderrLogged():
-                self.disk_lines += (line for line in item.lines if line.text.startswith(_DISK_PREFIXES))
+            case traffic.CrashObserved():
+                self._has_crash_events = True
+                self.crashes.append(item)
+            case traffic.StderrLogged() if not self._has_crash_events:
+                self.crashes += legacy.read_disk_lines(item.lines)
+            # Most reports only change the log, and would displace the faults of a long run.
+            case StateReported() if self._epochs.get(item.node) != item.epoch or {"role", "term"} & item.fields.keys():
+                self._epochs[item.node] = item.epoch
+                self.context.append(item)
             case traffic.TrafficCounted() if item.stale_leaders:
                 self.context.append(traffic.TrafficCounted(item.at_us, stale_leaders=item.stale_leaders))
             case events.LabOpened():
@@ -62,7 +72,7 @@ class StoryRecords:
             case StateViolated():
                 self.state_violations.setdefault(item.check_name, item)
             case traffic.RunChecked():
-                self.result = item
+                self.result = legacy.read_witness(item)
             case _ if isinstance(item, _CONTEXT_EVENTS):
                 self.context.append(item)
 

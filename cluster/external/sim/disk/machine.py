@@ -8,7 +8,7 @@ Invariant: a random choice depends on the time of its step, not on earlier steps
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -30,6 +30,10 @@ _NAMES_MAX: Final = 3
 # Servers such as PostgreSQL deliberately leave an empty lock file to the operator. That failure would hide all others.
 FILLING_LOCK_FILE = re.compile(r"(create|write) .*\.(pid|lock)")
 _PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
+
+
+# Receives a node, and either the point at which it stopped or the changes that it lost.
+CrashReporter = Callable[[NodeId, str, Sequence[FileChange]], None]
 
 
 class CrashAim(NamedTuple):

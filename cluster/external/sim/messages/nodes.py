@@ -15,8 +15,8 @@ from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.protocol.message import LINE_BYTES_MAX
 from cluster.external.protocol.outbox import Clock
-from cluster.external.sim.disk.machine import Machine
-from cluster.external.sim.run.diagnostics import describe_lost_changes, save_log
+from cluster.external.sim.disk.machine import CrashReporter, Machine
+from cluster.external.sim.run.diagnostics import save_log
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
@@ -32,7 +32,7 @@ class SimulatedNodes:
 
     Args:
         on_turn: Receives the output of every turn, before the engine does.
-        log_disk: Receives a node's file operations and lost changes, for the timeline.
+        log_disk: Receives a node's file operations, for the timeline.
 
     Attributes:
         is_starting: While this is set, a node's exit raises `EnvironmentFailed`. Later it is a protocol violation.
@@ -48,6 +48,7 @@ class SimulatedNodes:
         emit: Callable[[Event], None],
         on_turn: Callable[[NodeId, Turn], None],
         log_disk: Callable[[NodeId, Iterable[object]], None],
+        report_crash: CrashReporter,
     ) -> None:
         self._launcher = launcher
         self._setup = setup
@@ -64,6 +65,7 @@ class SimulatedNodes:
         self._crashed: set[NodeId] = set()  # by a fault
         self._stderr_tails: dict[NodeId, list[str]] = {}
         self._log_disk = log_disk
+        self._report_crash = report_crash
         self._plan_version = 0
         verbs = list_verbs(setup)
         self._can_crash = bool(verbs & {"crash", "power"}) or "crash" in setup.strike_kinds
@@ -216,8 +218,7 @@ class SimulatedNodes:
     def lose_power(self, fault: model.Power) -> None:
         """Discard unsynced data of the fault's targets, which must be down."""
         for node in fault.targets:
-            lost = self.machines[node].lose_power(fault.for_us)
-            self._log_disk(node, describe_lost_changes(lost))
+            self._report_crash(node, "", self.machines[node].lose_power(fault.for_us))
 
     def _report_state(self, node: NodeId, state: str, reason: str) -> None:
         self._emit(ProcessChanged(self._clock.lab_us, node, state, 0, self._epochs[node], reason))

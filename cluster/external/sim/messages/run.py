@@ -62,7 +62,15 @@ class MessageRun(Run):
         self._turns_max = node_s * _TURNS_PER_NODE_S_MAX + self._lines_max
         create_striker = partial(Striker, is_candidate=self._engine.is_candidate)
         self._nodes = SimulatedNodes(
-            launcher, setup, data_dir, self._engine, clock, self._events.emit, self._record_turn, self._log_disk
+            launcher,
+            setup,
+            data_dir,
+            self._engine,
+            clock,
+            self._events.emit,
+            self._record_turn,
+            self._log_disk,
+            self._report_crash,
         )
         self._commands = CommandRunner(
             setup, self._engine, self._nodes, self._checkers, self._events, clock, create_striker

@@ -1,16 +1,13 @@
-"""What a run tells the user about its nodes: a failed start, lost file changes and untested durability."""
+"""What a run tells the user about its nodes: a failed start, and untested durability."""
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Final
 
-from cluster.core.types import SECOND
 from cluster.external.sim.disk.machine import Machine, list_first
 from cluster.external.sim.runtimes.base import Runtime
-from cluster.external.sim.setup import FileChange
 from cluster.processes.state_dir import state_home
-from cluster.telemetry.traffic import DISK_LOST
 from cluster.text.output_files import write_atomically
 
 FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
@@ -27,10 +24,6 @@ def save_log(node: str, lines: Sequence[str]) -> str:
     except OSError as error:
         return f" (cannot write {path}: {error.strerror})"
     return f" (see {path})"
-
-
-def describe_lost_changes(lost: Iterable[FileChange]) -> Iterator[str]:
-    return (f"{DISK_LOST} {change.text}, from {change.at_us / SECOND:.4f} s" for change in lost)
 
 
 def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Container[str]) -> dict[str, str]:

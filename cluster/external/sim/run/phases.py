@@ -14,7 +14,7 @@ import re
 import shlex
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
@@ -52,7 +52,7 @@ from cluster.external.sim.run.outcome import (
 from cluster.external.sim.run.parts import Nodes, RunEngine
 from cluster.external.sim.run.reach import ReachCounter, Situation
 from cluster.external.sim.runtimes.turns import NodeHung, Turn
-from cluster.external.sim.setup import PlannedOperation, ProgramSetup, Stall
+from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
 from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
@@ -301,6 +301,14 @@ class Run(ABC):
 
     def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:
         self._log(node, (f"{traffic.DISK_TAG} {entry}" for entry in entries))
+
+    def _report_crash(self, node: NodeId, point: str, lost: Sequence[FileChange]) -> None:
+        if self._listener is None or not (point or lost):
+            return
+        newest = tuple(traffic.LostChange(each.at_us, each.text) for each in lost[-traffic.LOST_CHANGES_MAX :])
+        self._listener(traffic.CrashObserved(self.clock.lab_us, node, point, newest, len(lost)))
+        self._log_disk(node, [f"stopped {point}"] if point else [])
+        self._log_disk(node, (f"lost: {each.text}, from {each.at_us / SECOND:.4f} s" for each in lost))
 
     def _record_violation(self, event: Event) -> None:
         if isinstance(event, CheckStatusChanged) and event.state == VIOLATED:

@@ -106,7 +106,7 @@ class RunChanges:
         """Return the setup of a stored cause's experiment. Raise `UsageError` if the run has no such event."""
         similar = (each for each in chain.from_iterable(self.list_families()) if each.cause.number == cause.number)
         for change in chain.from_iterable(map(self.list_variants, similar)):
-            if replace(change.cause, text=cause.text) == cause:
+            if replace(change.cause, text=cause.text, event=cause.event, condition=cause.condition) == cause:
                 return change.undo(self.setup)
         raise UsageError("this cause does not occur in the run: the repro was edited")
 
@@ -143,13 +143,13 @@ class RunChanges:
                 continue
             earliest[record.sender, record.dest] = record
             if _delay_us(record) >= max(MS, _LATE_FACTOR * self._usual_delay_us):
-                cause = _cite("late", f"took {_delay_us(record) / MS:,.0f} ms; on time", record)
+                cause = _cite("late", f"took {_delay_us(record) / MS:,.0f} ms", "on time", record)
                 change = Change(cause, self._deliver(record, self._usual_delay_us), self._shift(record))
                 changes.append((_delay_us(record) - self._usual_delay_us, change))
         return [change for _, change in sorted(changes, key=lambda entry: -entry[0])]
 
     def _deliver_before(self, record: MessageRecord, later: MessageRecord) -> Change:
-        cause = _cite("overtaken", f"was overtaken by m{later.id}; in order", record, later)
+        cause = _cite("overtaken", f"was overtaken by m{later.id}", "in order", record, later)
         return Change(cause, self._deliver(record, later.changed_us - 1 - record.sent_us), self._shift(record))
 
     def _shift(self, record: MessageRecord) -> Edit:
@@ -179,16 +179,18 @@ class RunChanges:
             if is_unrecovered:  # deliver it as a retry would, because the same fault can also drop the response
                 delay_us = self._healed_us - record.sent_us + self._usual_delay_us
                 yield Change(
-                    _cite("lost", "was lost; delivered after the faults", record), self._deliver(record, delay_us)
+                    _cite("lost", "was lost", "delivered after the faults", record), self._deliver(record, delay_us)
                 )
             else:
-                yield Change(_cite("lost", "was lost; delivered", record), self._deliver(record, self._usual_delay_us))
+                yield Change(
+                    _cite("lost", "was lost", "delivered", record), self._deliver(record, self._usual_delay_us)
+                )
 
     def _list_duplicates(self) -> Iterator[Change]:
         for copy in reversed(self._records.values()):
             if copy.cause_kind == "duplicate" and copy.state == MESSAGE_DELIVERED:
                 record = self._records[copy.cause]
-                cause = _cite("duplicated", f"was duplicated as m{copy.id}; delivered once", record, copy)
+                cause = _cite("duplicated", f"was duplicated as m{copy.id}", "delivered once", record, copy)
                 yield Change(cause, self._deliver(record, min(_delay_us(record), _delay_us(copy))))
 
     # ---- faults, threads and files ----------------------------------------------------------------------------------
@@ -217,19 +219,21 @@ class RunChanges:
         if named:
             text += f" affected {join_words([_name(record) for record in named])}"
         ids = tuple(record.id for record in named)
-        return Cause("fault", began.id, began.at_us, "", f"{text}; without it", ids)
+        return Cause("fault", began.id, began.at_us, "", f"{text}; without it", ids, condition="without this")
 
     def _list_thread_switches(self) -> Iterator[Change]:
         for stall in reversed(self._outcome.stalls):
-            text = f"{stall.node} switched threads at {stall.location}; without the switch"
-            cause = Cause("thread-switch", stall.number, stall.at_us, stall.node, text)
+            event = f"{stall.node} switched threads at {stall.location}"
+            condition = "without the switch"
+            text = f"{event}; {condition}"
+            cause = Cause("thread-switch", stall.number, stall.at_us, stall.node, text, (), event, condition)
             yield Change(cause, partial(_append, "skipped_stalls", stall))
 
     def _list_unsynced_writes(self) -> Iterator[Change]:
         # The oldest is first, because keeping a write also keeps the earlier ones of its file.
         for lost in self._outcome.lost_changes:
             text = f"{lost.node} lost the unsynced '{lost.text}' of {lost.at_us / SECOND:.3f} s; kept"
-            cause = Cause("unsynced-write", lost.number, lost.at_us, lost.node, text)
+            cause = Cause("unsynced-write", lost.number, lost.at_us, lost.node, text, (), lost.text, "if kept")
             yield Change(cause, partial(_append, "kept_changes", lost))
 
 
@@ -241,10 +245,11 @@ def _name(record: MessageRecord) -> str:
     return f"m{record.id} ({record.type or 'no type'} {record.sender} → {record.dest})"
 
 
-def _cite(kind: CauseKind, predicate: str, *records: MessageRecord) -> Cause:
+def _cite(kind: CauseKind, predicate: str, undone: str, *records: MessageRecord) -> Cause:
     first = records[0]
-    text = f"{_name(first)} {predicate}"
-    return Cause(kind, first.id, first.sent_us, first.dest, text, tuple(record.id for record in records))
+    event = f"{_name(first)} {predicate}"
+    ids = tuple(record.id for record in records)
+    return Cause(kind, first.id, first.sent_us, first.dest, f"{event}; {undone}", ids, event, f"if {undone}")
 
 
 def _force_delay(position: int, delay_us: Micros, setup: ProgramSetup) -> ProgramSetup:

@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Container
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Final, NamedTuple
@@ -29,7 +29,7 @@ from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.protocol.outbox import Clock
-from cluster.external.sim.disk.machine import FILLING_LOCK_FILE
+from cluster.external.sim.disk.machine import FILLING_LOCK_FILE, CrashReporter
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
@@ -107,14 +107,14 @@ class PointStriker:
         fleet: ServerFleet,
         commands: CommandRunner[ServerStriker],
         clock: Clock,
-        log_disk: Callable[[NodeId, Iterable[object]], None],
+        report_crash: CrashReporter,
         acting: Container[NodeId],
     ) -> None:
         self._setup = setup
         self._fleet = fleet
         self._commands = commands
         self._clock = clock
-        self._log_disk = log_disk
+        self._report_crash = report_crash
         self._rng = SeededRng(setup.seed, "points")
         self._acting = acting
         self._fuses: dict[NodeId, int] = {}  # how many more points each server passes before its strike
@@ -174,7 +174,7 @@ class PointStriker:
 
     def _inject(self, crash: _Crash) -> None:
         self._fleet.machines[crash.point.node].add_detail(f"stopped {crash.detail}")
-        self._log_disk(crash.point.node, [f"stopped {crash.detail}"])
+        self._report_crash(crash.point.node, crash.detail, ())
         fault_id = self._commands.inject_strike(replace(crash.line, at_us=self._now_us))
         self.fault_points[fault_id] = crash.detail
 

@@ -16,8 +16,8 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.crash_logs import explain_startup_error, trace_error
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
-from cluster.external.sim.disk.machine import Machine, list_first
-from cluster.external.sim.run.diagnostics import describe_lost_changes, save_log
+from cluster.external.sim.disk.machine import CrashReporter, Machine, list_first
+from cluster.external.sim.run.diagnostics import save_log
 from cluster.external.sim.runtimes.base import USE_OWN
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.engine import ServerEngine
@@ -76,14 +76,14 @@ class ServerFleet:
         setup: ProgramSetup,
         engine: ServerEngine,
         emit: Callable[[Event], None],
-        log_disk: Callable[[NodeId, Iterable[object]], None],
+        report_crash: CrashReporter,
     ) -> None:
         self._setup = setup
         self._engine = engine
         self._programs = engine.programs
         self._clock = engine.loop.clock
         self._emit = emit
-        self._log_disk = log_disk
+        self._report_crash = report_crash
         self._faults = FaultTable()
         self._members = {node: _Member(server) for node, server in engine.sandbox.programs.items()}
         self._waiting = list(self._members)  # for their first start
@@ -374,7 +374,7 @@ class ServerFleet:
         for node in fault.targets:
             self._programs.reboot(node, self._members[node].clock)
             # The fault's length is not yet known, and shrinking moves it only by whole seconds.
-            self._log_disk(node, describe_lost_changes(self.machines[node].lose_power(self._clock.lab_us % SECOND)))
+            self._report_crash(node, "", self.machines[node].lose_power(self._clock.lab_us % SECOND))
             self._members[node].has_lost_power = True
             if not self._members[node].has_written:
                 name = self._members[node].server.name

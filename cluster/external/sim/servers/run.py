@@ -84,12 +84,12 @@ class ServerRun(Run):
             engine.programs.debugger = self._launcher.debugger
             engine.network.wires.log = None if self._listener is None else PacketLog(setup.nodes)
             with closing(engine):
-                self._nodes = ServerFleet(setup, engine, self._events.emit, self._log_disk)
+                self._nodes = ServerFleet(setup, engine, self._events.emit, self._report_crash)
                 self._commands = CommandRunner(
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
                 self._points = PointStriker(
-                    setup, self._nodes, self._commands, self.clock, self._log_disk, self._reach.acting
+                    setup, self._nodes, self._commands, self.clock, self._report_crash, self._reach.acting
                 )
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)

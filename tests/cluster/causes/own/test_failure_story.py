@@ -14,6 +14,7 @@ from cluster.core.types import MS
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.reported_state import StateReported
 
 NODES = ("n1", "n2", "n3")
 OPENED = build_opened_event(run="sim", seed=0, nodes=NODES, voters=NODES, policy=Policy())
@@ -31,8 +32,9 @@ def operation(at_ms, node, f, value, key="slot/1", kind="ok"):
     return request, replace(request, kind=kind, value=(value,), at_us=request.at_us + 1)
 
 
-def fault(number, at_ms, until_ms, text, kind=""):
-    began = events.FaultBegan(at_ms * MS, number, kind or text.split()[0], text, text, ("n1",), 0, "script")
+def fault(number, at_ms, until_ms, text):
+    verb, target = text.split()[:2]
+    began = events.FaultBegan(at_ms * MS, number, verb.replace("power", "crash"), text, text, (target,), 0, "script")
     return began, events.FaultEnded(until_ms * MS, number, "healed", "")
 
 
@@ -53,7 +55,8 @@ FAILOVER = (
     process(5400, "up"),
     role(15680, "n1", "follower"),
 )
-DIAGNOSIS = Diagnosis("acked", (Cause("fault", 1, 900 * MS, "", ""),), runs=2)
+DIAGNOSIS = Diagnosis("acked", (Cause("fault", 1, 900 * MS, "", "", condition="without this"),), runs=2)
+NOT_ESTABLISHED = "The causes are not yet established: no rerun has tested these events."
 
 
 def test_lost_write_of_a_stale_leader():
@@ -76,7 +79,7 @@ def test_cause_needs_a_rerun_of_that_check_and_a_stale_leader_needs_a_report():
 def test_write_that_another_read_returns_is_not_lost():
     lines = tell("acked", *LOST, *operation(16000, "n3", "read", "1"))
     assert lines[0] == "VIOLATION  A read was stale: it missed an acknowledged write."
-    assert lines[-2:] == ["16.0 s  n3 returns 1 for slot/1", "No injected fault precedes this."]
+    assert lines[-3:] == ["16.0 s  n3 returns 1 for slot/1", "No injected fault precedes this.", NOT_ESTABLISHED]
 
 
 @pytest.mark.parametrize(
@@ -94,35 +97,109 @@ def test_read_missed_a_write_only_if_its_value_is_older(value, first_outcome, he
 
 
 @pytest.mark.parametrize(
-    ("node", "value", "later", "word"),
+    ("read_ms", "node", "value", "later", "word"),
     [
-        ("n1", None, (), "was lost"),
-        ("n1", "1", (), "was stale"),
-        ("n2", None, (), "read missed"),
-        ("n1", "2", operation(4, "n1", "write", "2", "0"), "read missed"),
+        (4000, "n1", None, (), "was lost"),
+        (500, "n1", None, (), "read missed"),
+        (4000, "n1", "1", (), "was stale"),
+        (4000, "n2", None, (), "read missed"),
+        (4000, "n1", "2", operation(4, "n1", "write", "2", "0"), "read missed"),
     ],
 )
-def test_final_reads_decide_whether_a_register_lost_its_write(node, value, later, word):
+def test_final_reads_decide_whether_a_register_lost_its_write(read_ms, node, value, later, word):
     miss = (*operation(1, "n1", "write", "1", "0"), *operation(3, "n2", "read", None, "0"))
-    final = [replace(line, is_final=True) for line in operation(5, node, "read", value, "0")]
+    final = [replace(line, is_final=True) for line in operation(read_ms, node, "read", value, "0")]
     result = traffic.RunChecked(9 * MS, witness=("",), cited=(traffic.CitedOperation(0, "c3", "n2", 3, 0, 0, True),))
     assert word in tell("linearizable", *miss, *later, *final, result)[0]
 
 
-def test_power_loss_names_its_point_and_the_lost_change():
-    texts = ("[disk] stopped between writing `a` and syncing it", "[disk] lost: write a, from 5.7000 s")
-    log = traffic.StderrLogged(6000 * MS, tuple(traffic.StderrLine(6000 * MS, "n1", text) for text in texts))
-    assert tell("acked", *LOST, *fault(1, 6000, 7000, "power n1 for 1s", "crash"), log)[2:4] == [
+def lose(at_ms, *changes, node="n1", point=""):
+    lost = tuple(traffic.LostChange(made_ms * MS, text) for made_ms, text in changes)
+    return traffic.CrashObserved(at_ms * MS, node, point, lost, len(lost))
+
+
+POINT = "between writing `a` and syncing it"
+OLD_LINES = (f"stopped {POINT}", "lost: write pid, from 0.1000 s", "lost: write a, from 5.8000 s")
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        lose(6000, (100, "write pid"), (5800, "write a"), point=POINT),
+        traffic.StderrLogged(6000 * MS, tuple(traffic.StderrLine(6000 * MS, "n1", f"[disk] {x}") for x in OLD_LINES)),
+    ],
+    ids=["fields", "released text"],
+)
+def test_power_loss_names_its_point_and_the_change_of_the_write(record):
+    assert tell("acked", *LOST, *fault(1, 6000, 7000, "power n1 for 1s"), record)[2:4] == [
         "6.0 s  n1 loses power between writing `a` and syncing it",
-        "6.0 s  n1 loses the unsynced 'write a'",
+        "6.0 s  n1 loses the unsynced 'write a', and 1 other change",
     ]
+
+
+@pytest.mark.parametrize(
+    "cause",
+    [
+        Cause("unsynced-write", 1, 5800 * MS, "n1", "reworded", event="write it's", condition="if kept"),
+        Cause("unsynced-write", 1, 5800 * MS, "n1", "n1 lost the unsynced 'write it's' of 5.800 s; kept, it passes"),
+    ],
+    ids=["fields", "released text"],
+)
+def test_change_is_lost_before_a_restart_at_the_same_instant(cause):
+    began, ended = fault(1, 6000, 6000, "power n1")
+    items = (began, process(6000, "down"), lose(6000, (5800, "write b")), ended, process(6000, "starting"))
+    assert tell("acked", *LOST, *items, diagnosis=Diagnosis("acked", (cause,), runs=1))[2:5] == [
+        "6.0 s  n1 loses power",
+        "6.0 s  n1 loses the unsynced 'write it's' ← if kept, the check passes",
+        "6.0 s  n1 restarts",
+    ]
+
+
+@pytest.mark.parametrize("destroyer", ["wipe n1", "power n1"])
+def test_fault_that_destroyed_data_displaces_nearer_ones(destroyer):
+    near = [event for n in range(1, 6) for event in fault(n, 5700 + n, 5900, ("isolate n1", "pause n1")[n % 2])]
+    lines = tell("acked", *LOST, *near, *fault(6, 12000, 12000, destroyer), lose(12000, (5800, "write a")))
+    assert any(line.startswith("12.0 s  n1 ") for line in lines)
+    assert lines[-2:] == ["Not shown: 2 pauses and 1 partition that could also be the cause.", NOT_ESTABLISHED]
+
+
+def test_series_of_lost_writes_points_to_a_partition_at_its_start_and_a_crash_at_its_end():
+    items = [*fault(1, 900, 1100, "isolate n1"), *fault(5, 10500, 10600, "crash n1")]
+    items += [event for n in (2, 3, 4) for event in fault(n, 1000 * n, 1000 * n + 1, "crash n1")]
+    for number, (at_ms, final) in enumerate(((1000, None), (10000, None), (11000, "3"), (12000, None)), 1):
+        items += operation(at_ms, "n1", "write", str(number), f"slot/{number}")
+        items += operation(20000 + number, "n1", "read", final, f"slot/{number}")
+    lines = tell("acked", *items)
+    assert lines[1:3] == [
+        "0.9 s  n1 is isolated for 200 ms",
+        "1.0 s  n1 acknowledges the write slot/1 = 1, the first of 2 lost in a row",
+    ]
+    assert lines[4:6] == ["10.0 s  n1 acknowledges the write slot/2 = 2, the last of them", "10.5 s  n1 is killed"]
+
+
+@pytest.mark.parametrize("diagnosis", [None, Diagnosis("acked", runs=1)])
+def test_fault_after_the_violation_is_neither_shown_nor_counted(diagnosis):
+    later = (*fault(1, 15800, 15900, "wipe n2"), *operation(16000, "n3", "read", "1"))
+    lines = tell("acked", *LOST, *later, diagnosis=diagnosis)
+    assert "No injected fault precedes this." in lines
+    assert not any("wipe" in line or "Not shown" in line for line in lines)
+
+
+def state(at_ms, node, epoch, role, term):
+    return StateReported(at_ms * MS, node, epoch, {"role": f'"{role}"', "term": str(term)})
+
+
+def test_state_lines_name_the_leader_and_outrank_a_late_probe():
+    states = (state(100, "n2", 1, "leader", 1), state(900, "n2", 1, "follower", 2), state(900, "n1", 1, "primary", 2))
+    lines = tell("acked", *LOST, *states, role(1000, "n2", "leader"), *fault(1, 6000, 7000, "crash n1"))
+    assert "6.0 s  n1, the leader, is killed" in lines
 
 
 def test_long_run_shows_the_cause_and_the_faults_nearest_to_the_write():
     faults = [event for n in range(1, 200) for event in fault(n, n * 100 + 10, n * 100 + 30, "isolate n1")]
     lines = tell("acked", *faults, *LOST, diagnosis=DIAGNOSIS)
     assert [line.split()[0] for line in lines if "isolated" in line] == ["0.1", "5.7", "5.8"]
-    assert lines[-1] == "Not shown: 153 other faults."
+    assert lines[-1] == "Not shown: 88 partitions that could also be the cause; 65 less likely faults."
 
 
 def test_unknown_check_shows_its_reason_without_control_characters():

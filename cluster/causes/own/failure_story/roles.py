@@ -1,0 +1,78 @@
+"""`Roles`: follows the nodes' roles, from their state lines or else from probes and messages, and describes them."""
+
+from __future__ import annotations
+
+from textwrap import shorten
+
+from cluster.causes.own.failure_story.model import StoryLine
+from cluster.check.states.fields import ID_FIELD, to_raft_role
+from cluster.core.types import NodeId, Role
+from cluster.telemetry.events import RoleReported
+from cluster.telemetry.reported_state import ReportedState, StateReported
+
+_STATE_CHARS_MAX = 100  # with its label, two rows of a terminal
+
+
+class Roles:
+    """Add the events in order, and remove a node from `leaders` when its process ends.
+
+    Attributes:
+        leaders: The term of each node that leads.
+        details: The other role changes, and the first state after each restart.
+    """
+
+    def __init__(self) -> None:
+        self.leaders: dict[NodeId, int] = {}
+        self.leader_changes: list[StoryLine] = []
+        self.details: list[StoryLine] = []
+        self._stating: set[NodeId] = set()  # the nodes whose state has a role, which a probe reports only later
+
+    def add_role(self, event: RoleReported, *, is_known: bool) -> None:
+        """`is_known` is false if the role was only inferred from the silence of a stopped node."""
+        if event.node in self._stating:
+            return
+        if event.role == Role.LEADER:
+            self._add_election(event, event.term)
+        elif self.leaders.pop(event.node, None) is not None and is_known:
+            self.leader_changes.append(_describe_role(event, "steps down"))
+
+    def add_state(self, event: StateReported, before: ReportedState | None) -> None:
+        node = event.node
+        state = (before or ReportedState()).updated(event)
+        role = to_raft_role(str(state.value("role") or ""))
+        term = state.value("term") or 0
+        is_first = before is None or before.epoch != event.epoch
+        if is_first and before is not None:
+            self.leaders.pop(node, None)  # its last report can follow the news of its exit
+            text = f"{node}: first state after the restart: {_summarize_state(state)}"
+            self.details.append(StoryLine(event.at_us, "state", (node,), text))
+        if role not in tuple(Role):  # another word may be the program's name for its leader
+            self._stating.discard(node)
+            return
+        self._stating.add(node)
+        if role == Role.LEADER:
+            if self.leaders.get(node) != term:
+                self._add_election(event, term)
+        elif self.leaders.pop(node, None) is not None:
+            self.leader_changes.append(_describe_role(event, "steps down"))
+        elif "role" in event.fields and not is_first:
+            self.details.append(
+                _describe_role(event, f"becomes a {role} in term {term}" if term else f"becomes a {role}")
+            )
+
+    def _add_election(self, event: RoleReported | StateReported, term: int) -> None:
+        self.leaders[event.node] = term
+        self.leader_changes.append(_describe_role(event, f"becomes the leader{f' of term {term}' if term else ''}"))
+
+
+def _describe_role(event: RoleReported | StateReported, predicate: str) -> StoryLine:
+    return StoryLine(event.at_us, "role", (event.node,), f"{event.node} {predicate}")
+
+
+def _summarize_state(state: ReportedState) -> str:
+    """Return, for example, "follower, term 1, vote for n2, log ends at 7"."""
+    vote = state.value("voted_for")
+    words = {"role": state.value("role"), "voted_for": f"vote for {vote}" if vote else "no vote"}
+    parts = [str(words.get(name, f"{name} {text}")) for name, text in state.fields.items() if name != ID_FIELD]
+    parts += [f"log ends at {state.log.last_index}"] if state.log else []
+    return shorten(", ".join(parts), _STATE_CHARS_MAX, placeholder=" …")
