@@ -369,6 +369,7 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         path=group.to_strings("path", table.path),
         user=group.to_strings("user", [table.user])[0],
         stop_signal=_parse_stop_signal(group),
+        on_exit=_parse_choice(table.on_exit, ("fail", "restart", "finish"), group.path, f"server.{group.name}.on_exit"),
         is_setup=group.kind == "setup",
         host=host,
         attached_port=attached_port,

@@ -190,6 +190,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         install: How to install the program, for the error that reports it missing.
         has_disk_faults: Whether its syncs can be delayed or made to fail.
         disk_bytes: The size of the volume that holds its data directory, or 0 if it has no volume.
+        on_exit: What follows if it exits on its own: "fail", "restart" or "finish".
     """
 
     node: NodeId
@@ -228,6 +229,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     actions: dict[str, Action] = {}
     cwd: str = ""
     aliases: tuple[str, ...] = ()
+    on_exit: str = "fail"
 
     def locate(self, program: str) -> str:
         """Return the path of the program of `init` or `command`, or its bare name if it must be found on PATH."""

@@ -68,6 +68,7 @@ class ServerTable(SetupTable, frozen=True):
     password: str = ""
     init: tuple[Word, ...] = ()
     stop: str = ""
+    on_exit: str = "fail"
     extends: str | None = None
     extra_args: tuple[Word, ...] = ()
     count: Word = 1

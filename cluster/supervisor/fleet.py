@@ -18,6 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId
 from cluster.processes.exits import FROM_OUTSIDE, Exit
@@ -272,6 +274,8 @@ class Fleet:
 
     def _handle_exit(self, member: ManagedProcess, exit: Exit) -> None:
         del self._by_process[member.process_name]
+        if member.is_external and exit.code == 0:  # unlike our own programs, it needs no signal for that
+            exit = replace(exit, description="exited with 0")
         expected = member.is_killed or member.is_stopping or not member.should_run
         if member.is_killed:
             reason = f"{exit.signal or exit.description} ({member.reason})"

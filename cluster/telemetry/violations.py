@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.core.types import NodeId
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.exits import UnexpectedExit
 
 
 class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
@@ -16,6 +17,9 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
         operation: For a linearizability violation: "read", "write" or "cas".
         process: For a linearizability violation: the client process.
         lost: The number of lost writes.
+        exit: The exit that is the violation. Its `log_tail` has only the line to quote.
+        hint: A phrase about that exit, for display.
+        progress: For a server that is still starting, the time and text of its last log line.
     """
 
     nodes: tuple[NodeId, ...] = ()
@@ -24,3 +28,6 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     operation: str = ""
     process: int = 0
     lost: int = 0
+    exit: UnexpectedExit | None = None
+    hint: str = ""
+    progress: tuple[Micros, str] | None = None

@@ -61,6 +61,7 @@ POLLS = {
     "tests/e2e/cli_process.py": "another process creates its run directory without a notification",
     "tests/cluster/external/sim/planted_node.py": "a node program, which sleeps in virtual time",
     "tests/cluster/backends/test_probe.py": "the sleep is the injected delay of a login",
+    "tests/e2e/fencing_server.py": "a server program, whose sleep is its slow recovery",
     "tests/e2e/test_stalled_lab.py": "the sleep is the injected stall",
     "tests/scenarios/run/test_stalled_run.py": "the sleep is the injected stall",
 }

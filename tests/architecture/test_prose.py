@@ -52,6 +52,7 @@ ALLOWED = {
         "cluster/external/servers/exceptions.py",
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/redis_client.py",
+        "cluster/external/servers/startup_log.py",
         "cluster/external/sim/runtimes/native/hangs.py",
         "cluster/external/sim/runtimes/process.py",
         "cluster/external/sim/runtimes/base.py",

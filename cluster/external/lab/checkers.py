@@ -19,8 +19,9 @@ from msgspec.structs import replace
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
-from cluster.core.types import MS, SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.lab.durability import DurabilityCheck
+from cluster.external.lab.exit_policy import ExitPolicy
 from cluster.external.lab.final_result import FinalResult, omit_message_ids
 from cluster.external.lab.history_checks import create_history_check
 from cluster.external.lab.idle_faults import CLIENT_ADVICE, IdleFaults
@@ -35,7 +36,15 @@ from cluster.external.targets import kind_of
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.control import HistoryBatch
-from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, ProcessChanged, RoleReported
+from cluster.telemetry.events import (
+    Event,
+    FaultBegan,
+    FaultEnded,
+    LabOpened,
+    NodeWarning,
+    ProcessChanged,
+    RoleReported,
+)
 from cluster.telemetry.history_line import (
     INVALID_RESPONSE,
     NOT_SUPPORTED,
@@ -48,7 +57,6 @@ from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
-from cluster.telemetry.violations import ViolationDetail
 from cluster.text.phrases import join_words
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
@@ -116,6 +124,8 @@ class UserNodeCheckers(Checkers):
         self._healthy_timeouts = 0
         self._recovered_us: Micros = 0  # in lab time
         self.recovery = RecoveryCheck()
+        self.exits = ExitPolicy(clock, self._has_recent_fault)
+        self._process_states: dict[NodeId, str] = {}
         self._outages = OutageFinder()
         self._were_messages_manipulated = False
         self._has_nemesis_acted = False
@@ -135,7 +145,8 @@ class UserNodeCheckers(Checkers):
                 self._feed_check(in_lab_time)
                 self.successes.feed(line)
                 is_excused = self._were_messages_manipulated or self._has_recent_fault(line.at_us)
-                self.recovery.feed(in_lab_time, is_excused=is_excused or line.is_final)
+                is_starting = "starting" in self._process_states.values()  # an overdue start has its own warning
+                self.recovery.feed(in_lab_time, is_excused=is_excused or is_starting or line.is_final)
             if not line.is_final and line.f != "assign":
                 self.stats.count(line)
                 self._outages.feed(in_lab_time, "write" if line.is_write else "read")
@@ -168,16 +179,14 @@ class UserNodeCheckers(Checkers):
                 self._traffic = event
                 self.idle_faults.record_traffic(event)
                 for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
-                    kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
-                    advice = "" if self._active_fault_ids or self._recovered_us else _SHARD_ADVICE
-                    self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
-                    if not overlap.term and not self.leader_warning:
-                        self.leader_warning = self._describe_leaders(overlap) + advice
+                    self._report_overlap(overlap)
             case StateViolated():
                 problem = Problem(event.node, ProblemKind.VIOLATION, event.evidence)
                 self._violations.setdefault(event.check_name, (problem, 1))
                 self._state_violations.append(event)
                 self._emit_problem_statuses(event.at_us)
+            case ProcessChanged() if self._servers:
+                self._process_states[event.node] = event.state
             case MessagesManipulated():
                 self._were_requests_blocked = True
                 self._were_messages_manipulated = True
@@ -197,6 +206,13 @@ class UserNodeCheckers(Checkers):
                 self._outages.healed_us[event.id] = self.recovery.healed_us
                 self._partitions.record_ended(event.id)
                 self.idle_faults.record_ended(event.id)
+
+    def _report_overlap(self, overlap: Overlap) -> None:
+        kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
+        advice = "" if self._active_fault_ids or self._recovered_us else _SHARD_ADVICE
+        self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
+        if not overlap.term and not self.leader_warning:
+            self.leader_warning = self._describe_leaders(overlap) + advice
 
     def _describe_leaders(self, overlap: Overlap) -> str:
         count = "two" if len(overlap.nodes) == 2 else len(overlap.nodes)
@@ -261,9 +277,9 @@ class UserNodeCheckers(Checkers):
             checked = counts.get(check, 0)
             if check in self._violations:
                 first, count = self._violations[check]
-                nodes = (first.node,) if first.node else ()
+                detail = replace(first.detail, nodes=(first.node,) if first.node else ())
                 more = f" (and {count - 1} more)" if count > 1 else ""
-                self._emit_status(check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail(nodes)), now)
+                self._emit_status(check, CheckStatus(VIOLATED, checked, first.text + more, detail), now)
             else:
                 self._emit_status(check, CheckStatus(OK, checked, ""), now)
         if self.revisions.checked:
@@ -395,7 +411,7 @@ class UserNodeCheckers(Checkers):
             f"from {overlap.began_us / SECOND:.1f} to {overlap.last_seen_us / SECOND:.1f} s"
             for overlap in self._overlaps.confirmed
         ]
-        notes += [*self._missed_clients.describe_unconfirmed(), *self._traffic.state_notes]
+        notes += [*self._missed_clients.describe_unconfirmed(), *self._traffic.state_notes, *self.exits.list_notes()]
         if not self._options.workload:
             notes.append("no workload ran, so no client history was checked")
         notes += self.idle_faults.describe_unconfirmed()

@@ -9,8 +9,13 @@ from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 
+from cluster.check.states.lines import find_update
+from cluster.core.types import Micros, NodeId
 from cluster.external.lab.options import PYTHON_NAME, add_interpreter, advise_on_typescript
 from cluster.external.protocol.stderr_errors import ERROR_LINE, LastError
+from cluster.processes.exits import signal_name
+from cluster.telemetry.events import UnexpectedExit
+from cluster.telemetry.traffic import STDERR_CHARS_MAX
 
 # These match a fatal JSON log record and its message fields. The record is not parsed as JSON, because a long stack
 # trace at its end may have been truncated.
@@ -60,6 +65,29 @@ def trace_error(lines: Sequence[str], command: Sequence[str] = ()) -> LastError:
     for line in _select_tail(lines):
         error.feed(line)
     return error if error.message in find_error(lines) else LastError()
+
+
+def ends_with_stack_trace(lines: Sequence[str]) -> bool:
+    error = trace_error(lines)
+    return error.frame is not None and (error.is_recent or bool(_GO_FRAME.match(lines[-1])))
+
+
+def select_last_words(lines: Sequence[str], command: Sequence[str], exit_code: int | None) -> tuple[str, ...]:
+    """Return the line that best explains an exit, or () if the process has logged none."""
+    lines = [line for line in lines if line.strip() and find_update(line) is None]
+    if exit_code == 0:  # it has survived any earlier error
+        lines = lines[-1:]
+    return (find_error(lines)[:STDERR_CHARS_MAX] + trace_error(lines, command).location,) if lines else ()
+
+
+def build_exit(
+    at_us: Micros, node: NodeId, status: int, lines: Sequence[str], command: Sequence[str]
+) -> UnexpectedExit:
+    """Return the event for a simulated process. `status` is its exit code, or its negated signal number."""
+    signal, code = (signal_name(-status), None) if status < 0 else ("", status)
+    last_words = select_last_words(lines, command, code)
+    description = ": ".join((signal or f"exited with {code}", *last_words))
+    return UnexpectedExit(at_us, node, 0, description, signal, code, last_words, crashed=bool(status))
 
 
 def _extract_message(line: str) -> str:

@@ -20,8 +20,15 @@ from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.checkers import UserNodeCheckers
-from cluster.external.lab.crash_logs import explain_startup_error, find_error, read_last_lines, trace_error
+from cluster.external.lab.crash_logs import (
+    explain_startup_error,
+    find_error,
+    read_last_lines,
+    select_last_words,
+    trace_error,
+)
 from cluster.external.lab.disk_faults import DiskExits
+from cluster.external.lab.exit_policy import RESTART_DELAY_US
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
 from cluster.external.lab.live_actions import LiveActions
 from cluster.external.lab.partition_tracker import NEMESIS
@@ -47,6 +54,7 @@ from cluster.telemetry.redaction import Redactor
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
+from cluster.telemetry.violations import ViolationDetail
 
 NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
 NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
@@ -124,6 +132,7 @@ class UserNodeLab(Lab):
         self._started_us: dict[str, Micros] = {}
         self._daemonized: set[str] = set()  # the processes whose latest exit left a daemon behind
         self._finished_steps: set[str] = set()
+        self._restarting: set[NodeId] = set()  # the servers that wait for their restart after an exit
         self._disk_exits = DiskExits(self.fault_table)
         self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
         parts = ActionLab(
@@ -287,7 +296,7 @@ class UserNodeLab(Lab):
         ]
 
     def _have_nodes_recovered(self, view: ClusterView) -> bool:
-        return all(
+        return not self._restarting and all(
             (node.process == "up" and node.epoch == self.fleet.epoch(name) and not self.fleet.is_stopping(name))
             or not self.fleet.should_run(name)
             for name, node in view.nodes.items()
@@ -406,7 +415,6 @@ class UserNodeLab(Lab):
         """
         program = self.target.programs[exit.process]
         log = f"(see {self.launcher.log_path(exit.process)})"
-        advice = _advise_after_exit(program, exit)
         command = list(map(os.fsdecode, program.command))
         if cause and (program.is_setup_step or self.phase != traffic.PHASE_STARTING):
             cause += trace_error(self._read_last_stderr(exit), command).location
@@ -415,13 +423,14 @@ class UserNodeLab(Lab):
         elif self.phase == traffic.PHASE_STARTING:
             if cause:
                 cause += explain_startup_error(self._read_last_stderr(exit), command)
+            advice = _advise_after_exit(program, exit)
             self._fail(f"{program.name} {status} during {self.target.startup_name}{cause}{advice} {log}")
         elif program.is_adapter:  # many adapters exit when a fault breaks their connection
             text = f"{program.name} {status}{cause}; restarting it {log}"
             self.checkers.report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
             self.tasks.create_task(self._restart_adapter(program.node))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
-            text = f"{program.name} {status}{cause}{advice} {log}"
+            text = f"{program.name} {status}{cause} {log}"
             disk_error = self._disk_exits.errors.get(program.node)
             if disk_error is not None and disk_error.is_injected:
                 text = f"{program.name} {status} after an injected disk error{cause}"
@@ -438,7 +447,26 @@ class UserNodeLab(Lab):
             elif full_disk := describe_full_disk(self._nodes_dir):  # a correct program may exit then
                 self._fail(f"{text}: {full_disk}")
             else:
-                self.checkers.report_problem(control.Problem(program.node, self.target.crash_kind, text))
+                self._apply_exit_policy(exit, command, text)
+
+    def _apply_exit_policy(self, exit: e.UnexpectedExit, command: list[str], text: str) -> None:
+        lines = self._read_last_stderr(exit)
+        server = next((each for each in self.target.servers if each.node == exit.process), None)
+        hint = self.checkers.exits.explain_rejection(server, exit, lines) if server else ""
+        if hint is not None:
+            exit = replace(exit, log_tail=select_last_words(lines, command, exit.exit_code))
+            detail = ViolationDetail(exit=exit, hint=hint)
+            text += f"; {hint}" if hint else ""
+            self.checkers.report_problem(control.Problem(exit.process, self.target.crash_kind, text, detail=detail))
+        elif server and server.on_exit == "restart":
+            self._restarting.add(exit.process)
+            self.tasks.create_task(self._restart_after_exit(exit.process))
+
+    async def _restart_after_exit(self, node: NodeId) -> None:
+        await self.clock.sleep(RESTART_DELAY_US)
+        self._restarting.discard(node)
+        if not (self.is_shutting_down or self.phase == traffic.PHASE_FAILED or self.fault_table.is_crashed(node)):
+            self.launcher.start_node(node, "restarted after its exit")
 
     def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
         """Return an exited process's last stderr lines. `exit.log_tail` is too short for a long stack trace."""

@@ -19,6 +19,7 @@ from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import Event, FaultBegan
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.telemetry.violations import ViolationDetail
 
 
 class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -209,6 +210,7 @@ class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):
     text: str
     suppressed: int = 0
     code: str = ""
+    detail: ViolationDetail = ViolationDetail()
 
 
 class BreakpointHit(msgspec.Struct, frozen=True, array_like=True, tag=True):

@@ -14,7 +14,9 @@ from cluster.core.types import SECOND, Micros
 from cluster.external.protocol.control import FromRouter, Operations, Problem, ProblemKind, Telemetry
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.violations import ViolationDetail
 
+_NO_DETAIL = ViolationDetail()
 _PROBLEM_INTERVAL_US: Micros = SECOND  # the minimum time between two reports of the same problem on a node
 _HISTORY_BATCH_BYTES_MAX = 512 * 1024
 _LINE_OVERHEAD_BYTES = 400  # the estimated size of a history line without its value
@@ -70,14 +72,22 @@ class Outbox:
         if latency_us is not None:
             self._history.latencies_us.append(latency_us)
 
-    def report_problem(self, node: str, code: str, text: str, severity: ProblemKind = ProblemKind.VIOLATION) -> None:
+    def report_problem(
+        self,
+        node: str,
+        code: str,
+        text: str,
+        severity: ProblemKind = ProblemKind.VIOLATION,
+        detail: ViolationDetail = _NO_DETAIL,
+    ) -> None:
         """Report a node's problem, at most once per second for each node and kind of problem (`code`).
 
         A repeat within that second is suppressed: it is counted, and included in a later report.
         """
         key = (node, code)
         waiting = self._suppressed.get(key)
-        self._suppressed[key] = Problem(node, severity, text, 0 if waiting is None else waiting.suppressed + 1, code)
+        suppressed = 0 if waiting is None else waiting.suppressed + 1
+        self._suppressed[key] = Problem(node, severity, text, suppressed, code, detail)
         self._flush_problem(key)
 
     def flush_problems(self, *, force: bool = False) -> None:

@@ -90,6 +90,11 @@ class LastError:
         return _choose_frame(self._frame, self._wrapper_frame)
 
     @property
+    def is_recent(self) -> bool:
+        """Whether so few lines have followed the error that they may still belong to its stack trace."""
+        return self._trace_lines_left > 0
+
+    @property
     def location(self) -> str:
         """A suffix such as " (node.py, line 3)", unless the message has the location."""
         frame = self.frame

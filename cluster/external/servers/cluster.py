@@ -9,6 +9,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from cluster.check.states.custom import CustomInvariant
+from cluster.check.states.lines import find_update
 from cluster.check.states.server_tracker import ServerStateTracker
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.external.clients.generator import Generator
@@ -21,10 +22,12 @@ from cluster.external.servers.exceptions import LoggedExceptions
 from cluster.external.servers.link_sampler import LinkSampler
 from cluster.external.servers.monitor import ServerMonitor, explain_ports
 from cluster.external.servers.roles import ShardRoles
+from cluster.external.servers.startup_log import StartupLog
 from cluster.external.servers.workload import ServerWorkload
 from cluster.external.states.node_states import NodeStates
 from cluster.server_file.model import Probe, Server
-from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
+from cluster.server_file.passwords import mask_passwords
+from cluster.telemetry.traffic import STDERR_CHARS_MAX, LinkTraffic, NodeTraffic, TrafficCounted
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
 
@@ -55,6 +58,7 @@ class ServerCluster:
         self._list_ports = list_ports
         self._list_udp_ports = list_udp_ports
         self.exceptions = LoggedExceptions(spec.servers)
+        self._starting: dict[NodeId, StartupLog] = {}  # the running servers that are not ready yet
         self._links = LinkSampler()
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         groups = {server.node: server.group for server in spec.servers}
@@ -87,20 +91,35 @@ class ServerCluster:
         has_state = bool(self.states.tracker.read_reported(server.node).fields)
         return has_state and probe.port in self._list_udp_ports(server.node)
 
+    def read_log_line(self, process: str, line: str) -> None:
+        self.exceptions.feed(process, line)
+        if process in self._starting and find_update(line) is None:
+            text = mask_passwords(line, self._spec.servers[0].masked)[:STDERR_CHARS_MAX]
+            self._starting[process].feed(self._clock.machine_us, text)
+
+    def find_progress(self, node: NodeId) -> tuple[Micros, str] | None:
+        """Return the time and text of a server's last log line, if its start is overdue but seems to continue."""
+        is_overdue = node in self._starting and self.monitors[node].is_start_overdue
+        return self._starting[node].find_progress(self._clock.machine_us) if is_overdue else None
+
     def _explain_start(self, server: Server) -> str:
         exception = self.exceptions.describe_server(server.name)
         # A server that has been ready before knows its ports, and has just not opened them all.
         ports = () if self.monitors[server.node].has_been_ready else self._list_ports(server.node)
         network = self._explain_network() or explain_ports(server, ports)
+        if not (network or exception) and (progress := self.find_progress(server.node)):
+            return f"; it may need a longer ready_timeout, because it is still logging: {progress[1]}"
         return f"{network}; {exception}" if exception else network
 
     def monitor(self, node: NodeId, epoch: int, pid: int, on_ready: Callable[[], None] = lambda: None) -> None:
         """Probe a server's new process, until `forget` is called."""
 
         def handle_ready() -> None:
+            del self._starting[node]
             on_ready()
             self.workload.gateway.set_server_ready(node, True)
 
+        self._starting[node] = StartupLog()
         self.states.start_process(node, epoch)
         self._monitoring[node] = self._tasks.create_task(self.monitors[node].run(epoch, pid, handle_ready))
 
@@ -109,6 +128,7 @@ class ServerCluster:
 
     def forget(self, node: NodeId) -> None:
         self._monitoring.pop(node).cancel()
+        self._starting.pop(node, None)
         self.workload.gateway.set_server_ready(node, False)
         self.roles.forget(node)
         self.states.end_process(node)

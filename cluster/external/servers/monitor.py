@@ -63,7 +63,7 @@ class ServerMonitor:
         self._is_ready_over_udp = is_ready_over_udp
         self.has_been_ready = False
         self._is_starting = False
-        self._is_start_overdue = False
+        self.is_start_overdue = False
         self._slow_probes: set[str] = set()  # those with a pattern that has timed out
         self._last_role: probes.RoleResult | str = "no response yet"  # or the reason why the probe failed
         self._members: MemberTracker | None = None
@@ -76,9 +76,9 @@ class ServerMonitor:
         `check_listeners`. For an attached server, `epoch` and `pid` are 0.
         """
         self._is_starting = True
-        self._is_start_overdue = False
+        self.is_start_overdue = False
         await self._wait_until_ready()
-        self._is_starting = self._is_start_overdue = False
+        self._is_starting = self.is_start_overdue = False
         if not self._server.is_attached and not await self.check_listeners(pid):
             return
         self.has_been_ready = True
@@ -143,7 +143,7 @@ class ServerMonitor:
         """
         timeout_us = self._options.init_timeout_us
         deadline_us = self._clock.lab_us + timeout_us
-        while is_running() and not self._is_start_overdue:
+        while is_running() and not self.is_start_overdue:
             await self._clock.wait_until_running()
             if not self._is_starting:
                 reason = await self._explain_unrecovered(await try_read())
@@ -191,8 +191,8 @@ class ServerMonitor:
         # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
         while reason := await self._explain_unready(prefers_role=self.has_been_ready):
             self._clock.update()
-            if self._clock.lab_us >= deadline_us and not self._is_start_overdue:
-                self._is_start_overdue = True
+            if self._clock.lab_us >= deadline_us and not self.is_start_overdue:
+                self.is_start_overdue = True
                 address = f" at {self._server.address}" if self._server.is_attached else ""
                 text = f"{self._server.name}{address} not ready after {timeout_us / SECOND:g} s: {reason}"
                 text += self._explain_start()

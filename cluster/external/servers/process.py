@@ -255,7 +255,7 @@ class ServerRouter:
 
     def _read_log_line(self, node: NodeId, line: str) -> None:
         self._disks[node].record_log_line(line)
-        self._cluster.exceptions.feed(node, line)
+        self._cluster.read_log_line(node, line)
 
     def _take_state_line(self, node: NodeId, line: bytes) -> bool:
         self._clock.update()

@@ -113,6 +113,7 @@ class ServerWorkload:
             return
         self._finish_deadline_us = None
         self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
+        may_restart = any(server.on_exit == "restart" for server in self._servers.values())
         self._final_reads = FinalReads(
             self._workload,
             self._clients,
@@ -120,7 +121,7 @@ class ServerWorkload:
             0,
             self._clock,
             self._end_final_reads,
-            may_restart=bool(self._clients.ready),  # a server can exit seconds after a disk error
+            may_restart=may_restart or bool(self._clients.ready),  # a server can exit seconds after a disk error
             timeout_us=self._options.init_timeout_us if self._options.has_server_rules else 0,
         )
 

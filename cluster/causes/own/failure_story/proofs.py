@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.processes import describe_process
 from cluster.causes.own.failure_story.records import Operation, StoryRecords
 from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.core.types import MS
@@ -50,9 +51,11 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
     if check == "revisions" and not history_checks and (cited := _find_cited(records, view, operations)):
         lines = tuple(_describe_revision(each, is_wrong=each is cited[-1][1]) for _, each in cited)
         return FailureStory(check, f"{display_check(check)}: {status.evidence}", lines)
+    if story := describe_process(status):
+        return story
     nodes = status.detail.nodes if status.detail else ()
     line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
-    if check == _NO_CRASHES and nodes:
+    if check == _NO_CRASHES and nodes:  # an older recording has no details of the exit
         return FailureStory(check, f"{nodes[0]} crashed.", (replace(line, kind="exit"),))
     if check == "recovery":
         writes = [each.result for each in operations if each.result.kind == "ok" and each.result.is_write]

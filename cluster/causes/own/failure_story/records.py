@@ -19,6 +19,7 @@ _CONTEXT_EVENTS = (
     events.FaultBegan,
     events.FaultEnded,
     events.ProcessChanged,
+    events.UnexpectedExit,
     events.RoleReported,
     events.FreezeChanged,
     events.FaultPlanChanged,  # has the pace of lab time

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.crash_logs import explain_startup_error, find_error
+from cluster.external.lab.crash_logs import build_exit, explain_startup_error, find_error
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.protocol.message import LINE_BYTES_MAX
@@ -23,6 +23,7 @@ from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.setup import ProgramSetup, list_verbs
 from cluster.faults.fault_table import FaultTable
 from cluster.telemetry.events import Event, ProcessChanged
+from cluster.telemetry.violations import ViolationDetail
 
 _STDERR_TAIL_LINES = 200
 
@@ -182,7 +183,8 @@ class SimulatedNodes:
         error_type = error.partition(":")[0]
         # Different exceptions are different bugs, so the type is part of the problem's code.
         code = f"crash {error_type}" if error_type.isidentifier() else "crash"
-        self._engine.outbox.report_problem(node, code, str(exited))
+        exit = build_exit(self._clock.lab_us, node, exited.status, self._stderr_tails[node], ())
+        self._engine.outbox.report_problem(node, code, str(exited), detail=ViolationDetail(exit=exit))
         self._stop(node, "exited")
 
     def _stop(self, node: NodeId, reason: str) -> None:

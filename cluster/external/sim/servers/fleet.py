@@ -13,7 +13,8 @@ from typing import Final
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.crash_logs import explain_startup_error, trace_error
+from cluster.external.lab.crash_logs import build_exit, explain_startup_error, trace_error
+from cluster.external.lab.exit_policy import RESTART_DELAY_US, ExitPolicy
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
 from cluster.external.sim.disk.machine import CrashReporter, Machine, list_first
@@ -29,7 +30,8 @@ from cluster.faults.plan import NodeFault
 from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
 from cluster.supervisor.fleet import STOP_GRACE_S
-from cluster.telemetry.events import Event, ProcessChanged
+from cluster.telemetry.events import Event, ProcessChanged, UnexpectedExit
+from cluster.telemetry.violations import ViolationDetail
 
 _DISK_EXIT_US: Final[Micros] = 10 * SECOND  # as in real time, a disk error does not explain a later exit
 # Servers also reopen locks, PID files and unpacked code, but can do without them.
@@ -45,6 +47,7 @@ class _Member:
         is_ready: For a setup step, whether it has succeeded.
         awaits_restart: Whether it is down because of a fault, and starts again when no fault keeps it down.
         excused_until_us: Until then, an injected disk error explains its exit.
+        restart_due_us: When the delay after its own exit ends.
         is_held_down: Whether an action keeps it from starting.
         initializer: Its `init` command or setup step, while that runs.
     """
@@ -60,16 +63,18 @@ class _Member:
     is_stopping: bool = False
     awaits_restart: bool = False
     is_held_down: bool = False
+    has_finished: bool = False
     is_wiped: bool = False
     initializer: Program | None = None
     missing: Counter[str] = field(default_factory=Counter)  # one that it has survived before explains no exit
     has_written: bool = False
     has_lost_power: bool = False
     excused_until_us: Micros = 0
+    restart_due_us: Micros = 0
 
 
 class ServerFleet:
-    """The servers of one run. While `is_starting`, an exit raises `EnvironmentFailed`. Later it is a crash."""
+    """The servers of one run. While `is_starting`, an exit raises `EnvironmentFailed`. Later `on_exit` applies."""
 
     def __init__(
         self,
@@ -77,6 +82,7 @@ class ServerFleet:
         engine: ServerEngine,
         emit: Callable[[Event], None],
         report_crash: CrashReporter,
+        exits: ExitPolicy,
     ) -> None:
         self._setup = setup
         self._engine = engine
@@ -84,6 +90,7 @@ class ServerFleet:
         self._clock = engine.loop.clock
         self._emit = emit
         self._report_crash = report_crash
+        self._exits = exits
         self._faults = FaultTable()
         self._members = {node: _Member(server) for node, server in engine.sandbox.programs.items()}
         self._waiting = list(self._members)  # for their first start
@@ -99,7 +106,7 @@ class ServerFleet:
 
     @property
     def are_ready(self) -> bool:
-        if self._waiting or not self._programs.have_started:
+        if self._waiting or not self._programs.have_started or any(map(self._is_restarting, self._members.values())):
             return False
         return all(each.is_ready or not (each.program or each.initializer) for each in self._members.values())
 
@@ -122,6 +129,15 @@ class ServerFleet:
 
     def has_been_ready(self, node: NodeId) -> bool:
         return self._members[node].has_been_ready
+
+    def is_missing(self, node: NodeId) -> bool:
+        """Return whether a server stays down, although the service may need it."""
+        member = self._members[node]
+        is_unneeded = member.has_finished and not member.server.client
+        return not (member.program or is_unneeded or self._is_restarting(member))
+
+    def _is_restarting(self, member: _Member) -> bool:
+        return self._clock.lab_us < member.restart_due_us
 
     def has_survived_disk_error(self, node: NodeId) -> bool:
         return bool(self._members[node].excused_until_us)
@@ -208,7 +224,7 @@ class ServerFleet:
         self._programs.stagger(member.program)
         member.program.on_turn = partial(self._follow_turn, member)
         member.log_tail = member.program.log_tail
-        member.awaits_restart = False
+        member.awaits_restart = member.has_finished = False
         member.excused_until_us = 0
         member.epoch += 1
         self._report_state(member, "starting", "started")
@@ -262,9 +278,11 @@ class ServerFleet:
         text = mask_passwords(str(exited), member.server.masked)
         if (error := trace_error(list(member.log_tail), member.server.command)).message in text:
             text += error.location
-        text += self._engine.network.wires.describe_recent_split(member.server.node)
+        split = self._engine.network.wires.describe_recent_split(member.server.node)
+        text += split
         self._engine.cluster.exceptions.forget_quoted(member.server.name, text)
         reason = "exited"
+        exit = None
         if -exited.status in _BUG_SIGNALS:
             member.excused_until_us = 0
             member.is_stopping = False
@@ -277,9 +295,26 @@ class ServerFleet:
         elif missing and not member.is_stopping:
             raise UsageError(f"{text}, after using {list_first(missing)}, which cannot be simulated; {USE_OWN}")
         elif not member.is_stopping:
-            self._engine.outbox.report_problem(member.server.node, "crash", text, ProblemKind.CRASH)
+            server = member.server
+            exit = build_exit(self._clock.lab_us, server.node, exited.status, member.log_tail, server.command)
         self._kill(member, reason)
+        if exit:
+            self._emit(exit)
+            self._apply_exit_policy(member, exit, text, split.removeprefix("; "))
         self._engine.loop.call_soon(self._reconcile, member)
+
+    def _apply_exit_policy(self, member: _Member, exit: UnexpectedExit, text: str, split: str) -> None:
+        hint = self._exits.explain_rejection(member.server, exit, list(member.log_tail))
+        if hint is not None:
+            detail = ViolationDetail(exit=exit, hint=split if split and exit.crashed else hint)
+            text += f" ({hint})" if hint else ""
+            self._engine.outbox.report_problem(exit.process, "crash", text, ProblemKind.CRASH, detail)
+        elif member.server.on_exit == "finish":
+            member.has_finished = True
+        else:
+            member.awaits_restart = True
+            member.restart_due_us = self._clock.lab_us + RESTART_DELAY_US
+            self._engine.loop.schedule(member.restart_due_us, self._reconcile, member)
 
     def _kill(self, member: _Member, reason: str) -> None:
         assert member.program is not None
@@ -340,7 +375,7 @@ class ServerFleet:
         member.awaits_restart |= bool(crashes)
         if program is None:
             has_broken_disk = member.excused_until_us and self._list_disk_faults(node, "fail", "full")
-            if member.awaits_restart and not crashes and not has_broken_disk:
+            if member.awaits_restart and not crashes and not has_broken_disk and not self._is_restarting(member):
                 self._run_command(member)
         elif not all(isinstance(command, model.Stop) for command in crashes):
             self._kill(member, "crash")

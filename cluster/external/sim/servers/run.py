@@ -43,6 +43,7 @@ from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.violations import ViolationDetail
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
@@ -84,7 +85,7 @@ class ServerRun(Run):
             engine.programs.debugger = self._launcher.debugger
             engine.network.wires.log = None if self._listener is None else PacketLog(setup.nodes)
             with closing(engine):
-                self._nodes = ServerFleet(setup, engine, self._events.emit, self._report_crash)
+                self._nodes = ServerFleet(setup, engine, self._events.emit, self._report_crash, self._checkers.exits)
                 self._commands = CommandRunner(
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
@@ -226,7 +227,10 @@ class ServerRun(Run):
             waited_s = (self.clock.lab_us - self._healed_us) // SECOND
             since = "all faults" if self._commands.injected else "the workload"
             text = f"no server could read acknowledged data {waited_s} s after {since} had ended: {error}"
-            self._handle_problem(control.Problem(node, control.ProblemKind.DEAD, text))
+            cluster = self._engine.cluster
+            node = next(filter(cluster.find_progress, self._setup.nodes), node)
+            detail = ViolationDetail(progress=cluster.find_progress(node))
+            self._handle_problem(control.Problem(node, control.ProblemKind.DEAD, text, detail=detail))
 
     def _excuse_outage(self, wait_us: Micros) -> str:
         """Name an event after which a correct cluster may need an operator, or return ""."""
@@ -235,7 +239,7 @@ class ServerRun(Run):
                 return f"the action {line.command.name}"
         if self._has_wiped:
             return "a wipe"
-        if not all(map(self._nodes.find_program, self._setup.nodes)):  # a crash has its own check
+        if any(map(self._nodes.is_missing, self._setup.nodes)):  # a crash has its own check
             return "a server's exit"
         if any(map(self._nodes.has_survived_disk_error, self._setup.nodes)):  # refusing is as safe as exiting
             return "a disk error without a restart"
@@ -306,7 +310,7 @@ class ServerRun(Run):
             if is_server and self._began_us:  # every run has the lines of the first start
                 self._reach.read_log(turn.stderr)
             for line in turn.stderr:
-                self._engine.cluster.exceptions.feed(node, line)
+                self._engine.cluster.read_log_line(node, line)
             turn = replace(
                 turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
