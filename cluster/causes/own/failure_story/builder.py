@@ -15,7 +15,7 @@ from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
 from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.causes.own.failure_story.suspects import PARTITION_VERBS, Fault, Focus, Rating
+from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault, Focus, Rating
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.server_names import name_servers
@@ -34,7 +34,7 @@ _NOUNS = {
     "power": ("power loss", "power losses"),
     "stop": ("shutdown",),
     "disk": ("disk fault",),
-    **{verb: (verb,) for verb in ("pause", "wipe", "action")},
+    **{verb: (verb,) for verb in ("pause", "wipe", "action", EXIT)},
     **dict.fromkeys(PARTITION_VERBS, ("partition",)),
     **dict.fromkeys(("skew", "drift"), ("clock fault",)),
 }
@@ -112,8 +112,7 @@ def _describe_faults(
     for fault in faults:
         yield fault.line
         effects = [_describe_loss(fault, crash, focus) for crash in fault.crashes if crash.lost]
-        effects += [line for line in context.repairs if line.fault and line.fault == fault.line.fault]
-        for line in effects:
+        for line in (*effects, *fault.repairs.values()):
             # Of a fault on several nodes, only the effects on the proof's nodes are worth their lines.
             if line.at_us <= proof[-1].at_us and (line.nodes[0] in nodes or line.nodes == fault.line.nodes):
                 yield line

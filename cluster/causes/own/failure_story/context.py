@@ -1,4 +1,4 @@
-"""`Context`: replays a run into the run's story, and describes its faults and restarts in sentences."""
+"""`Context`: replays a run's events, and describes its faults, exits and restarts in sentences."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from collections import defaultdict
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import StoryLine
+from cluster.causes.own.failure_story.processes import describe_exit
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.roles import Roles
-from cluster.causes.own.failure_story.suspects import Fault
+from cluster.causes.own.failure_story.suspects import EXIT, Fault
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.fold import fold
@@ -21,17 +22,9 @@ from cluster.telemetry.run_story.model import ActionKind, Entry
 from cluster.telemetry.run_story.wording import describe_action
 from cluster.telemetry.view import EMPTY
 from cluster.text.durations import format_duration
-from cluster.text.phrases import join_words, pluralize
+from cluster.text.event_phrases import PREDICATES, RECOVERIES, format_predicate
+from cluster.text.phrases import join_words
 
-_PREDICATES = {
-    "pause": ("is paused", "are paused"),
-    "crash": ("is killed", "are killed"),
-    "stop": ("is shut down", "are shut down"),
-    "power": ("loses power", "lose power"),
-    "wipe": ("has its data wiped", "have their data wiped"),
-    "isolate": ("is isolated", "are isolated"),
-    "cut": ("is partitioned from the rest", "are partitioned from the rest"),
-}
 _KILLING_VERBS = ("crash", "stop", "power", "wipe")  # the restart has its own line, so these need no duration
 _TWO_SIDES = re.compile(r"\w+\s([n\d,]+)\s\|\s([n\d,]+)")
 _DURATION = re.compile(r"\sfor\s\S+$")
@@ -46,12 +39,11 @@ class Context:
     def __init__(self, records: StoryRecords, opened: events.LabOpened) -> None:
         self.view = fold(EMPTY, opened)
         self.faults: list[Fault] = []
-        self.repairs: list[StoryLine] = []
         self.roles = Roles()
         self._ends = {each.id: each for each in records.context if isinstance(each, events.FaultEnded)}
         self._crashes = defaultdict[tuple[Micros, NodeId], list[traffic.CrashObserved]](list)
-        self._stopped_by: dict[NodeId, int] = {}
-        self._last_repairs: dict[NodeId, int] = {}  # the index of each node's last restart in `repairs`
+        self._stopped_by: dict[NodeId, Fault] = {}
+        self._recovered_from: dict[NodeId, Fault] = {}
         for crash in records.crashes:
             self._crashes[crash.at_us, crash.node].append(crash)
         for event in records.context:
@@ -70,29 +62,38 @@ class Context:
                 self.roles.add_role(event, is_known=is_in_story)
             case events.ProcessChanged(state="down"):
                 self.roles.leaders.pop(event.node, None)
-            case events.ProcessChanged(state="starting" | "up") if event.node in before.nodes:
-                if verb := {"paused": "resumes", "down": "restarts"}.get(before.nodes[event.node].process):
-                    self._last_repairs[event.node] = len(self.repairs)
-                    fault = self._stopped_by.pop(event.node, 0)
-                    line = StoryLine(event.at_us, "repair", (event.node,), f"{event.node} {verb}", fault=fault)
-                    self.repairs.append(line)
+            case events.UnexpectedExit() if event.process in before.nodes:
+                line = StoryLine(event.at_us, "exit", (event.process,), describe_exit(event.process, event))
+                self._stopped_by[event.process] = Fault(line, EXIT, sys.maxsize)
+                self.faults.append(self._stopped_by[event.process])
+            case events.ProcessChanged(state="starting" | "up") if event.node in self._stopped_by:
+                self._add_recovery(event, before.nodes[event.node].process)
             case traffic.TrafficCounted():
-                for node in event.stale_leaders.keys() & self._last_repairs.keys():
-                    line = self.repairs[self._last_repairs[node]]
+                for node in event.stale_leaders.keys() & self._recovered_from.keys():
+                    line = self._recovered_from[node].repairs[node]
                     if event.at_us - line.at_us in _STALE_REPORT_US:
                         text = f"{line.text}, and still acts as the leader"
-                        self.repairs[self._last_repairs.pop(node)] = replace(line, text=text)
+                        self._recovered_from.pop(node).repairs[node] = replace(line, text=text)
             case traffic.MessagesManipulated():
                 self.faults.append(
                     Fault(StoryLine(event.at_us, "fault", (), f"command: {event.text}"), "", event.at_us)
                 )
 
+    def _add_recovery(self, event: events.ProcessChanged, earlier_state: str) -> None:
+        if earlier_state not in RECOVERIES:
+            return
+        fault = self._recovered_from[event.node] = self._stopped_by.pop(event.node)
+        text = f"{event.node} {format_predicate(RECOVERIES[earlier_state])}"
+        fault.repairs[event.node] = StoryLine(event.at_us, "repair", (event.node,), text, fault=fault.line.fault)
+        if fault.verb == EXIT:
+            fault.ended_us = event.at_us
+
     def _add_fault(self, began: events.FaultBegan) -> None:
         command = _DURATION.sub("", began.text)
         nodes = self._find_subjects(began, command)
         verb, *arguments = command.split(" ")  # a power loss has the kind "crash"
-        if nodes and verb in _PREDICATES:
-            text = f"{self._name_subjects(nodes)} {pluralize(len(nodes), *_PREDICATES[verb])}"
+        if nodes and verb in PREDICATES:
+            text = f"{self._name_subjects(nodes)} {format_predicate(verb, len(nodes))}"
         else:
             text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
             text = f"{text} runs" if verb == "action" else f"fault: {text}"
@@ -100,8 +101,6 @@ class Context:
         duration_us = lab_duration_us(self.view, began.at_us, end.at_us) if end else 0
         if duration_us >= MS and began.kind not in _KILLING_VERBS:
             text += f" for {format_duration(duration_us)}"
-        if began.kind in (*_KILLING_VERBS, "pause", "action"):
-            self._stopped_by |= dict.fromkeys(began.targets, began.id)
         killed = began.targets if began.kind in _KILLING_VERBS else ()
         crashes = [crash for node in killed for crash in self._crashes[began.at_us, node]]
         for crash in crashes:
@@ -115,12 +114,16 @@ class Context:
                 verb,
                 end.at_us if end else sys.maxsize,
                 has_struck_leader=not self.roles.leaders.keys().isdisjoint(line.nodes),
-                names_leader=verb in _PREDICATES and not self.roles.leaders.keys().isdisjoint(nodes),
+                names_leader=verb in PREDICATES and not self.roles.leaders.keys().isdisjoint(nodes),
                 had_effect=not (end and end.no_effect),
                 is_damaging=verb == "wipe" or (verb == "action" and arguments[0] in damaging),
                 crashes=crashes,
             )
         )
+        for node in began.targets:
+            may_stop = began.kind == "action" and node in self.view.nodes and self.view.nodes[node].process != "down"
+            if may_stop or began.kind in (*_KILLING_VERBS, "pause"):
+                self._stopped_by[node] = self.faults[-1]
 
     def _find_subjects(self, fault: events.FaultBegan, command: str) -> tuple[NodeId, ...]:
         """Return the nodes that a fault strikes as a whole, or () if only its command describes it exactly."""

@@ -2,19 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
-from cluster.telemetry.events import CheckStatusChanged
+from cluster.core.types import NodeId
+from cluster.telemetry.events import CheckStatusChanged, UnexpectedExit
 
 
-def describe_process(status: CheckStatusChanged) -> FailureStory | None:
+def describe_exit(node: NodeId, exit: UnexpectedExit) -> str:
+    return f"{node} was killed by {exit.signal}" if exit.signal else f"{node} exited with {exit.exit_code}"
+
+
+def describe_process(status: CheckStatusChanged, last_write: Sequence[StoryLine]) -> FailureStory | None:
     """Return the story's proof, or None if the violation has no details about a process."""
     detail = status.detail
     if detail is None or not detail.nodes:
         return None
     node = detail.nodes[0]
     if (exit := detail.exit) and (exit.signal or exit.exit_code is not None):
-        text = f"{node} was killed by {exit.signal}" if exit.signal else f"{node} exited with {exit.exit_code}"
-        text += f" after logging: {exit.log_tail[-1]}" if exit.log_tail else ""
+        text = describe_exit(node, exit) + (f" after logging: {exit.log_tail[-1]}" if exit.log_tail else "")
         headline = f"{node} exited on its own." if exit.exit_code == 0 else f"{node} crashed."
         line = StoryLine(exit.at_us, "exit", (node,), text, is_wrong=True)
         remark = f"Hint: {detail.hint}." if detail.hint else ""
@@ -22,6 +28,7 @@ def describe_process(status: CheckStatusChanged) -> FailureStory | None:
     if detail.progress:
         logged_us, text = detail.progress
         lines = (
+            *last_write,
             StoryLine(logged_us, "state", (node,), f"{node} is not ready yet, and logs: {text}"),
             StoryLine(status.at_us, "check", (node,), status.evidence, is_wrong=True),
         )

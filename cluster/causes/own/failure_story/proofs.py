@@ -51,15 +51,16 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
     if check == "revisions" and not history_checks and (cited := _find_cited(records, view, operations)):
         lines = tuple(_describe_revision(each, is_wrong=each is cited[-1][1]) for _, each in cited)
         return FailureStory(check, f"{display_check(check)}: {status.evidence}", lines)
-    if story := describe_process(status):
+    writes = [each for each in operations if each.result.kind == "ok" and each.result.is_write]
+    last_write = list(map(_describe_operation, writes[-1:]))
+    if story := describe_process(status, last_write):
         return story
     nodes = status.detail.nodes if status.detail else ()
     line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
     if check == _NO_CRASHES and nodes:  # an older recording has no details of the exit
         return FailureStory(check, f"{nodes[0]} crashed.", (replace(line, kind="exit"),))
     if check == "recovery":
-        writes = [each.result for each in operations if each.result.kind == "ok" and each.result.is_write]
-        return FailureStory(check, "The service did not recover.", (*map(_describe_result, writes[-1:]), line))
+        return FailureStory(check, "The service did not recover.", (*last_write, line))
     return FailureStory(check, f"The {display_check(check)} check failed.", (line,))
 
 

@@ -9,6 +9,7 @@ from cluster.check.states.fields import ID_FIELD, to_raft_role
 from cluster.core.types import NodeId, Role
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.reported_state import ReportedState, StateReported
+from cluster.text.event_phrases import format_election, format_predicate
 
 _STATE_CHARS_MAX = 100  # with its label, two rows of a terminal
 
@@ -34,7 +35,7 @@ class Roles:
         if event.role == Role.LEADER:
             self._add_election(event, event.term)
         elif self.leaders.pop(event.node, None) is not None and is_known:
-            self.leader_changes.append(_describe_role(event, "steps down"))
+            self.leader_changes.append(_describe_role(event, format_predicate("step down")))
 
     def add_state(self, event: StateReported, before: ReportedState | None) -> None:
         node = event.node
@@ -54,7 +55,7 @@ class Roles:
             if self.leaders.get(node) != term:
                 self._add_election(event, term)
         elif self.leaders.pop(node, None) is not None:
-            self.leader_changes.append(_describe_role(event, "steps down"))
+            self.leader_changes.append(_describe_role(event, format_predicate("step down")))
         elif "role" in event.fields and not is_first:
             self.details.append(
                 _describe_role(event, f"becomes a {role} in term {term}" if term else f"becomes a {role}")
@@ -62,7 +63,7 @@ class Roles:
 
     def _add_election(self, event: RoleReported | StateReported, term: int) -> None:
         self.leaders[event.node] = term
-        self.leader_changes.append(_describe_role(event, f"becomes the leader{f' of term {term}' if term else ''}"))
+        self.leader_changes.append(_describe_role(event, format_election(term)))
 
 
 def _describe_role(event: RoleReported | StateReported, predicate: str) -> StoryLine:

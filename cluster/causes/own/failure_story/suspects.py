@@ -21,23 +21,25 @@ from enum import IntEnum, auto
 from typing import Final
 
 from cluster.causes.own.failure_story.model import StoryLine
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.traffic import CrashObserved
 
+EXIT: Final = "exit"  # the verb of an exit that no fault has caused directly
 PARTITION_VERBS: Final = ("cut", "isolate", "reject", "refuse", "blackhole")
-_LASTING_VERBS = ("crash", "stop", "power", "wipe", "action", "disk")
+_LASTING_VERBS = ("crash", "stop", "power", "wipe", "action", "disk", EXIT)
 # Elections, retries and replication mostly end within this time, so a fault can still affect an event this far away.
 _AFTERMATH_US: Micros = 3 * SECOND
 
 
 @dataclass(slots=True, eq=False)
 class Fault:
-    """A fault, or a manual change to messages, whose `verb` is "".
+    """A fault, a process's own exit, or a manual change to messages, whose `verb` is "".
 
     Attributes:
         names_leader: Whether its line says that it struck the leader.
         is_damaging: Whether it is a wipe, or an action that is declared to damage data.
         crashes: Its crash points and lost changes.
+        repairs: The line in which each node runs again.
     """
 
     line: StoryLine
@@ -48,6 +50,7 @@ class Fault:
     had_effect: bool = True
     is_damaging: bool = False
     crashes: list[CrashObserved] = field(default_factory=list)
+    repairs: dict[NodeId, StoryLine] = field(default_factory=dict)
 
     def has_destroyed(self, since_us: Micros) -> bool:
         """Return whether it is known to have destroyed data that was written at that time or later."""
@@ -80,14 +83,18 @@ class Focus:
         self.since_us = since_us or self._began_us
         # If several nodes miss a write, the fault need not have struck any of these readers.
         self.nodes = {node for line in lines if not line.is_final or len(line.nodes) == 1 for node in line.nodes}
+        self._exited = [line.nodes for line in proof if line.kind == "exit"]
         # Nobody can take over from a sole node, so its pause only delays the responses.
         self._is_pause_harmless = node_count == 1 and all(line.kind == "operation" for line in proof)
 
     def rank(self, faults: Iterable[Fault]) -> list[Fault]:
         """Return the faults that precede the violation, the likeliest cause first."""
-        earlier = [fault for fault in faults if fault.line.at_us <= self.until_us]
+        earlier = [fault for fault in faults if fault.line.at_us <= self.until_us and not self._is_violation(fault)]
         earlier.reverse()  # of two equal faults, the later one left less time to recover
         return sorted(earlier, key=lambda fault: (self.rate(fault), self.measure_distance_us(fault)))
+
+    def _is_violation(self, fault: Fault) -> bool:
+        return fault.verb == EXIT and fault.line.nodes in self._exited and fault.ended_us > self.until_us
 
     def rate(self, fault: Fault) -> Rating:
         if not fault.had_effect or (fault.verb == "pause" and self._is_pause_harmless):

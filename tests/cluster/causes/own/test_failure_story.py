@@ -64,7 +64,7 @@ def test_lost_write_of_a_stale_leader():
     assert tell("acked", *FAILOVER, *LOST, stale, diagnosis=DIAGNOSIS) == [
         "VIOLATION  An acknowledged write was lost.",
         "0.9 s  n1, the leader, is paused for 4.5 s ← without this, the check passes",
-        "3.7 s  n2 becomes the leader",
+        "3.7 s  n2 becomes leader",
         "5.4 s  n1 resumes, and still acts as the leader",
         "5.8 s  n1 acknowledges the write slot/1 = 1",
         "15.7 s  n1 steps down, and n2 has no value for slot/1",
@@ -183,6 +183,12 @@ def test_fault_after_the_violation_is_neither_shown_nor_counted(diagnosis):
     lines = tell("acked", *LOST, *later, diagnosis=diagnosis)
     assert "No injected fault precedes this." in lines
     assert not any("wipe" in line or "Not shown" in line for line in lines)
+
+
+def test_allowed_exit_is_a_suspect():
+    exit = events.UnexpectedExit(6000 * MS, "n1", 0, "exited with 3", "", 3, (), True)
+    lines = tell("acked", *LOST, process(6000, "down"), exit, process(7000, "starting"))
+    assert lines[2:4] == ["6.0 s  n1 exited with 3", "7.0 s  n1 restarts"]
 
 
 def state(at_ms, node, epoch, role, term):

@@ -199,7 +199,7 @@ def test_vote_that_survives_a_restart_is_shown_before_the_step_that_clears_it(tm
     done = run_script(tmp_path, "sim", "clears its vote", "at 3 crash store for 1s", "--seeds", "0..0", "--no-shrink")
     assert re.findall(r"(?m)^ +[\d.]+ s  (.*)", done.stdout) == [
         "store: votes for store in term 1",
-        "store becomes the leader of term 1",
+        "store becomes leader of term 1",
         "store, the leader, is killed",
         "store restarts",
         "store: first state after the restart: follower, term 1, vote for store",

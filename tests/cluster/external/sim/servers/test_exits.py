@@ -67,7 +67,7 @@ def test_story_does_not_quote_an_earlier_process(run):
     _, records = run(python_table("server.a", code), "at 1 power a for 1s")
     story = build_failure_story(records)
     assert story.lines[-1].text == "a exited with 0"
-    assert story.remark == 'Hint: if it may exit, set on_exit = "restart" or "finish" in [server.a].'
+    assert story.remark.splitlines()[0] == 'Hint: if it may exit, set on_exit = "restart" or "finish" in [server.a].'
 
 
 @pytest.mark.parametrize(
