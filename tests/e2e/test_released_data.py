@@ -17,7 +17,7 @@ from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover
 from tests.namespaces import needs_namespaces
 from tests.programs import needs
-from tests.released.samples import FIFTH, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
+from tests.released.samples import EIGHTH, FIFTH, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -310,6 +310,43 @@ def test_released_restore_drill_is_valid_and_keeps_its_score(runtime):
     drill = json.loads(faultline(runtime, "drill", *options, within_s=500).stdout)
     assert 80 <= drill["score"]["total"] <= 90
     assert drill["log"]["servers"]["losses"] == []
+
+
+@pytest.fixture
+def in_eighth_release(runtime, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(EIGHTH, runtime / "samples"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@pytest.mark.usefixtures("in_eighth_release")
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [((), "HighErrorRate .* both repairs"), (("--wrong-repairs",), "not recover")],
+    ids=["repairs", "wrong repair"],
+)
+def test_released_causes_file_with_releases_is_valid(options, expected, runtime):
+    done = faultline(runtime, "validate", "shop.causes.toml", *options, "--json", within_s=500)
+    assert done.returncode == 0, done.stdout + done.stderr
+    (cause,) = json.loads(done.stdout)["causes"]
+    assert re.search(expected, cause["result"])
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@pytest.mark.usefixtures("in_eighth_release")
+@pytest.mark.parametrize("cause", [(), ("--cause", "1-826268")], ids=["family", "cause code"])
+def test_released_application_drill_keeps_its_cause_and_score(cause, runtime):
+    options = ("--family", "application", "--seed", "7", "--level", "3", "--script", "drill-script.txt", "--json")
+    done = faultline(runtime, "drill", "--servers", "shop.toml", *cause, *options, within_s=500)
+    assert done.returncode == 0, done.stdout + done.stderr
+    drill = json.loads(done.stdout)
+    assert (drill["log"]["plan"]["cause"], drill["score"]["total"]) == ("short_timeout", 91)
+    servers = drill["log"]["servers"]
+    assert (servers["losses"], servers["inspection"]["damage"], len(servers["inspection"]["checks"])) == ([], [], 1)
 
 
 @pytest.mark.slow

@@ -11,7 +11,8 @@ FOURTH = Path(__file__).with_name("71c7d84b")
 FIFTH = Path(__file__).with_name("80468238")
 SIXTH = Path(__file__).with_name("34598416")
 SEVENTH = Path(__file__).with_name("0b0cc732")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH)
+EIGHTH = Path(__file__).with_name("529c98ffb")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH)
 
 
 def copied(sample, folder):

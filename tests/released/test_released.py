@@ -1,7 +1,9 @@
 """Files written by released versions open in this one and give the results that they gave then."""
 
 import csv
+import hashlib
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -22,7 +24,7 @@ from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.verdict.verdicts import last_runs
 from tests.programs import needs, require
 from tests.released.json_keys import assert_keeps_keys
-from tests.released.samples import FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
+from tests.released.samples import EIGHTH, FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
@@ -33,6 +35,7 @@ from tui.state import UiState
 
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"
 INVARIANT_OPTIONS = ("--watch", "served=served", "--invariant", "rules.py")
+LEDGER_REPROS = ("repro-11-crash-point.json", "repro-11-explore.json", "repro-11-every.json")
 
 
 def sample_id(value):
@@ -356,6 +359,101 @@ def test_repro_of_a_native_program_keeps_its_wrong_total(run_json):
     assert [answer["step"] for answer in report["answers"]] == [1, 11, 342]
 
 
+@pytest.fixture
+def in_eighth_release(tmp_path, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(EIGHTH, tmp_path / "samples"))
+
+
+@pytest.mark.exhaustive
+@needs("native")
+@pytest.mark.usefixtures("in_eighth_release")
+@pytest.mark.parametrize("file", LEDGER_REPROS)
+def test_repro_of_the_ledger_loses_its_write(file, run_json):
+    report = run_json("sim", "--repro", file, "ledger.toml", exit_code=1)
+    assert report["replay"]["reproduced"]
+    (lost,) = [violation for violation in report["violations"] if violation["monitor"] == "acked"]
+    assert "1 of 1 " in lost["evidence"]
+    if file == "repro-11-explore.json":
+        assert_keeps_keys("sim-crash-point-repro", report)
+
+
+@pytest.mark.exhaustive  # not slow, because a skipped test fails its shard
+@needs("native")
+@pytest.mark.usefixtures("in_eighth_release")
+@pytest.mark.parametrize("file", LEDGER_REPROS)
+def test_repro_of_the_ledger_replays_exactly_with_its_own_python(file, monkeypatch, run_json):
+    stored = json.loads(Path(file).read_text())["dependencies"]["system"]
+    for path in (Path("/usr/bin/python3"), Path("/usr/lib/x86_64-linux-gnu/libc.so.6")):
+        if not path.exists() or hashlib.blake2b(path.read_bytes(), digest_size=16).hexdigest() not in stored[path.name]:
+            pytest.skip(f"the repro was written with another {path.name}")
+    monkeypatch.setenv("PATH", "/usr/bin", prepend=os.pathsep)
+    replay = run_json("sim", "--repro", file, "ledger.toml", exit_code=1)["replay"]
+    assert replay["same"], replay["difference"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("name", "crash", "steps"),
+    [
+        ("repro-11-crash-point.json", "killed between truncating `values` and writing it", [68, 277]),
+        ("repro-11-explore.json", "power between writing `values` and syncing it", [69, 278]),
+    ],
+    ids=["crash", "power"],
+)
+def test_repro_keeps_its_crash_point(name, crash, steps, tmp_path, run_json):
+    report = run_json("debug", copied(EIGHTH / name, tmp_path), "--do", "why violation", "--do", "to end", exit_code=1)
+    violation = report["violations"][0]
+    assert (violation["monitor"], violation["at_step"]) == ("linearizable", steps[0])
+    assert "key 0 " in violation["evidence"]
+    assert crash in report["answers"][0]["text"]
+    assert [answer["step"] for answer in report["answers"]] == steps
+
+
+@pytest.mark.exhaustive
+def test_repro_with_a_repeated_fault_keeps_its_fault_numbers(tmp_path, run_json):
+    file = copied(EIGHTH / "repro-11-every.json", tmp_path)
+    why, end = run_json("debug", file, "--do", "why violation", "--do", "to end", exit_code=1)["answers"]
+    claims = [reason["claim"] for reason in why["reasons"]]
+    faults = {claim["fault"]: claim["command"] for claim in claims if claim["type"] == "fault_started"}
+    assert faults == {2: "pause n1 for 100ms", 3: "pause n1 for 100ms", 4: "action chop n1"}
+    (found,) = [claim for claim in claims if claim["type"] == "cause_found"]
+    assert (found["number"], found["cause"]["number"], found["step"], end["step"]) == (1, 4, 23, 51)
+
+
+@pytest.mark.slow
+@needs("native")
+@pytest.mark.usefixtures("in_eighth_release")
+def test_script_with_a_repeated_fault_runs_and_placeholders_expand(run_json):
+    options = ("--script", "every-script.txt", "--for", "2s", "--rate", "10", "--seeds", "0..0", "--log-dir", "logs")
+    report = run_json("sim", "ledger.toml", *options, exit_code=1)
+    assert [line["counts"] for line in report["script"]] == [{"done": 2}, {"done": 1}]
+    assert "acked" in {violation["monitor"] for violation in report["violations"]}
+    (log,) = Path("logs").rglob("mirror2*")
+    assert "m1 has 6 arguments: m0,m2 m0 m2 m0 m1 m2" in log.read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("native")
+@pytest.mark.usefixtures("in_eighth_release")
+def test_exploration_finds_the_setting_that_loses_writes(run_json):
+    """The failing seed is not checked, because a later version may explore in another order."""
+    options = ("--explore", "10m", "--for", "3s", "--rate", "10", "--stop", "1")
+    report = run_json("sim", "ledger.toml", *options, exit_code=1)
+    assert_keeps_keys("sim-explore", report)
+    (lost,) = [violation for violation in report["violations"] if violation["monitor"] == "acked"]
+    assert lost["conditions"]["params"] == {"mode": "rewrite"}
+    assert report["coverage"]["milestones"]["keys loaded"] > 0
+
+
+@pytest.mark.slow
+@needs("native")
+@pytest.mark.usefixtures("in_eighth_release")
+def test_ledger_that_renames_its_file_passes(run_json):
+    options = ("--param", "mode=rename", "--faults", "crash,power", "--for", "3s", "--rate", "20", "--seeds", "4..7")
+    assert run_json("sim", "ledger.toml", *options)["verdict"] == "good"
+
+
 def test_recording_of_servers_keeps_its_logs_and_state(tmp_path, run_json):
     file = copied(SEVENTH / "recording-1-servers.flt", tmp_path)
     first, last, shown = run_json("debug", file, "--do", "to 1", "--do", "to end", "--do", "show all keys")["answers"]
@@ -478,6 +576,7 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
         (FIFTH / "drill-5.json", "store-drill: 40 of 100", "✓ ✓ ✖ ✓ ✓", ["Ann"]),
         (SIXTH / "drill-6.json", "pair-drill: 70 of 100", "✓ ✓ ✖ ✖ ✓ ✓", []),
         (SEVENTH / "drill-7.json", "vault-drill: 88 of 100", "✓ ✓ ✖ ✖ ✖ ✓ ✓", []),
+        (EIGHTH / "drill-8.json", "shop-drill: 91 of 100", "✓ ✓ ✖ ✓ ✓ ✓", []),
     ],
     ids=sample_id,
 )
@@ -530,6 +629,28 @@ def test_saved_server_drill_keeps_its_outage_and_progress(tmp_path, monkeypatch,
     assert re.search(r"T\+0:09 .* 248 requests .* 18\.7 s", postmortem)
     assert "386 acknowledged writes" in postmortem
     assert "27.5 of 30" in postmortem
+
+
+def test_saved_application_drill_keeps_its_commands_and_cause_code(tmp_path, capsys):
+    file = copied(EIGHTH / "drill-8.json", tmp_path)
+    assert run(["drills", "--score", file]) == 0
+    debrief = capsys.readouterr().out
+    assert "383 acknowledged writes" in debrief
+    commands = ["app releases", "app deploy 1.1", "app set retries 2", "redis-cli -a *** ping"]
+    assert re.findall(r"\$ (.*) \(exit 0\)", debrief) == commands
+    assert run(["drills", "--postmortem", file]) == 0
+    assert re.search(r"--cause 1-826268 .*--family application", capsys.readouterr().out)
+
+
+def test_saved_application_drill_keeps_its_progress_and_trend(tmp_path, monkeypatch, run_json):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    drills_home().mkdir()
+    copied(EIGHTH / "drill-8.json", drills_home() / "20261231-215854-shop-drill.json")
+    report = run_json("drills")
+    progress = report["progress"]["shop-drill"]
+    assert (progress["causes"], progress["solved"]) == (1, {"short_timeout": 91})
+    (trend,) = report["trends"]
+    assert [(attempt["recover_s"], attempt["impact"]) for attempt in trend["attempts"]] == [(9.2, 105)]
 
 
 @pytest.mark.exhaustive(keep=1)
