@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from cluster.check.availability import IDLE_US, OUTAGES_MAX
 from cluster.commands import display_command
 from cluster.commands.command import duration_suffix
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.traffic import ClientOutage
@@ -37,6 +37,7 @@ class OutageFinder:
         self._open: dict[str, _Gap] = {}
         self._closed: list[_Gap] = []
         self._pending: set[int] = set()
+        self._failing: set[tuple[NodeId, str]] = set()  # each node and kind whose latest result was a failure
         self._last_us: Micros = 0
 
     def feed(self, line: HistoryLine, kind: str) -> None:
@@ -49,12 +50,22 @@ class OutageFinder:
             self._open.setdefault(kind, _Gap(kind, line.at_us)).attempts += 1
             return
         self._pending.discard(line.process)
-        if line.kind == "ok" or line.error == NOT_SWAPPED:
+        gap = self._open.get(kind)
+        if line.kind != "ok" and line.error != NOT_SWAPPED:
+            self._failing.add((line.node, kind))
+            if gap:
+                gap.ended_us = 0
+        elif line.kind == "ok" or (line.node, kind) not in self._failing:
+            self._failing.discard((line.node, kind))
             self._close(*self._open.keys() & {kind})
+        elif gap:
+            # A read-only node refuses a cas too, so this refusal ends the gap only if no later write fails.
+            gap.ended_us = gap.ended_us or line.at_us
+            gap.attempts -= 1
 
     def _close(self, *kinds: str) -> None:
         for gap in map(self._open.pop, kinds):
-            gap.ended_us = self._last_us
+            gap.ended_us = gap.ended_us or self._last_us
             # Clients that wait for a response make few attempts, so a longer gap needs no minimum.
             min_us = _OUTAGE_MIN_US if gap.attempts >= _ATTEMPTS_MIN else _OUTAGE_MIN_US + IDLE_US
             if gap.ended_us - gap.began_us >= min_us and len(self._closed) < OUTAGES_MAX:

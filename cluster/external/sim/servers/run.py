@@ -145,9 +145,11 @@ class ServerRun(Run):
         if outcome.reason == self._checkers.election_failure:
             return replace(outcome, hint=explain_no_election(outcome, engine, pacer))
         failures = self._checkers.successes.last_failures
-        return replace(
-            outcome, hint=suggest_next_step(outcome, engine, pacer, failures, had_leader=bool(self._leaders))
+        has_stopped = bool(self._checkers.recovery.describe())
+        hint = suggest_next_step(
+            outcome, engine, pacer, failures, had_leader=bool(self._leaders), has_stopped=has_stopped
         )
+        return replace(outcome, hint=hint)
 
     def _start_nodes(self) -> None:
         super()._start_nodes()

@@ -9,7 +9,8 @@ from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.pacing import Pacer
-from cluster.telemetry.history_line import HistoryLine
+from cluster.external.targets import kind_of
+from cluster.telemetry.history_line import NOT_SUPPORTED, HistoryLine
 
 _READ_LOGS = "read the servers' logs (--log-dir)"
 
@@ -21,9 +22,15 @@ def suggest_next_step(
     failures: Mapping[str, HistoryLine],
     *,
     had_leader: bool,
+    has_stopped: bool,
 ) -> str:
-    """Return the hint for a vacuous run. `failures` has the last result of each operation type that never succeeded."""
+    """Return the hint for a vacuous run.
+
+    `failures` has the last result of each operation type that never succeeded. `has_stopped` means that another type
+    worked at first, and then failed until the end.
+    """
     setup = outcome.setup
+    failures = {name: line for name, line in failures.items() if line.error != NOT_SUPPORTED}  # those are optional
     if "unsupported" in outcome.warnings:
         return "the adapter lacks an operation; add it, or choose another --workload"
     if "exception" in outcome.notes and failures:
@@ -37,6 +44,11 @@ def suggest_next_step(
     # With so few requests, even a healthy service can miss the minimum or an operation type.
     if setup.options.workload and len(outcome.started) < 2 * SUCCESSES_MIN:
         return "the clients sent too few requests; raise --rate or --for"
+    servers = kind_of(setup.options.servers).servers
+    if failures and has_stopped:
+        return f"some operations stopped working during the run; {_READ_LOGS}"
+    if failures and not any(server.client and server.client.kind == "adapter" for server in servers):
+        return f"the servers fail every {min(failures)}; check their settings, and {_READ_LOGS}"
     if failures:
         optional = "; without cas, respond with error 10" if "cas" in failures else ""
         return f"other operations work, so check how the client sends {min(failures)}{optional}"
