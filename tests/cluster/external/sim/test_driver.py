@@ -5,13 +5,15 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from cluster.causes.own.diagnosis import HANG
+from cluster.check.violation import UNKNOWN
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import FAULT_KINDS, build_plan, choose_setup
 from cluster.external.sim.repros.repro import encode_recording
 from cluster.external.sim.run.outcome import Finding, Output
-from cluster.external.sim.search import determinism, shrink
+from cluster.external.sim.search import candidates, determinism, shrink
 from cluster.external.sim.search.sweep import open_program, sweep_program
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.setup import MessageOverride, check_setup, parse_commands
@@ -179,6 +181,22 @@ def test_kinds_of_failure_keep_the_order_of_the_findings(correct):
     for findings in ((effect,), (cause, effect)):
         totals.add(replace(outcome, verdict="violation", findings=findings))
     assert list(totals.groups) == [cause.kind, effect.kind]
+
+
+@pytest.mark.parametrize(
+    ("undecided", "is_kept"), [(None, True), (Finding(UNKNOWN, HANG, "n0 hangs"), False)], ids=["ends", "hangs"]
+)
+def test_failing_candidate_is_kept_unless_it_hangs(undecided, is_kept, correct, monkeypatch):
+    lost = Finding("g-counter", "lost", "")
+    failing = replace(run_program(correct, choose_setup(make_plan(duration_us=SECOND), 0)), findings=(lost,))
+
+    def run_candidate(launcher, setup, watch):
+        return replace(failing, setup=setup, started=setup.operations, undecided=undecided)
+
+    monkeypatch.setattr(candidates, "run_program", run_candidate)
+    best = shrink.shrink(correct, failing, lost.kind, lambda _: None).best
+    assert best.undecided is None
+    assert (len(best.started) < len(failing.started)) == is_kept
 
 
 @pytest.mark.exhaustive

@@ -9,6 +9,7 @@ from cluster.causes.picture.frames import Film
 from cluster.talks.simulated import SimulatedPerformance
 from cluster.talks.talk import Step, Talk
 from tui.modes.picture.panes.picture import render_frame
+from tui.modes.picture.panes.traffic import list_links
 from tui.state import UiState
 
 
@@ -42,6 +43,12 @@ def test_cuts_are_named_with_their_direction(size):
     text = "".join(text for row in render_frame(frame, UiState(), *size) for text, _ in row)
     assert "n1 ╳ n3" in text
     assert "n2 ╳← n4" in text
+
+
+def test_every_cut_becomes_a_blocked_link():
+    _, frame = stage("partition n1 | n3; partition n4 > n2; partition n2 > n5")
+    blocked = [(link.source, link.target) for link in list_links(frame, is_crowded=False) if link.is_blocked]
+    assert blocked == [("n1", "n3"), ("n2", "n5"), ("n4", "n2")]
 
 
 def test_links_across_a_complete_partition_are_left_to_its_wall():

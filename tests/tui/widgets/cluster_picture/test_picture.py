@@ -1,6 +1,7 @@
 """Properties of the cluster picture and the summary bar, over node counts, faults and sizes."""
 
 import re
+from itertools import permutations
 from unittest.mock import patch
 
 import pytest
@@ -138,6 +139,18 @@ def test_every_follower_has_a_continuous_link_from_the_leader(count):
                 elif character == "▼":
                     reached.add(drawn.node_at(*point))
         assert reached == set(view.nodes)
+
+
+def test_faulty_links_are_drawn_all_or_not_at_all():
+    """A picture with only some of them would suggest that the others work."""
+    nodes = tuple(Node(name, name, "follower", Label(("follower",))) for name in views.names(5))
+    links = tuple(Link(a.id, b.id, "cut", is_blocked=True) for a, b in permutations(nodes, 2))
+
+    def count_crosses(count):
+        scene = Scene((Side(Label(), nodes),), faulty_links=links[:count])
+        return "".join(lines(picture.draw_picture(scene, 80, 16).rows)).count("✗")
+
+    assert [count_crosses(count) for count in (1, 2, len(links))] == [1, 2, 0]
 
 
 def test_only_a_partition_moves_cards():
