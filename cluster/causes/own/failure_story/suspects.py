@@ -60,7 +60,7 @@ class Fault:
 
 class Rating(IntEnum):
     DESTRUCTIVE = auto()  # it destroyed data of a node in the proof, at the right time
-    INTERRUPTING = auto()  # it stopped such a node between two file operations
+    INTERRUPTING = auto()  # it stopped such a node between two file operations, or restarted one whose state is wrong
     DIRECT = auto()  # it struck such a node or the leader, at the right time
     INDIRECT = auto()  # it struck another node at the right time, or such a node at nearly that time
     UNLIKELY = auto()
@@ -84,6 +84,7 @@ class Focus:
         # If several nodes miss a write, the fault need not have struck any of these readers.
         self.nodes = {node for line in lines if not line.is_final or len(line.nodes) == 1 for node in line.nodes}
         self._exited = [line.nodes for line in proof if line.kind == "exit"]
+        self._accused = {node for line in proof if line.is_wrong and line.kind == "state" for node in line.nodes}
         # Nobody can take over from a sole node, so its pause only delays the responses.
         self._is_pause_harmless = node_count == 1 and all(line.kind == "operation" for line in proof)
 
@@ -108,7 +109,9 @@ class Focus:
         if is_timely and fault.has_destroyed(self.since_us):
             return Rating.DESTRUCTIVE if is_direct else Rating.DIRECT
         if is_timely and is_direct:
-            return Rating.INTERRUPTING if any(crash.point for crash in fault.crashes) else Rating.DIRECT
+            has_point = any(crash.point for crash in fault.crashes)
+            has_restarted = is_lasting and not self._accused.isdisjoint(fault.repairs)
+            return Rating.INTERRUPTING if has_point or has_restarted else Rating.DIRECT
         # Damage to older data, such as a torn record, can stay unnoticed for any time.
         is_near = is_direct and (distance_us < _AFTERMATH_US or fault.has_destroyed(0))
         is_within = is_lasting and fault.ended_us >= self._began_us

@@ -14,7 +14,7 @@ from cluster.core.types import MS
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.reported_state import StateReported
+from cluster.telemetry.reported_state import StateFact, StateReported, StateViolated
 
 NODES = ("n1", "n2", "n3")
 OPENED = build_opened_event(run="sim", seed=0, nodes=NODES, voters=NODES, policy=Policy())
@@ -193,6 +193,21 @@ def test_allowed_exit_is_a_suspect():
 
 def state(at_ms, node, epoch, role, term):
     return StateReported(at_ms * MS, node, epoch, {"role": f'"{role}"', "term": str(term)})
+
+
+def test_crash_of_an_accused_node_is_shown_beside_nearer_faults():
+    facts = (StateFact(1000 * MS, "n1", "term 2"), StateFact(9000 * MS, "n1", "term 1"))
+    items = [state(1000, "n1", 1, "follower", 2), *fault(4, 4000, 5000, "crash n1"), process(4000, "down")]
+    items += [process(5000, "starting"), state(5100, "n1", 2, "follower", 2), state(7000, "n1", 2, "candidate", 3)]
+    items += [event for n in (1, 2, 3) for event in fault(n, 900 + n, 1100, "isolate n1")]
+    lines = tell("term", *items, StateViolated(9000 * MS, "n1", "term", facts))
+    assert lines[-7:-2] == [
+        "4.0 s  n1 is killed",
+        "5.0 s  n1 restarts",
+        "5.1 s  n1: first state after the restart: follower, term 2",
+        "7.0 s  n1 becomes a candidate in term 3",
+        "9.0 s  n1: term 1",
+    ]
 
 
 def test_state_lines_name_the_leader_and_outrank_a_late_probe():

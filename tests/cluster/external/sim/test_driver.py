@@ -199,6 +199,22 @@ def test_failing_candidate_is_kept_unless_it_hangs(undecided, is_kept, correct, 
     assert (len(best.started) < len(failing.started)) == is_kept
 
 
+@pytest.mark.parametrize("was_lost", [True, False])
+@pytest.mark.parametrize("is_lost", [True, False])
+def test_shrinking_does_not_exchange_a_lost_write_and_a_stale_read(was_lost, is_lost, correct, monkeypatch):
+    missed = Finding("acked", "", "")
+    failing = run_program(correct, choose_setup(make_plan(duration_us=SECOND), 0))
+    failing = replace(failing, findings=(missed,), has_lost_write=was_lost)
+
+    def run_candidate(launcher, setup, watch):
+        return replace(failing, setup=setup, started=setup.operations, has_lost_write=is_lost)
+
+    monkeypatch.setattr(candidates, "run_program", run_candidate)
+    best = shrink.shrink(correct, failing, missed.kind, lambda _: None).best
+    assert best.has_lost_write == was_lost
+    assert (len(best.started) < len(failing.started)) == (was_lost == is_lost)
+
+
 @pytest.mark.exhaustive
 def test_candidate_that_was_stopped_for_its_length_is_not_kept(monkeypatch):
     with open_planted("crash") as program:
