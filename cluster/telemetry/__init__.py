@@ -15,7 +15,7 @@ Main modules:
 There are two clocks. *Machine time* is the host's monotonic clock. *Lab time* stops while the lab is frozen, and slows
 down in slow motion. Its speed is the *pace*, where 1 is real time.
 
-A recording is divided into *chapters*. Each is a cause and its consequences, such as "n1 is killed; n2 wins term 2".
+A recording is divided into *chapters*. Each is a cause and its consequences, such as "n1 is killed; n2 becomes leader".
 
 A *freeze* stops all nodes so that the user can inspect them. Unlike a `pause`, it is not a fault.
 """

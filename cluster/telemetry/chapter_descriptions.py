@@ -10,15 +10,18 @@ from typing import Any
 
 import msgspec
 
-from cluster.commands import display_command, model, parse
+from cluster.commands import model, parse
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.telemetry import events as e
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.run_story.wording import shorten_fault
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
+from cluster.text.event_phrases import format_election, format_predicate
 
+_REPAIRS = {"crash": "restart", "stop": "restart", "pause": "resume", "isolate": "reconnect"}
 _DISK_VERBS = {"hang": "hangs", "fail": "fails", "slow": "slows down", "full": "fills up"}
 _VIOLATION_TEXTS = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
 
@@ -30,9 +33,7 @@ def describe_event(before: ClusterView, view: ClusterView, event: e.Event) -> st
 
 
 def _describe_role_change(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
-    if event.role != "leader":
-        return ""
-    return f"{event.node} wins term {event.term}" if event.term else f"{event.node} becomes leader"
+    return f"{event.node} {format_election(event.term)}" if event.role == "leader" else ""
 
 
 def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
@@ -40,24 +41,18 @@ def _describe_fault_began(before: ClusterView, view: ClusterView, event: e.Fault
     if previous := before.faults.get(event.id):
         # A partial restart is reported as another `FaultBegan` for the same fault, with fewer targets.
         restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
-        return _describe_restart(restarted, view) if restarted and event.kind in ("crash", "stop") else ""
-    subject, are = _subject_and_verb(event.targets, view)
+        return _describe_nodes(restarted, "restart", view) if restarted and event.kind in ("crash", "stop") else ""
     match event.kind:
-        case "crash":
-            return f"{subject} {are} killed"
-        case "stop":
-            return f"{subject} {are} stopped"
-        case "pause":
-            return f"{subject} {are} paused"
-        case "isolate":
-            return f"{subject} {are} isolated"
+        case "crash" if event.text.partition(" ")[0] == "power":  # only the command's verb shows a power loss
+            return _describe_nodes(event.targets, "power", view)
+        case "crash" | "stop" | "pause" | "isolate" | "wipe":
+            return _describe_nodes(event.targets, event.kind, view)
         case "cut" | "reject" | "blackhole":
             return _without_duration(event.text, view)
         case "disk":
             command = _parse_fault(event.text, view)
-            return f"disk {_DISK_VERBS[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
-        case "wipe":
-            return f"disk wiped on {subject}"
+            verb = _DISK_VERBS[command.mode] if isinstance(command, model.Disk) else "fault"
+            return f"disk {verb} on {_name_nodes(event.targets, view)}"
     return f"{_without_duration(event.text, view)} starts"
 
 
@@ -65,24 +60,14 @@ def _describe_fault_ended(before: ClusterView, view: ClusterView, event: e.Fault
     previous = before.faults.get(event.id)
     if previous is None or previous.fault.kind == "wipe" or event.reason in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
         return ""
-    subject, are = _subject_and_verb(previous.fault.targets, view)
     match previous.fault.kind:
-        case "crash" | "stop":
-            return _describe_restart(previous.fault.targets, view)
-        case "pause":
-            return f"{subject} {'resume' if are == 'are' else 'resumes'}"
-        case "isolate":
-            return f"{subject} {are} reconnected"
+        case kind if kind in _REPAIRS:
+            return _describe_nodes(previous.fault.targets, _REPAIRS[kind], view)
         case "disk":
-            return f"disk recovers on {subject}"
+            return f"disk recovers on {_name_nodes(previous.fault.targets, view)}"
         case "cut" | "reject" | "blackhole":
             return f"{_without_duration(previous.fault.text, view)} heals"
     return f"{_without_duration(previous.fault.text, view)} ends"
-
-
-def _describe_restart(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
-    subject, _ = _subject_and_verb(nodes, view)
-    return f"{subject} {'restarts' if len(nodes) == 1 else 'restart'}"
 
 
 def _describe_check_change(before: ClusterView, view: ClusterView, event: e.CheckStatusChanged) -> str:
@@ -130,15 +115,19 @@ _EVENT_DESCRIBERS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = 
 }
 
 
-def _subject_and_verb(nodes: tuple[NodeId, ...], view: ClusterView) -> tuple[str, str]:
-    """Return the subject, such as "n1, n2" or "all nodes", and the matching "is" or "are"."""
-    subject = "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
-    return subject, "is" if len(nodes) == 1 else "are"
+def _describe_nodes(nodes: tuple[NodeId, ...], event: str, view: ClusterView) -> str:
+    return f"{_name_nodes(nodes, view)} {format_predicate(event, len(nodes))}"
+
+
+def _name_nodes(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
+    return "all nodes" if len(nodes) > 1 and set(nodes) == set(view.nodes) else ", ".join(nodes)
 
 
 def _without_duration(text: str, view: ClusterView) -> str:
     command = _parse_fault(text, view)
-    return text if command is None else display_command(msgspec.structs.replace(command, for_us=0).canonical())
+    if command is None:
+        return text
+    return shorten_fault(view, msgspec.structs.replace(command, for_us=0).canonical(), names_max=len(view.nodes))
 
 
 def _parse_fault(text: str, view: ClusterView) -> model.ExpiringCommand | None:

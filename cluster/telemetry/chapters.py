@@ -1,7 +1,7 @@
 """Builds the `Outline` of a recorded cluster run: its chapters, and the periods with and without a leader.
 
 A viewer can jump from one chapter to the next. Each noteworthy event gets a short description, such as "n1 is killed",
-and descriptions that follow each other closely form a chapter: "n1 is killed; n2 wins term 2". A failed correctness
+and descriptions that follow each other closely form a chapter: "n1 is killed; n2 becomes leader". A failed correctness
 check also starts a chapter.
 
 Select events with `ChapterEventFilter` and pass them to `build_outline`. This is faster than replaying the whole

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from cluster.text.phrases import pluralize
 
 # The singular and the plural predicate, by a fault's verb or by the event.
@@ -32,3 +34,8 @@ def format_predicate(event: str, node_count: int = 1) -> str:
 def format_election(term: int = 0) -> str:
     """Return `becomes leader of term 3`. Unlike "is elected", this is also true of a server that was promoted."""
     return f"becomes leader of term {term}" if term else "becomes leader"
+
+
+def shorten_elections(text: str) -> str:
+    """Omit the terms of the elections in `text`, for a row that has no room for them."""
+    return re.sub(r"(?<=becomes leader) of term \d+", "", text)

@@ -24,6 +24,7 @@ ALLOWED = {
         "tui/shell/prompts.py: copy pane",
         "tui/shell/prompts.py: copy screen",
     ),
+    "shortens its own phrase for display": ("cluster/text/event_phrases.py",),
     "parses a file format": (
         "cluster/causes/picture/emphasis.py",  # the highlights of a talk's caption
         "cluster/check/formats/jepsen_log.py",

@@ -70,7 +70,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     screen = t.until(
         rf"★ n\d leads term \d+ +φ {minority} suspected +◉ rumor 1 reached {reached} of 5 +✓ data safe",
         f"(○ no rumor.*){{{5 - reached}}}",
-        r"\d\d partition n\d,n\d \| rest.*\n(.*├.*\n)*.*[├└] .*s ★ n\d elected in term \d",
+        r"\d\d partition n\d,n\d \| rest.*\n(.*├.*\n)*.*[├└] .*s ★ n\d becomes leader",
     )
     assert any("PARTITION" in "".join(column) for column in zip_longest(*screen.splitlines(), fillvalue=" ")), screen
     t.press("H")

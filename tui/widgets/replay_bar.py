@@ -16,6 +16,7 @@ from itertools import pairwise
 from cluster.core.types import Micros
 from cluster.telemetry.outline import Outline, PlaybackProgress, SearchMatches
 from cluster.text.durations import format_minutes
+from cluster.text.event_phrases import shorten_elections
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
@@ -139,9 +140,8 @@ def _describe_match_count(hits: SearchMatches | None) -> str:
 
 def _join_fitting(statements: Sequence[str], max_width: int) -> str:
     """Join as many `statements` as fit in `max_width` columns, starting with the first."""
-    fits = [
-        text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= max_width
-    ]
+    texts = ["; ".join(statements[:number]) for number in range(1, len(statements) + 1)]
+    fits = [form for text in texts for form in (shorten_elections(text), text) if len(form) <= max_width]
     return fits[-1] if fits else ""
 
 

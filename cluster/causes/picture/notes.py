@@ -20,12 +20,12 @@ from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded,
 from cluster.telemetry.input_kinds import GOSSIP, PRE_VOTE, PRE_VOTE_RESPONSE, START, TRACE_STARTED, VOTE_RESPONSE
 from cluster.telemetry.supervisor_events import ENDED_WITH_LAB
 from cluster.telemetry.turns import Turn
+from cluster.text.event_phrases import RECOVERIES, format_election, format_predicate
 
 _RECEIVERS_NAMED_MAX: Final = 2  # a note with more would not fit the summary at 80 columns
 _COMMITS_MAX: Final = 3  # a clip with more commits than this is not about them
 # A node can stay down or paused after one of these faults ends, so the note comes from its process's change of state.
 PROCESS_FAULTS: Final = ("crash", "pause")
-_RECOVERIES: Final = {"down": "restarts", "paused": "resumes"}
 _RESPONSE_NAMES: Final = {PRE_VOTE_RESPONSE: "pre-vote reply", VOTE_RESPONSE: "vote reply"}
 
 
@@ -93,10 +93,10 @@ def _describe_raft_turn(turn: Turn) -> Iterator[str]:
         if (term := turn.change("term")) is not None and not turn.change("role"):
             yield f"starts term {term.after}"
     if (role := turn.change("role")) is not None and role.before == "leader":
-        yield "steps down"
+        yield format_predicate("step down")
     for report in reports_of(turn, RoleChanged):
         if report.role in ("candidate", "leader"):
-            yield f"{'leads' if report.role == 'leader' else 'starts'} term {report.term}"
+            yield format_election(report.term) if report.role == "leader" else f"starts term {report.term}"
     for vote in reports_of(turn, VoteDecided):
         if not vote.granted:
             yield f"rejects {vote.candidate} ({name_rejection(turn) or 'unknown'})"
@@ -135,8 +135,8 @@ def _describe_events(trace: RunTrace) -> Iterator[Note]:
             fault = faults.get(event.id)
             if fault is None or fault.kind not in PROCESS_FAULTS:
                 yield Note(record.step, event.at_us, f"end of {display_command(fault.text) if fault else 'a fault'}")
-        elif isinstance(event, ProcessChanged) and event.state == "up" and record.previous_state in _RECOVERIES:
-            yield Note(record.step, event.at_us, f"{event.node} {_RECOVERIES[record.previous_state]}")
+        elif isinstance(event, ProcessChanged) and event.state == "up" and record.previous_state in RECOVERIES:
+            yield Note(record.step, event.at_us, f"{event.node} {format_predicate(RECOVERIES[record.previous_state])}")
 
 
 def _describe_lost_votes(clip: Clip) -> Iterator[Note]:

@@ -17,6 +17,7 @@ from cluster.telemetry.observed import Noted, ObservedMessage
 from cluster.telemetry.reported_state import ReportedState
 from cluster.telemetry.traffic import ALL_CLIENTS
 from cluster.telemetry.turns import Turn
+from cluster.text.event_phrases import format_election, format_predicate
 from cluster.text.plaintext import mask_controls
 
 MESSAGES: Final = "messages"
@@ -92,12 +93,13 @@ def describe_observed_turn(trace: RunTrace, turn: Turn) -> Iterator[tuple[str, b
         yield mask_controls(turn.input.text), False
     role = turn.change("role")
     if role is not None and role.before == "leader" != role.after:
-        yield "steps down", False
+        yield format_predicate("step down"), False
     now = trace.value(turn.node, "role", turn.step)
     term = trace.value(turn.node, "term", turn.step)
     if now in ("leader", "candidate") and ((role is not None and role.before != now) or turn.change("term")):
-        verb = "leads" if now == "leader" else "starts"
-        yield f"{verb} term {term}" if isinstance(term, int) and term else f"becomes {now}", False
+        term = term if isinstance(term, int) else 0
+        candidacy = f"starts term {term}" if term else "becomes candidate"
+        yield format_election(term) if now == "leader" else candidacy, False
     if (change := find_state_change(turn)) is None:
         return
     vote = change.after.value("voted_for")

@@ -23,6 +23,7 @@ from cluster.causes.rendering import (
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import MS, NodeId
+from cluster.text.event_phrases import format_election
 from cluster.text.phrases import format_count
 
 _VOTER_ROLES: Final = ("follower", "precandidate", "candidate", "leader")
@@ -91,7 +92,7 @@ def _describe_role_change(role: claims.RoleChange | None) -> str:
     if role.after == "candidate":
         return f"becomes a candidate in term {role.term}"
     if role.after == "leader":
-        return f"becomes leader of term {role.term}"
+        return format_election(role.term)
     if role.before == "leader":
         return "steps down" if role.cause is None else f"steps down: “{describe_role_change(role.cause)}”"
     return describe_role_membership_change(role)

@@ -13,6 +13,7 @@ from cluster.check.states.log import ENTRIES_MAX
 from cluster.check.states.step import RaftState, Step
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import NodeId, Role
+from cluster.text.event_phrases import format_election
 from cluster.text.phrases import format_count
 
 
@@ -52,7 +53,7 @@ class ElectionQuorum(Monitor):
         votes = f"{len(voters) - len(withheld)} of {format_count(len(voters), 'vote')}"
         return self._violated(
             leader.at_us,
-            f"{leader.node} becomes leader of term {leader.term} with at most {votes}",
+            f"{leader.node} {format_election(leader.term)} with at most {votes}",
             leader.observe(f"is leader in term {leader.term}"),
             *_cite_voters(leader),
             *(Observation(each.node, each.vote_us, _describe_vote(each)) for each in withheld),

@@ -13,14 +13,15 @@ from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, En
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
-from cluster.text.phrases import format_count, pluralize
+from cluster.text.event_phrases import format_election, format_predicate
+from cluster.text.phrases import format_count
 
 _NAMES_MAX = 4  # a longer list is harder to read than its count
 _NODE_LIST = re.compile(r"\bn\d+(?:,n\d+)+\b(?!\.)")  # not a port, as in n1.peer
 # `{s}` is the ending of a verb whose subject is `{nodes}`.
 _EFFECT_TEXTS = {
-    EffectKind.ELECTED: "{nodes} elected in term {term}",
-    EffectKind.STEPPED_DOWN: "{nodes} steps down",
+    EffectKind.ELECTED: "{nodes} {election}",
+    EffectKind.STEPPED_DOWN: "{nodes} " + format_predicate("step down"),
     EffectKind.LEADER_CUT_OFF: "{nodes} loses its quorum",
     EffectKind.QUORUM_LOST: "no quorum: writes stop",
     EffectKind.QUORUM_BACK: "a quorum is back",
@@ -61,16 +62,16 @@ def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX
         case ActionKind.EXIT:
             return f"{nodes} is down: {entry.text}"
         case ActionKind.FAULT:
-            return _describe_fault(view, entry, names_max)
+            return name_servers(view, shorten_fault(view, entry.text, names_max))
         case ActionKind.REPAIR if len(entry.faults) <= 1 and entry.nodes:
             verb = "resume" if entry.verb == "pause" else "restart"
-            return f"{nodes} {pluralize(len(entry.nodes), f'{verb}s', verb)}"
+            return f"{nodes} {format_predicate(verb, len(entry.nodes))}"
         case ActionKind.REPAIR if len(entry.faults) > 1:
             return (
                 f"{len(entry.faults)} faults end" if entry.detail == "expired" else f"heal {len(entry.faults)} faults"
             )
         case ActionKind.REPAIR:
-            words = _describe_fault(view, entry, names_max).split()
+            words = name_servers(view, shorten_fault(view, entry.text, names_max)).split()
             has_duration = words[-2:-1] == ["for"] and entry.verb != "every"
             fault = " ".join(words[:-2] if has_duration else words)
             return f"end of {fault}" if entry.detail == "expired" else f"heal {fault}"
@@ -79,9 +80,9 @@ def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX
     return name_servers(view, display_command(entry.text)) + (f" → {entry.detail}" if entry.detail else "")
 
 
-def _describe_fault(view: ClusterView, entry: Entry, names_max: int) -> str:
+def shorten_fault(view: ClusterView, text: str, names_max: int) -> str:
     """Return the fault's command, with `rest` for the last side of a partition and counts for long lists."""
-    command = display_command(entry.text)
+    command = display_command(text)
     names_all_nodes = set(re.findall(r"n\d+", command)) == view.nodes.keys()
 
     def shorten(found: re.Match[str]) -> str:
@@ -90,23 +91,19 @@ def _describe_fault(view: ClusterView, entry: Entry, names_max: int) -> str:
             return "rest"
         return ",".join(sorted_by_number(nodes)) if len(nodes) <= names_max else list_nodes(view, nodes, names_max)
 
-    return name_servers(view, _NODE_LIST.sub(shorten, command))
+    return _NODE_LIST.sub(shorten, command)
 
 
 def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_MAX) -> str:
     """Describe one result of `list_effects`. Lists of more than `names_max` nodes become counts."""
     template = _EFFECT_TEXTS[effect.kind]
-    if effect.kind is EffectKind.ELECTED and not effect.term:
-        template = "{nodes} becomes leader"
-    elif effect.kind is EffectKind.ELECTED and view.servers:  # a probe sees the result, and not the election
-        template = "{nodes} leads term {term}"
-    elif effect.kind is EffectKind.RUMOUR_ARRIVED and not effect.text:
+    if effect.kind is EffectKind.RUMOUR_ARRIVED and not effect.text:
         is_complete = len(effect.nodes) + 1 == len(view.nodes)
         template = f"reached all {len(view.nodes)} nodes" if is_complete else "reached {nodes}"
     return template.format(
         nodes=list_nodes(view, effect.nodes, names_max),
         subjects=list_nodes(view, effect.subjects, max(2, names_max)),
         s="s" if len(effect.nodes) == 1 else "",
-        term=effect.term,
+        election=format_election(effect.term),
         text=name_servers(view, effect.text),
     ).strip()

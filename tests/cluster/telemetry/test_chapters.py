@@ -32,7 +32,9 @@ def healed(number: int, at_us: int) -> e.FaultEnded:
 
 def test_first_leader_belongs_to_the_first_chapter() -> None:
     late = build_outline(enumerate([opened(SECOND), *up(at_us=SECOND), role("n2", "leader", 1, 12 * SECOND)]))
-    assert [(chapter.at_us, chapter.text) for chapter in late.chapters] == [(0, "3 nodes start; n2 wins term 1")]
+    assert [(chapter.at_us, chapter.text) for chapter in late.chapters] == [
+        (0, "3 nodes start; n2 becomes leader of term 1")
+    ]
 
 
 def test_fault_and_effects_share_a_chapter_and_healing_starts_another() -> None:
@@ -44,8 +46,8 @@ def test_fault_and_effects_share_a_chapter_and_healing_starts_another() -> None:
         healed(1, 10 * SECOND),
     )
     assert texts(*story)[1:] == [
-        "partition n1 | n2,n3; n2 wins term 2 after 150 ms; n1 and n2 both act as leader for 150 ms",
-        "partition n1 | n2,n3 heals",
+        "partition n1 | rest; n2 becomes leader of term 2 after 150 ms; n1 and n2 both act as leader for 150 ms",
+        "partition n1 | rest heals",
     ]
 
 
@@ -61,7 +63,7 @@ def test_leader_loss_without_successor_starts_a_chapter_with_its_reason() -> Non
     found = of(gone, ops(11 * SECOND), role("n3", "leader", 2, 12 * SECOND))
     assert [(chapter.at_us, chapter.text) for chapter in found.chapters[1:]] == [
         (8 * SECOND, "n1 loses leadership (no majority answered), leaving no leader"),
-        (11 * SECOND, "n3 wins term 2 after 3.0 s without a leader"),
+        (11 * SECOND, "n3 becomes leader of term 2 after 3.0 s without a leader"),
     ]
     assert [(led.at_us, led.term) for led in found.leader_spans] == [
         (0, 0),
@@ -146,7 +148,7 @@ def test_uneventful_recording_is_recognized() -> None:
 def test_spontaneous_leader_loss_has_its_reason_despite_a_quick_successor() -> None:
     gone = e.RoleReported("n1", 9 * SECOND, "follower", 1, None, "n3 is in term 2")
     assert texts(gone, role("n3", "leader", 3, 9 * SECOND + 200 * MS))[1:] == [
-        "n1 loses leadership (n3 is in term 2); n3 wins term 3 after 200 ms without a leader"
+        "n1 loses leadership (n3 is in term 2); n3 becomes leader of term 3 after 200 ms without a leader"
     ]
 
 
@@ -167,3 +169,9 @@ def test_partial_restart_is_listed_and_a_pause_ended_by_a_crash_is_not() -> None
     events = (paused, e.FaultEnded(5 * SECOND, 1, e.ENDED_BY_CRASH, ""), crashed)
     restarted = replace(crashed, text="crash n2", targets=("n2",), changed_us=8 * SECOND)
     assert texts(*events, restarted)[1:] == ["n1 is paused", "n1, n2 are killed", "n1 restarts"]
+
+
+def test_power_loss_is_not_called_a_kill() -> None:
+    power = e.FaultBegan(5 * SECOND, 1, "crash", "power n2,n3 for 1s", "", ("n2", "n3"), 0, "ada")
+    crash = fault(2, "crash n2", 9 * SECOND, targets=("n2",))
+    assert texts(power, healed(1, 6 * SECOND), crash)[1:] == ["n2, n3 lose power", "n2, n3 restart", "n2 is killed"]

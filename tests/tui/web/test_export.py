@@ -201,7 +201,7 @@ async def test_debugger_exports_the_election_around_its_step(clip_url, browser):
     await wait_for_text(page, "★ n2 leads term 1")
     await page.press("#seek", "End")
     await wait_for_text(page, "★ n3 leads term 2")
-    await expect(page.locator("#transcript").get_by_text("1.1652 s: n3 leads term 2")).to_be_visible()
+    await expect(page.locator("#transcript").get_by_text("1.1652 s: n3 becomes leader of term 2")).to_be_visible()
 
 
 def test_page_has_a_transcript_and_no_local_path(url, tmp_path):

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND
 from cluster.telemetry.outline import Chapter, LeaderSpan, Outline, PlaybackProgress, SearchMatches
+from cluster.text.event_phrases import format_election
 from tests.tui.row_text import lines, style_of
 from tui.state import StatusText, UiState
 from tui.widgets.drawing.spans import width_of
@@ -105,3 +106,10 @@ def test_timeline_shows_search_matches() -> None:
 def test_filter_match_count_is_shown(hits: SearchMatches | None, said: str) -> None:
     ui = UiState(mode="REPLAY", paused=True, filter="vote")
     assert f"filter {said}n1 is killed" in lines(render_chapter_summary(replace(at(25, 2), matches=hits), ui, 120))[0]
+
+
+@pytest.mark.parametrize(("width", "election"), [(61, "n2 becomes leader of term 2"), (60, "n2 becomes leader")])
+def test_election_loses_its_term_before_it_is_omitted(width: int, election: str) -> None:
+    chapter = Chapter(0, 1, ("n1 is killed", f"n2 {format_election(2)} after 9 ms"))
+    rows = render_chapter_summary(at(0, chapters=(chapter,)), PAUSED, width)
+    assert lines(rows) == [f" 1 of 1  n1 is killed; {election} after 9 ms"]

@@ -55,7 +55,7 @@ def with_server_names(view: ClusterView) -> ClusterView:
 
 
 def with_server_names_in_chapters(view: ClusterView, progress: PlaybackProgress) -> PlaybackProgress:
-    """Return the replay bar's data with server names in its chapters, which are captions such as "n2 wins term 3"."""
+    """Return the replay bar's data with server names in its chapters, which are captions such as "n2 restarts"."""
     pairs = tuple((server.node, server.name) for server in view.servers)
     return replace(progress, outline=_substitute_in_outline(pairs, progress.outline))
 

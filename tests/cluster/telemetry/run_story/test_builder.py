@@ -53,7 +53,7 @@ def read(view):
 
 def test_unrelated_effects_stand_alone_during_a_fault():
     view = lab(fault(1000, 1, "pause n3"), suspect(1400, "n1", "n3"), suspect(1500, "n1", "n2"), elect(1600, "n2", 2))
-    assert read(view) == [["pause n3", "n1 suspects n3"], ["", "n1 suspects n2", "n2 elected in term 2"]]
+    assert read(view) == [["pause n3", "n1 suspects n3"], ["", "n1 suspects n2", "n2 becomes leader of term 2"]]
 
 
 def test_fault_at_the_end_of_a_silence_is_not_its_cause():
@@ -89,7 +89,7 @@ def test_unexpected_exit_has_the_effects_of_a_crash():
         suspect(2100, "n2", "n1", is_suspected=False),
     )
     assert read(view) == [
-        ["n1 is down: SIGKILL from outside", "n2 elected in term 2", "n2 suspects n1"],
+        ["n1 is down: SIGKILL from outside", "n2 becomes leader of term 2", "n2 suspects n1"],
         ["n1 restarts", "n2 trusts n1 again"],
     ]
 
@@ -107,7 +107,7 @@ def test_reset_explains_its_election():
     stops = [e.ProcessChanged(2000 * MS, node, "down", 0, 1, "") for node in ("n1", "n2", "n3")]
     starts = [e.ProcessChanged(2300 * MS, node, "starting", 2, 2, "reset") for node in ("n1", "n2", "n3")]
     view = lab(*stops, *starts, elect(2500, "n2", 1), e.CommandDone(2600 * MS, "user", 1, "reset", True, ""))
-    assert read(view) == [["reset", "n2 elected in term 1"]]
+    assert read(view) == [["reset", "n2 becomes leader of term 1"]]
     assert view.story.entries[-1].at_us == 2300 * MS
 
 
@@ -150,7 +150,7 @@ def test_election_that_waited_for_a_quorum_is_under_the_restart():
     assert crash[:2] == ["crash n1,n2,n3", "no quorum: writes stop"]
     assert restart[:2] == ["n1 restarts", "a quorum is back"]
     assert "writes commit again" in restart
-    assert any("elected" in effect for effect in restart)
+    assert any("becomes leader" in effect for effect in restart)
 
 
 @pytest.mark.exhaustive

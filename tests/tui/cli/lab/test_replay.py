@@ -61,7 +61,7 @@ def test_unreadable_file_is_rejected(tmp_path: Path) -> None:
 def test_chapters_are_listed_without_the_dashboard(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command(["replay", DRILL, "--chapters", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
-    assert found["chapters"][1]["said"][0] == "partition n1,n2 | n3,n4,n5"
+    assert found["chapters"][1]["said"][0] == "partition n1,n2 | rest"
     assert run_command(["replay", DRILL, "--chapters"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert len(lines) == len(found["chapters"])

@@ -96,7 +96,7 @@ def test_narrator_explains_election() -> None:
         "The later responses from n2 and n3 are not needed.",
         "n1 asks n2, n3, n4 and n5 for their votes in term 1. "
         "A node votes once per term, and only if the candidate's log is up to date.",
-        "n2 and n3 vote for n1. Including its own vote, n1 has a majority and becomes leader for term 1. "
+        "n2 and n3 vote for n1. Including its own vote, n1 has a majority and becomes leader of term 1. "
         "The later responses from n4 and n5 are not needed.",
         "n1 sends AppendEntries to n2, n3, n4 and n5 as leader of term 1: they follow it.",
     ]
@@ -111,7 +111,7 @@ def test_narrator_counts_earlier_votes_with_decisive_vote() -> None:
     )
     assert explain_row(branch.trace, decides) == (
         "n4 votes for n3. Including its own vote and earlier support from n5, "
-        "n3 has a majority and becomes leader for term 1."
+        "n3 has a majority and becomes leader of term 1."
     )
 
 

@@ -123,6 +123,6 @@ def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
 
 def test_next_key_skips_process_starts(driver: Driver) -> None:
     driver.press("n")
-    assert "leader for term 1" in explain_row(driver.store.mode_view(DebugView).branch.trace, driver.row)
+    assert "leader of term 1" in explain_row(driver.store.mode_view(DebugView).branch.trace, driver.row)
     driver.press("N")
     assert driver.notices == ["no election or fault before this step"]

@@ -118,9 +118,9 @@ def test_event_of_several_servers_counts_them_and_names_them_if_there_is_room(pa
 
 def test_replay_chapters_name_the_servers():
     lab = split_brain()
-    position = PlaybackProgress(0, 1, 1, Outline((Chapter(0, 0, ("n2 wins term 3",)),)))
+    position = PlaybackProgress(0, 1, 1, Outline((Chapter(0, 0, ("n2 becomes leader",)),)))
     named = with_server_names_in_chapters(lab.view, position).outline
-    assert named.chapters[0].text == "etcd2 wins term 3"
+    assert named.chapters[0].text == "etcd2 becomes leader"
     assert with_server_names_in_chapters(lab.view, position).outline is named
 
 

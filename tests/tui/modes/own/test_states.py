@@ -100,7 +100,7 @@ async def test_running_lab_is_animated_and_its_election_is_replayed_and_explaine
         await user.press("escape", "m", "m")
         await user.until(lambda: "became leader" in user.app.store.mode_view(PictureView).caption)
         await user.press("end")
-        notes = ("n2 votes for n1", "n1 leads term 2", "n1's request_vote to n0", "is lost")
+        notes = ("n2 votes for n1", "n1 becomes leader", "n1's request_vote to n0", "is lost")
         assert all(note in user.text("picture") for note in notes)
         await user.press("W")
         await user.until(lambda: user.app.store.ui.screen == "timeline" and "n1" in user.text("debugger_why"))

@@ -245,7 +245,8 @@ def test_election_replay_runs_from_the_partition_to_the_first_commit():
     story = "; ".join(note.text for note in film.notes)
     n = won.node
     assert re.search(
-        rf"partition .*{n} times out; {n}'s pre-vote request to .*votes for {n}.*{n} leads term 2.*{n} commits", story
+        rf"partition .*{n} times out; {n}'s pre-vote request to .*votes for {n}.*{n} becomes leader.*{n} commits",
+        story,
     )
     votes = [flight for flight in film.clip.flights if flight.label.weight is Weight.VOTE]
     assert len(votes) >= 12

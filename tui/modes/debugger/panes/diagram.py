@@ -368,7 +368,7 @@ def find_late_votes(row: DiagramRow) -> frozenset[int]:
 def _draw_outcomes(
     line: LineBuffer, row: DiagramRow, layout: ColumnLayout, drawn_messages: Sequence[SentMessage], width: int
 ) -> None:
-    """Label the state changes that the row's messages caused, such as "leads term 2"."""
+    """Label the state changes that the row's messages caused, such as "becomes leader"."""
     # Only the leftmost and rightmost nodes get a label, on the outer side of the lifeline. Between them, the arrows are
     # in the way.
     positions = [layout.x_by_node[node] for sent in drawn_messages for node in (sent.sender, sent.receiver)]

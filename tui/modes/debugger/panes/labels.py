@@ -40,6 +40,7 @@ from cluster.telemetry.input_kinds import (
 )
 from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
+from cluster.text.event_phrases import format_election, format_predicate
 from cluster.text.phrases import format_count
 from tui.widgets.drawing.spans import count, duration, join_names
 
@@ -52,13 +53,7 @@ _SHORT_LABELS = {
     HEARTBEAT_RESPONSE: "ok",
     GOSSIP: "gossip",
 }
-# Process state -> (singular, plural) verb phrase.
-_PROCESS_STATE_PHRASES = {
-    "up": ("starts", "start"),
-    "down": ("is down", "are down"),
-    "paused": ("is paused", "are paused"),
-    "resumed": ("resumes", "resume"),
-}
+_EVENT_BY_PROCESS_STATE = {"down": "down", "paused": "pause"}
 
 
 def first_fitting(texts: Iterable[str], max_width: int) -> str:
@@ -149,7 +144,7 @@ def _format_message_counts(count_by_kind: Counter[str]) -> list[str]:
 def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
     """Describe the faults, violations and process changes of one row, as in `#1 crash n3 for 1s: n3 is down`."""
     faults = []
-    processes: dict[str, list[NodeId]] = {}
+    processes: dict[str, dict[NodeId, None]] = {}
     for external_event in external_events:
         match external_event.event:
             case FaultBegan(id=number, text=text):
@@ -159,23 +154,21 @@ def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
             case CheckStatusChanged(check_name=check_name, evidence=evidence):
                 faults.append(f"✖ {format_violation(check_name, evidence)}")
             case ProcessChanged(node=node, state=state):
-                processes.setdefault(
-                    "resumed" if state == "up" and external_event.previous_state == "paused" else state, []
-                ).append(node)
-    changes = [
-        f"{join_names(nodes)} {_PROCESS_STATE_PHRASES.get(state, _PROCESS_STATE_PHRASES['up'])[len(nodes) > 1]}"
-        for state, nodes in processes.items()
-    ]
+                is_resumed = state == "up" and external_event.previous_state == "paused"
+                event = "resume" if is_resumed else _EVENT_BY_PROCESS_STATE.get(state, "start")
+                processes.setdefault(event, {})[node] = None
+    changes = [f"{join_names(list(nodes))} {format_predicate(event, len(nodes))}" for event, nodes in processes.items()]
     return ": ".join(part for part in ("; ".join(faults), "; ".join(changes)) if part)
 
 
 def outcome_labels(turn: Turn) -> tuple[str, ...]:
-    """Return the labels for what a message changed in its receiver, such as "leads term 2"."""
+    """Return the labels for what a message changed in its receiver, such as "becomes leader"."""
     if turn.is_observed:
         return _user_node_change_labels(turn)
     role = build_raft_effects(turn).role
     if role is not None and role.after == "leader":
-        return describe_effects(PROTOCOLS, turn), f"leads term {role.term}"
+        state = f"leads term {role.term}"  # fits between two lifelines at 80 columns
+        return describe_effects(PROTOCOLS, turn), format_election(role.term), format_election(), state
     return gossip_event_labels(turn) or (describe_effects(PROTOCOLS, turn),)
 
 
@@ -211,7 +204,7 @@ def state_change_labels(turn: Turn) -> tuple[str, ...]:
         return _user_node_change_labels(turn)
     change = describe_effects(PROTOCOLS, turn)
     if not change:
-        return gossip_event_labels(turn) or ("resumes",)
+        return gossip_event_labels(turn) or (format_predicate("resume"),)
     role = turn.change("role")
     steps_down = role is not None and role.before == "leader"  # that text already has the reason
     reason = describe_role_change_reason(turn)

@@ -35,6 +35,7 @@ from cluster.telemetry.input_kinds import (
     VOTE_RESPONSE,
 )
 from cluster.telemetry.turns import SentMessage
+from cluster.text.event_phrases import format_election
 from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.panes.diagram import find_late_votes
 from tui.modes.debugger.view import DebugView
@@ -208,7 +209,7 @@ def _explain_vote_responses(trace: RunTrace, row: DiagramRow, sent: Sequence[Sen
     decisive = next((turn for turn in row.turns if turn.change("role") is not None), None)
     if decisive is None:
         return f"{voters} {verb}."
-    after = f"starts an election for term {term}" if is_pre_vote else f"becomes leader for term {term}"
+    after = f"starts an election for term {term}" if is_pre_vote else format_election(term)
     others = {message.sender for message in sent if message.number in late} - {message.sender for message in in_time}
     noun = "responses" if len(others) > 1 else "response"
     rest = (

@@ -12,13 +12,14 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.leader_terms import was_paused
 from cluster.telemetry.view import ClusterView, LeaderTerm
+from cluster.text.event_phrases import format_election
 from tui.widgets.drawing.spans import duration
 
 SHOWN_FOR_US: Micros = 5 * SECOND
 
 
 class _LeaderChange(NamedTuple):
-    """A gap or overlap that ended at `ended_us`. `outcome` says how it ended, such as "n4 elected in term 3"."""
+    """A gap or overlap that ended at `ended_us`. `outcome` says how it ended, such as by an election."""
 
     ended_us: Micros
     description: str
@@ -50,7 +51,7 @@ def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm
             _LeaderChange(
                 new.began_us,
                 f"no leader for {_format_lab_duration(view, old.ended_us, new.began_us)}",
-                f"{new.node} elected in term {new.term}",
+                f"{new.node} {format_election(new.term)}",
             )
         ]
     if old.resigned_us > new.began_us and old.node != new.node:

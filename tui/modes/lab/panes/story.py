@@ -20,6 +20,7 @@ from cluster.telemetry.overload import RECENT_US
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
 from cluster.telemetry.run_story.wording import describe_action, describe_delay, describe_effect, list_nodes
 from cluster.telemetry.view import ClusterView
+from cluster.text.event_phrases import shorten_elections
 from cluster.text.phrases import pluralize
 from cluster.text.plaintext import mask_controls
 from tui.state import Row, UiState
@@ -187,9 +188,10 @@ def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequen
         rank = _MINOR  # superseded, as by a later election
     is_alone = entry.kind is ActionKind.NONE
     topic = "leader" if effect.kind is EffectKind.ELECTED else effect.kind
+    wordings = [describe_effect(view, effect, limit) for limit in _NAME_LIMITS]
     return _Line(
         time=_format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us),
-        wordings=tuple(describe_effect(view, effect, limit) for limit in _NAME_LIMITS),
+        wordings=(*wordings, shorten_elections(wordings[-1])),
         glyph=f"{glyph} ",
         style=style,
         rank=rank,
@@ -342,12 +344,14 @@ def _add_branches(items: Sequence[Sequence[Row]]) -> list[Row]:
 
 def _share_rows(lines: Sequence[_Line], width: int, row_count: int) -> list[Row]:
     """Put the most important lines that fit into `row_count` rows, in their order."""
+    short = {line: line._replace(wordings=tuple(map(shorten_elections, line.wordings))) for line in lines}
     kept: list[_Line] = []
     for candidate in sorted(lines, key=lambda line: line.rank):
         extended = [line for line in lines if line in kept or line is candidate]
-        if len(_pack(extended, width)) <= row_count:
+        if len(_pack([short[line] for line in extended], width)) <= row_count:
             kept = extended
-    return _pack(kept, width)
+    packed = _pack(kept, width)
+    return packed if len(packed) <= row_count else _pack([short[line] for line in kept], width)
 
 
 def _pack(lines: Sequence[_Line], width: int) -> list[Row]:

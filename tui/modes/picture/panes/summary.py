@@ -11,6 +11,7 @@ from cluster.causes.detector.state import is_suspected
 from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
 from cluster.causes.picture.frames import Frame
 from cluster.core.types import MS, SECOND, Micros
+from cluster.text.event_phrases import shorten_elections
 from tui.modes.picture.panes.nodes import display_state
 from tui.state import Line, Row
 from tui.widgets.cluster_picture.cards import put_centred
@@ -84,7 +85,8 @@ def _describe_news(frame: Frame) -> Label:
             return Label(("a card's border is its election timer", "border: election timer"), "dim")
         stopped = sum(node.process in ("down", "paused") for node in frame.nodes)
         return Label((f"{count(stopped, 'node')} stopped" if stopped else "no node is down",), "dim")
-    return Label((frame.notes[-1].text,), "bad" if frame.notes[-1].is_trouble else "text")
+    note = frame.notes[-1]
+    return Label((note.text, shorten_elections(note.text)), "bad" if note.is_trouble else "text")
 
 
 def describe_faults(frame: Frame) -> Label:

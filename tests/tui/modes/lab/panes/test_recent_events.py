@@ -47,7 +47,7 @@ def test_gap_is_reported_after_election() -> None:
     view = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "down", 0, 1, "SIGKILL")])
     assert describe_recent_leader_change(view) == ""
     view = fold_all(view, [e.RoleReported("n5", views.NOW + 210 * MS, "leader", 9, "n5", "votes")])
-    assert describe_recent_leader_change(view) == "no leader for 210 ms; n5 elected in term 9"
+    assert describe_recent_leader_change(view) == "no leader for 210 ms; n5 becomes leader of term 9"
 
 
 def test_healthy_or_new_cluster_reports_nothing() -> None:

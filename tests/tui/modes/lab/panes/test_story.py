@@ -36,7 +36,7 @@ def test_partition_and_its_election_outlast_a_rumour_and_a_pause(size, seconds):
     text = draw(run_until(seconds), size)
     phrases = (
         "partition n1,n2 | rest",
-        "elected in term 2",
+        "n3 becomes leader",
         "rumor “deploy”",
         "n1 n2 lack it",
         "pause n1",
@@ -60,7 +60,7 @@ def test_filter_keeps_matching_effects_with_their_action():
     heading, effect = draw(run_until(4), filter="DOWN steps").splitlines()
     assert "partition" in heading
     assert effect.endswith("n2 steps down")
-    assert "elected" in draw(run_until(4), filter="#1")
+    assert "becomes leader" in draw(run_until(4), filter="#1")
     assert draw(run_until(4), filter="zebra") == " no events match 'zebra'"
 
 
@@ -94,7 +94,7 @@ def test_violation_and_current_election_stay_visible_after_later_actions():
     violation = e.CheckStatusChanged(SECOND, "linearizable", "violated", "stale read", 1)
     view = lab(violation, elect(1500, "n3", 9), *(fault(2000, number, "dup n2 5%") for number in range(1, 9)))
     assert "VIOLATION" in draw(view, (78, 4))
-    assert "n3 elected in term 9" in draw(view, (78, 4))
+    assert "n3 becomes leader of term 9" in draw(view, (78, 4))
 
 
 def test_late_observer_does_not_change_the_delay():
