@@ -122,7 +122,7 @@ def _on_node_forgotten(view: ClusterView, event: events.NodeForgotten) -> Cluste
     for name, node in remaining.items():
         if node.state is not None:  # a paused or crashed node sends no newer state
             view = _replace_node(view, name, state=_without_unknown_nodes(view, node.state))
-    return apply_sides(rumours.without_crashed_node(view, event.node), view.sides)
+    return with_connectivity(apply_sides(rumours.without_crashed_node(view, event.node), view.sides), event.at_us)
 
 
 def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> ClusterView:

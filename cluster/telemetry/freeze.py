@@ -35,9 +35,8 @@ def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Mi
     """
     if not view.frozen:
         return view
-    nodes = dict(view.nodes)
     for node in targets:
-        known = nodes.get(node)
+        known = view.nodes.get(node)
         if known is None or known.process == "down":
             continue
         if _is_paused_by_fault(view, node):
@@ -45,9 +44,9 @@ def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Mi
         else:
             process = "up" if known.state is not None else "starting"
         if process != known.process:
-            nodes[node] = replace(known, process=process, since_us=at_us)
-            view = with_process_change(view, at_us, node, process)
-    return replace(view, nodes=nodes)
+            nodes = {**view.nodes, node: replace(known, process=process, since_us=at_us)}
+            view = with_process_change(replace(view, nodes=nodes), at_us, node, process)
+    return view
 
 
 def _is_paused_by_fault(view: ClusterView, node: NodeId) -> bool:

@@ -7,13 +7,16 @@ peer).
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable
+from itertools import takewhile
 
 import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
+from cluster.faults.plan import FaultPlan
+from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.reachability import BlockedPeers, find_blocked_peers, find_unreachable
 from cluster.telemetry.view import PARTITIONS_MAX, PROCESS_CHANGES_MAX, ClusterView, Connectivity, ProcessChange
 
 
@@ -30,24 +33,32 @@ class Outage(msgspec.Struct, frozen=True):
 
 def with_process_change(view: ClusterView, at_us: Micros, node: NodeId, state: str) -> ClusterView:
     changes = (*view.process_changes, ProcessChange(at_us, node, state))
-    return replace(view, process_changes=changes[-PROCESS_CHANGES_MAX:])
+    return with_connectivity(replace(view, process_changes=changes[-PROCESS_CHANGES_MAX:]), at_us)  # it may be a relay
 
 
 def with_connectivity(view: ClusterView, at_us: Micros) -> ClusterView:
     """Append the view's current connectivity to its history, unless it is unchanged."""
-    blocked = {(link.source, link.target) for link in view.plan.links if link.cut}
-    outgoing = Counter(source for source, _ in blocked)
-    incoming = Counter(target for _, target in blocked)
-    peers = max(1, len(view.nodes) - 1)
-    current = Connectivity(
-        at_us,
-        view.sides,
-        cannot_send=tuple(node for node in view.nodes if outgoing[node] >= peers),
-        cannot_receive=tuple(node for node in view.nodes if incoming[node] >= peers),
-    )
-    if view.partitions and replace(view.partitions[-1], since_us=at_us) == current:
+    cuts = _list_cuts(view.plan)
+    stopped = {name for name, node in view.nodes.items() if node.process in ("paused", "down")}
+    groups: dict[frozenset[NodeId], tuple[NodeId, ...]] = {}
+    for node in view.nodes if cuts else ():
+        if peers := find_unreachable(view, node, cuts, stopped):
+            groups[peers] = (*groups.get(peers, ()), node)
+    separated = tuple((groups[peers], peers) for peers in sorted(groups, key=lambda peers: -len(groups[peers])))
+    if separated == (view.connectivity[-1].separated if view.connectivity else ()):
         return view
-    return replace(view, partitions=(*view.partitions, current)[-PARTITIONS_MAX:])
+    return replace(view, connectivity=(*view.connectivity, Connectivity(at_us, separated))[-PARTITIONS_MAX:])
+
+
+@memoize_last
+def _list_cuts(plan: FaultPlan) -> list[BlockedPeers]:
+    return [blocked] if (blocked := find_blocked_peers(plan.links)) else []
+
+
+def partitioned_since(view: ClusterView, observer: NodeId, peer: NodeId) -> Micros | None:
+    """Return since when `peer` has been unable to reach `observer`, or None if it can."""
+    periods = takewhile(lambda each: each.separates(observer, peer), reversed(view.connectivity))
+    return min((each.since_us for each in periods), default=None)
 
 
 def process_outages(view: ClusterView, node: NodeId) -> list[Outage]:
@@ -66,18 +77,9 @@ def process_outages(view: ClusterView, node: NodeId) -> list[Outage]:
 def peer_outages(view: ClusterView, observer: NodeId, peer: NodeId) -> list[Outage]:
     """Return the periods in which `peer` was paused, down or unable to reach `observer`, ordered by their start."""
     connectivity = [
-        (partition.since_us, "partitioned" if _blocks_heartbeats(partition, observer, peer) else "")
-        for partition in view.partitions
+        (each.since_us, "partitioned" if each.separates(observer, peer) else "") for each in view.connectivity
     ]
     return sorted([*process_outages(view, peer), *_to_periods(connectivity)], key=lambda outage: outage.began_us)
-
-
-def _blocks_heartbeats(partition: Connectivity, observer: NodeId, peer: NodeId) -> bool:
-    """Return whether no heartbeat of `peer` can reach `observer`, either directly or through other nodes."""
-    if peer in partition.cannot_send or observer in partition.cannot_receive:
-        return True
-    sides = [side for side in partition.sides if observer in side or peer in side]
-    return len(sides) > 1
 
 
 def _to_periods(states: Iterable[tuple[Micros, str]]) -> list[Outage]:

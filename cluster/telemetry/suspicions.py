@@ -9,11 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.commands.targets import without_port
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import Micros
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.outages import peer_outages, process_outages
+from cluster.telemetry.outages import partitioned_since, peer_outages, process_outages
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause, SuspicionOutcome
 
 # By `Outage.kind`.
@@ -67,14 +66,15 @@ def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCa
         return SuspicionCause.CRASHED, outages[-1].began_us if outages else node.since_us
     if node is not None and node.process != "up":
         return SuspicionCause.PAUSED if node.process == "paused" else SuspicionCause.CRASHED, node.since_us
-    if (unreachable_us := _unreachable_since(view, event.subject, event.node)) is not None:
+    if (unreachable_us := partitioned_since(view, event.node, event.subject)) is not None:
         return SuspicionCause.PARTITIONED, unreachable_us
+    outages = peer_outages(view, event.node, event.subject)
     if event.previous_probe_us:  # a server's suspicion may have begun at any time since that probe
-        for outage in reversed(peer_outages(view, event.node, event.subject)):
+        for outage in reversed(outages):
             if outage.ended_us >= event.previous_probe_us:
                 return CAUSE_BY_OUTAGE[outage.kind], outage.began_us
-    # A node that has just resumed can be suspected before its next heartbeat arrives.
-    for outage in process_outages(view, event.subject)[-1:]:
+    # A node that has just resumed or been reconnected can be suspected before its next heartbeat arrives.
+    for outage in reversed(outages):
         since_end_us = lab_duration_us(view, outage.ended_us, event.at_us)
         stopped_us = min(lab_duration_us(view, outage.began_us, event.at_us), event.silence_us) - since_end_us
         if 2 * stopped_us > event.silence_us:
@@ -89,38 +89,3 @@ def _disk_faulty_since(view: ClusterView, event: SuspicionChanged) -> Micros | N
     faults = [active.fault for active in view.faults.values()]
     faults += [past.fault for past in view.past_faults if past.ended_us >= (event.previous_probe_us or event.at_us)]
     return max((each.at_us for each in faults if each.kind == "disk" and event.subject in each.targets), default=None)
-
-
-def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> int | None:
-    """Return when the partition that separates the subject from the observer started, or None if there is none.
-
-    Built-in nodes relay gossip, so one blocked link is not enough. The subject is unreachable only if it is on another
-    side of a partition, if all its outgoing links are blocked, or if all the observer's incoming links are blocked.
-    A user-supplied detector may need the direct link, in either direction.
-    """
-    nodes = view.nodes
-    links = view.plan.links
-    if subject not in nodes or observer not in nodes:
-        return None
-    # `blamed` holds the IDs of the responsible faults.
-    if nodes[subject].side != nodes[observer].side and not view.servers:
-        # Halving 50 nodes blocks 1,250 links and causes as many suspicions, so stop at the first link of each fault.
-        blamed = {number for number in view.faults if any(link.cut and link.fault_id == number for link in links)}
-    elif view.has_user_nodes:
-        pair = {subject, observer}
-        blamed = {
-            link.fault_id
-            for link in links
-            if link.cut and {without_port(link.source), without_port(link.target)} == pair
-        }
-        if not blamed:
-            return None
-    else:
-        out = {link.target: link.fault_id for link in links if link.cut and link.source == subject}
-        into = {link.source: link.fault_id for link in links if link.cut and link.target == observer}
-        others = len(nodes) - 1
-        if len(out.keys() & nodes.keys()) < others and len(into.keys() & nodes.keys()) < others:
-            return None
-        blamed = {*out.values(), *into.values()}
-    began = [fault.fault.at_us for number, fault in view.faults.items() if number in blamed]
-    return max(began, default=view.now_us)

@@ -246,18 +246,16 @@ class ProcessChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class Connectivity(msgspec.Struct, frozen=True, array_like=True):
-    """The state of the network from `since_us` until it next changes.
+    """Which nodes cannot reach each other, from `since_us` until that changes.
 
-    Attributes:
-        sides: The nodes on each side of a partition. A healthy network has one side.
-        cannot_send: The nodes whose outgoing links are all blocked.
-        cannot_receive: The nodes whose incoming links are all blocked.
+    `separated` groups the nodes that miss the same peers, as (nodes, peers), with the largest group first.
     """
 
     since_us: Micros
-    sides: tuple[tuple[NodeId, ...], ...]
-    cannot_send: tuple[NodeId, ...]
-    cannot_receive: tuple[NodeId, ...]
+    separated: tuple[tuple[tuple[NodeId, ...], frozenset[NodeId]], ...]
+
+    def separates(self, observer: NodeId, peer: NodeId) -> bool:
+        return any(peer in peers and observer in nodes for nodes, peers in self.separated)
 
 
 class SchedulingDelay(msgspec.Struct, frozen=True, array_like=True):
@@ -348,7 +346,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted
     heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by reporting node
     process_changes: tuple[ProcessChange, ...] = ()
-    partitions: tuple[Connectivity, ...] = ()  # the history of the network's state, including healthy periods
+    connectivity: tuple[Connectivity, ...] = ()  # the history, including healthy periods
     traffic: TrafficView = TrafficView()  # empty unless `has_user_nodes`
     forgotten: tuple[NodeId, ...] = ()  # the nodes that `forget` removed from `nodes`
     # The (version, text) of the rumours that `rumours` no longer holds, by "ORIGIN KEY".

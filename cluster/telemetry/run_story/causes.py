@@ -16,13 +16,13 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.commands.targets import without_port
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, partition_sides
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.overload import overload_delay_us
 from cluster.telemetry.quorum import quorum_size, voters_of
+from cluster.telemetry.reachability import find_blocked_peers, find_unreachable
 from cluster.telemetry.run_story.model import ALONE, EntryId, Obstacle
 from cluster.telemetry.view import ClusterView, Rumour
 
@@ -42,11 +42,11 @@ def apply_plan(obstacle: Obstacle, before: FaultPlan, view: ClusterView) -> Obst
     fault = view.faults[obstacle.fault].fault
     targets = frozenset(fault.targets)
     old_links = {(link.source, link.target): link for link in before.links}
-    blocked: dict[NodeId, set[NodeId]] = {}
+    blocked = []
     for link in view.plan.links:
         ends = (link.source, link.target)
         if link.cut and link.fault_id == fault.id:
-            blocked.setdefault(without_port(link.source), set()).add(without_port(link.target))
+            blocked.append(link)
         elif not obstacle.bad_links and _is_much_worse(link, old_links.get(ends, LinkFault(*ends))):
             obstacle = replace(obstacle, bad_links=targets)
     old_nodes = {node.node: node for node in before.nodes}
@@ -58,11 +58,7 @@ def apply_plan(obstacle: Obstacle, before: FaultPlan, view: ClusterView) -> Obst
             obstacle = replace(obstacle, bad_disks=targets)
         elif abs(node.skew_us - old.skew_us) >= _DELAY_MIN_US or abs(node.drift - old.drift) >= _DRIFT_MIN:
             obstacle = replace(obstacle, bad_clocks=targets)
-    if blocked and not view.has_user_nodes:
-        own_plan = FaultPlan(links=tuple(link for link in view.plan.links if link.fault_id == fault.id))
-        sides = partition_sides(own_plan, view.nodes)
-        obstacle = replace(obstacle, sides={node: number for number, side in enumerate(sides) for node in side})
-    return replace(obstacle, blocked={sender: frozenset(receivers) for sender, receivers in blocked.items()})
+    return replace(obstacle, blocked=find_blocked_peers(blocked))
 
 
 def _is_much_worse(link: LinkFault, old: LinkFault) -> bool:
@@ -83,32 +79,15 @@ def is_stopped(node: NodeId, obstacles: Sequence[Obstacle]) -> bool:
 def _are_separated(first: NodeId, second: NodeId, obstacles: Sequence[Obstacle]) -> bool:
     """Return whether the two nodes cannot exchange a request and its response."""
     return any(
-        sender in obstacle.stopped or receiver in obstacle.blocked.get(sender, ())
-        for obstacle in obstacles
-        for sender, receiver in ((first, second), (second, first))
+        first in each.stopped or second in each.stopped or second in each.blocked.get(first, ()) for each in obstacles
     )
 
 
 def _is_silenced(view: ClusterView, sender: NodeId, receiver: NodeId, obstacles: Sequence[Obstacle]) -> bool:
     """Return whether no gossip of `sender` can arrive at `receiver`, whether or not that is running."""
-    if is_stopped(sender, obstacles):
-        return True
-    cuts = [obstacle for obstacle in obstacles if obstacle.blocked]
-    if view.has_user_nodes or not cuts:  # a user's detector may need the direct link, in both directions
-        return _are_separated(sender, receiver, cuts)
-    # A partition of 100 nodes causes thousands of suspicions, which is too many for the search below.
-    if any(cut.sides.get(sender) != cut.sides.get(receiver) for cut in cuts if len(cut.sides) == len(view.nodes)):
-        return True
-    unreached = set(view.nodes).difference(*[obstacle.stopped for obstacle in obstacles]) | {receiver}
-    relays = [sender]
-    while relays and receiver in unreached:
-        relay = relays.pop()
-        reached = unreached
-        for cut in cuts:
-            reached = reached.difference(cut.blocked.get(relay, ()))
-        unreached -= reached
-        relays += reached
-    return receiver in unreached
+    stopped = {node for obstacle in obstacles for node in obstacle.stopped}
+    cuts = [obstacle.blocked for obstacle in obstacles if obstacle.blocked]
+    return sender in stopped or sender in find_unreachable(view, receiver, cuts, stopped)
 
 
 def _cannot_receive(view: ClusterView, sender: NodeId, receiver: NodeId, obstacles: Sequence[Obstacle]) -> bool:
@@ -137,7 +116,7 @@ def explain_suspicion(view: ClusterView, event: SuspicionChanged) -> EntryId:
         each
         for each in obstacles
         if pair & each.bad_links
-        or _are_separated(event.node, event.subject, [each])  # gossip is an exchange, so a one-way cut thins it
+        or _are_separated(event.node, event.subject, [each])  # relays remain, but they are slower than the direct link
         or (view.servers and event.subject in each.bad_disks)  # a server may block on its disk
     ]
     return _find_only_cause(view, possible + _list_clock_steps(view, pair, event.at_us, event.silence_us))

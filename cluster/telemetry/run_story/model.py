@@ -110,8 +110,7 @@ class Obstacle(msgspec.Struct, frozen=True):
     ended_us: Micros | None = None
     repair: EntryId = ALONE
     stopped: frozenset[NodeId] = frozenset()
-    blocked: dict[NodeId, frozenset[NodeId]] = {}  # the receivers, by sender
-    sides: dict[NodeId, int] = {}  # the side of each node, with only these links blocked
+    blocked: dict[NodeId, frozenset[NodeId]] = {}  # see `reachability.BlockedPeers`
     broken_disks: frozenset[NodeId] = frozenset()
     # The remaining fields name nodes that still work, but badly enough to explain a timeout.
     bad_disks: frozenset[NodeId] = frozenset()

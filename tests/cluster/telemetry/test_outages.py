@@ -34,7 +34,7 @@ def test_partition_separates_only_nodes_on_different_sides():
 
 def test_blocked_link_counts_only_if_no_relay_remains():
     view = view_of(blocked(10, ("n2", "n1")), blocked(20, ("n2", "n1"), ("n2", "n3")))
-    assert (peer_outages(view, "n1", "n2"), peer_outages(view, "n2", "n1")) == ([Outage("partitioned", 20, 0)], [])
+    assert peer_outages(view, "n1", "n2") == peer_outages(view, "n2", "n1") == [Outage("partitioned", 20, 0)]
 
 
 def test_outage_older_than_the_history_is_still_reported():

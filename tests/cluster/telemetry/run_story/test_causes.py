@@ -70,7 +70,14 @@ def delivers(faults, sender, receiver):
 def hides(faults, subject, observer):
     informed = {subject}
     for _ in NODES:
-        informed |= {node for node in NODES for other in informed if delivers(faults, other, node)}
+        # A node sends its state only in response to the receiver's digests.
+        asking = [
+            (node, other)
+            for node in NODES
+            for other in informed
+            if all((node, other) not in each.cut for each in faults)
+        ]
+        informed |= {node for node, other in asking if delivers(faults, other, node)}
     return observer not in informed
 
 
@@ -106,14 +113,7 @@ def judge(events):
             case e.SuspicionChanged(is_suspected=True, at_us=at):
                 window = (faults, at - event.silence_us, at)
                 unheard = find_causes(*window, partial(hides, subject=event.subject, observer=event.node))
-                # A node that cannot send gets no responses, and its peers soon stop gossiping to it.
-                unanswered = find_causes(*window, partial(hides, subject=event.node, observer=event.subject))
-                one_way = {
-                    fault.id
-                    for fault in faults
-                    if (event.node, event.subject) in fault.cut and (event.subject, event.node) not in fault.cut
-                }
-                allowed[EffectKind.SUSPECTED, at, event.node, event.subject] = unheard | (unanswered & one_way)
+                allowed[EffectKind.SUSPECTED, at, event.node, event.subject] = unheard
             case e.RoleReported(role="leader", at_us=at):
                 allowed[EffectKind.ELECTED, at, event.node] = explain_loss(leader, at)
                 leader = event.node

@@ -97,7 +97,7 @@ def _latest_process_outages(view: ClusterView) -> list[Episode]:
 def _latest_partition_outage(view: ClusterView) -> list[Episode]:
     """Return the latest partition that blocked a node's heartbeats, as a list of at most one outage."""
     ended_us = 0
-    for partition in reversed(view.partitions):
+    for partition in reversed(view.connectivity):
         if (pair := _find_separated_pair(view, partition)) is not None:
             return [Episode(partition.since_us, ended_us, pair)]
         ended_us = partition.since_us
@@ -106,12 +106,9 @@ def _latest_partition_outage(view: ClusterView) -> list[Episode]:
 
 def _find_separated_pair(view: ClusterView, partition: Connectivity) -> NodePair | None:
     """Return a pair in which the peer's heartbeats cannot reach the observer. Prefer observers on the largest side."""
-    sides = [known for side in partition.sides if (known := [node for node in side if node in view.nodes])]
-    if len(sides) > 1:
-        running = [node for node in sides[0] if view.nodes[node].process == "up"]
-        return NodePair((running or sides[0])[0], sides[-1][0])
-    if senders := [node for node in partition.cannot_send if node in view.nodes]:
-        return NodePair("", senders[0])
-    if receivers := [node for node in partition.cannot_receive if node in view.nodes]:
-        return NodePair(receivers[0], default_observer(view, receivers[0]))
+    for observers, peers in partition.separated:
+        known = [node for node in observers if node in view.nodes]
+        if known and (missed := sorted_by_number(peers & view.nodes.keys())):
+            running = [node for node in known if view.nodes[node].process == "up"]
+            return NodePair((running or known)[0], missed[0])
     return None

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.core.types import NodeId, node_number
+from cluster.telemetry.outages import partitioned_since
 from cluster.telemetry.roster import current_observers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
@@ -142,11 +143,10 @@ def _describe_actual_state(view: ClusterView, name: NodeId) -> str:
 def _style_of_opinions(view: ClusterView, opinions: PeerOpinions) -> str:
     """Return the style for a node's opinions.
 
-    It is "bad" if a running node is suspected by a node on the same side of the partition, or if a crashed node is seen
-    as alive.
+    It is "bad" if a running node is suspected by a node that it can reach, or if a crashed node is seen as alive.
     """
     node = view.nodes[opinions.subject]
     if node.process != "up":
         return "bad" if opinions.seen_alive_by and node.process == "down" else "warn"
-    is_false_suspicion = any(view.nodes[name].side == node.side for name in opinions.suspected_by)
+    is_false_suspicion = any(partitioned_since(view, name, node.node) is None for name in opinions.suspected_by)
     return "bad" if is_false_suspicion else "warn" if opinions.suspected_by else "dim"

@@ -15,10 +15,11 @@ from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.freeze import lab_age_us, lab_duration_us, lab_us
+from cluster.telemetry.outages import partitioned_since
 from cluster.telemetry.rumours import measure_spread_us
 from cluster.telemetry.view import ClusterView, Rumour
 from cluster.text.durations import format_duration
-from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
+from tui.modes.lab.connectivity import side_letter, sorted_by_side
 from tui.modes.lab.panes.gossip.columns import (
     SIDE_SEPARATOR,
     ColumnLayout,
@@ -58,7 +59,6 @@ class RumourSpread(NamedTuple):
         interval_us: The gossip interval when the rumor started. It is the length of a round.
         fanout: The number of peers that a node contacts per round, as set when the rumor started.
         receipts: Maps each informed node to the round in which it received the rumor, and the sender.
-        partitioned_since_us: The lab time at which the oldest active partition began, or now if there is none.
         last_round: The round in which the last node was reached, or the current round while the rumor is spreading.
     """
 
@@ -66,7 +66,6 @@ class RumourSpread(NamedTuple):
     interval_us: Micros
     fanout: int
     receipts: dict[NodeId, tuple[int, NodeId]]
-    partitioned_since_us: Micros
     last_round: int
 
 
@@ -115,13 +114,10 @@ def group_by_round(view: ClusterView, rumour: Rumour) -> RumourSpread:
         late = lab_duration_us(view, rumour.began_us, report.at_us)
         number = 0 if report.node == rumour.origin else max(1, -(-late // interval))
         learned.setdefault(report.node, (number, report.sender))
-    blocked = {link.fault_id for link in view.plan.links if link.cut}
-    began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)
     current_round = lab_age_us(view, rumour.began_us) // interval
     last = max(newest, current_round) if rumour.waiting else newest
-    partitioned_since_us = lab_us(view, min(began, default=view.now_us))
-    return RumourSpread(rumour, interval, fanout, learned, partitioned_since_us, last)
+    return RumourSpread(rumour, interval, fanout, learned, last)
 
 
 def _rounds_to_draw(spread: RumourSpread, max_rows: int) -> list[int]:
@@ -194,13 +190,12 @@ def _state_in_round(view: ClusterView, spread: RumourSpread, node_id: NodeId, ro
     if learned is not None and learned[0] <= round_number:
         return "new" if learned[0] == round_number else "knows"
     node = view.nodes[node_id]
-    origin = view.nodes.get(spread.rumour.origin)
     if node.process in ("paused", "down") and lab_us(view, node.since_us) <= end_us:
         return "dead" if node.process == "down" else "paused"
     if learned is None and node_id not in spread.rumour.waiting:
         return "uncounted"
-    is_other_side = origin is not None and node.side != origin.side
-    return "cut" if is_other_side and spread.partitioned_since_us <= end_us else "not"
+    since_us = partitioned_since(view, node_id, spread.rumour.origin)
+    return "cut" if since_us is not None and lab_us(view, since_us) <= end_us else "not"
 
 
 def _render_progress_bar(
@@ -270,8 +265,8 @@ def _describe_unreached(view: ClusterView, spread: RumourSpread, missing: list[N
             reason = f"origin {spread.rumour.origin} forgotten"
         elif node.process == "paused":
             reason = "paused"
-        elif is_partitioned(view) and node.side != origin.side:
-            reason = f"partitioned, side {side_letter(node.side)}"
+        elif partitioned_since(view, name, origin.node) is not None:
+            reason = f"partitioned, side {side_letter(node.side)}" if node.side != origin.side else "partitioned"
         else:
             reason = "still spreading"
         groups.setdefault(reason, []).append(name)

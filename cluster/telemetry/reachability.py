@@ -1,0 +1,45 @@
+"""Decides which nodes can receive each other's heartbeats. Reports, charts and the story all use this one rule.
+
+A link carries heartbeats only if it is open in both directions. Built-in gossip sends state only in response to the
+peer's digests, so a one-way partition silences both sides. Any running built-in node relays heartbeats. A user's
+detector may have no relays, so it needs the direct link.
+
+For example, if n1 cannot send to n2, the two still reach each other through n3, until n3 is paused.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
+
+from cluster.commands.targets import without_port
+from cluster.core.types import NodeId
+from cluster.faults.plan import LinkFault
+from cluster.telemetry.view import ClusterView
+
+BlockedPeers = dict[NodeId, frozenset[NodeId]]  # for each node, the peers whose link is blocked in either direction
+
+
+def find_blocked_peers(links: Iterable[LinkFault]) -> BlockedPeers:
+    blocked = defaultdict(set)
+    for link in links:
+        if link.cut:
+            blocked[without_port(link.source)].add(without_port(link.target))
+            blocked[without_port(link.target)].add(without_port(link.source))
+    shared = {peers: peers for peers in map(frozenset, blocked.values())}  # identical objects compare fastest
+    return {node: shared[frozenset(peers)] for node, peers in blocked.items()}
+
+
+def find_unreachable(
+    view: ClusterView, node: NodeId, cuts: Sequence[BlockedPeers], stopped: Collection[NodeId]
+) -> frozenset[NodeId]:
+    """Return the peers that `cuts` separate from `node`. Being `stopped` only prevents a node from relaying."""
+    unreached = frozenset(view.nodes) - {node} if cuts else frozenset()
+    relays = {node}
+    while relays and unreached:
+        # Halving 100 nodes causes 5,000 suspicions, so the relays that have the same blocked peers are tried once.
+        kinds = set(zip(*[[cut.get(relay, ()) for relay in relays] for cut in cuts], strict=True))
+        reached = set().union(*[unreached.difference(*blocked) for blocked in kinds])
+        unreached -= reached
+        relays = set() if view.has_user_nodes else reached.difference(stopped)
+    return unreached
