@@ -348,7 +348,10 @@ def _on_fault_ended(view: ClusterView, event: events.FaultEnded) -> ClusterView:
 def _on_fault_plan_changed(view: ClusterView, event: events.FaultPlanChanged) -> ClusterView:
     """Apply the combined effect of the active faults: the speed of lab time, partitions and blocked links."""
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
-    return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
+    # A plan follows its `FaultBegan`, from which detection times count, as do the story's delays.
+    old_id, new_id = (max((link.fault_id for link in plan.links), default=0) for plan in (view.plan, event.plan))
+    at_us = view.faults[new_id].fault.at_us if new_id > old_id and new_id in view.faults else event.at_us
+    return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), at_us)
 
 
 def _on_command_done(view: ClusterView, event: events.CommandDone) -> ClusterView:

@@ -38,7 +38,7 @@ def find_unreachable(
     relays = {node}
     while relays and unreached:
         # Halving 100 nodes causes 5,000 suspicions, so the relays that have the same blocked peers are tried once.
-        kinds = set(zip(*[[cut.get(relay, ()) for relay in relays] for cut in cuts], strict=True))
+        kinds = dict.fromkeys(zip(*[[cut.get(relay, ()) for relay in relays] for cut in cuts], strict=True))
         reached = set().union(*[unreached.difference(*blocked) for blocked in kinds])
         unreached -= reached
         relays = set() if view.has_user_nodes else reached.difference(stopped)

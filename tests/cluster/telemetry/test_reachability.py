@@ -95,3 +95,9 @@ def test_one_way_partition_of_real_gossip_explains_the_suspicions_of_both_sides(
     for verdict in view.verdicts:
         assert is_charted_as_partitioned(view, verdict.observer, verdict.subject)
         assert view.story.suspicion_causes[verdict.observer][verdict.subject] == obstacle.cause
+
+
+def test_detection_time_counts_from_the_fault_and_not_from_its_plan():
+    began, plan = block(100 * MS, {("n1", node): 1 for node in NODES[1:]})
+    view = start(began, replace(plan, at_us=130 * MS))
+    assert suspect(view, "n2", "n1").verdicts[-1].detection_us == 1_900 * MS
