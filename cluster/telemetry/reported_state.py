@@ -31,6 +31,20 @@ SHOWN_ENTRY_CHARS_MAX: Final = 160
 FACTS_MAX: Final = 12
 # The text of a warning in a repro's recording. Readers recognize it, so do not reword it.
 STATES_MERGED: Final = "older changes of state are merged to fit the recording; to see each one, add the program"
+# A server's own ID. It enables stricter rules, so it needs a name that no program uses for a field of its own.
+ID_FIELD: Final = "faultline_id"
+ROLE_SYNONYMS: Final = {
+    **dict.fromkeys(("primary", "master", "leading", "l"), "leader"),
+    **dict.fromkeys(("secondary", "backup", "replica", "standby", "slave", "following", "f"), "follower"),
+    "c": "candidate",
+    **dict.fromkeys(("nonvoter", "observer"), "learner"),
+}
+
+
+def to_raft_role(role: str) -> str:
+    """Return Raft's word for a stored role, such as `leader` for `role.primary`, or else the role itself."""
+    word = "".join(filter(str.isalpha, role.rpartition(".")[2])).removeprefix("state").removeprefix("role")
+    return ROLE_SYNONYMS.get(word, role)
 
 
 class ReportedLog(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -10,20 +10,18 @@ import msgspec
 
 from cluster.check.states.log import InvalidState, StateLog, format_value, is_number, update_log
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.reported_state import FIELD_NAME_CHARS_MAX, FIELDS_MAX, SHOWN_VALUE_CHARS_MAX, StateReported
+from cluster.telemetry.reported_state import (
+    FIELD_NAME_CHARS_MAX,
+    FIELDS_MAX,
+    SHOWN_VALUE_CHARS_MAX,
+    StateReported,
+    to_raft_role,
+)
 
 VALUE_BYTES_MAX: Final = 64 * 1024
 FIELD_NAME: Final = re.compile(rf"[^\W\d][\w.-]{{0,{FIELD_NAME_CHARS_MAX - 1}}}")
-# A server's own ID. It enables stricter rules, so it needs a name that no program uses for a field of its own.
-ID_FIELD: Final = "faultline_id"
 
 _ROLE = re.compile(r"(?:raft|node|server|state|role|type)*(leader|follower|precandidate|candidate|learner)(?:state)?")
-_ROLE_SYNONYMS: Final = {
-    **dict.fromkeys(("primary", "master", "leading", "l"), "leader"),
-    **dict.fromkeys(("secondary", "backup", "replica", "standby", "slave", "following", "f"), "follower"),
-    "c": "candidate",
-    **dict.fromkeys(("nonvoter", "observer"), "learner"),
-}
 _ROLE_DETAILS = re.compile(r"(?<=\w)(?: \{|[{@]|\([A-Z]).*", re.DOTALL)  # as in `Leader { next: 3 }` and `Leader@1f`
 # As in `Some(2)`, `NodeId(2)`, `Optional[2]` and `"a"`
 _WRAPPED_NAME = re.compile(r"""(?:[A-Z]\w*[(\[]|b?["'])(.*)[)\]"']""")
@@ -99,12 +97,6 @@ def read_name(value: Any) -> str:
         if wrapped := _WRAPPED_NAME.fullmatch(name):
             name = wrapped[1]
     return "" if _NOBODY.fullmatch(name) else name
-
-
-def to_raft_role(role: str) -> str:
-    """Return Raft's word for a stored role, such as `leader` for `role.primary`, or else the role itself."""
-    word = "".join(filter(str.isalpha, role.rpartition(".")[2])).removeprefix("state").removeprefix("role")
-    return _ROLE_SYNONYMS.get(word, role)
 
 
 def read_role(fields: Mapping[str, Any]) -> str:

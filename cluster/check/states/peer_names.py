@@ -17,9 +17,10 @@ from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
 from cluster.check.invariants.monitor import forget_oldest
-from cluster.check.states.fields import ID_FIELD, read_name
+from cluster.check.states.fields import read_name
 from cluster.check.states.log import InvalidState, format_value
 from cluster.core.types import NodeId, Role
+from cluster.telemetry.reported_state import ID_FIELD
 
 ADD_ID: Final = f'report each server\'s own ID as "{ID_FIELD}"'
 

@@ -46,10 +46,11 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
-from cluster.check.states.fields import DOCUMENTED_FIELDS, ID_FIELD, ProgramState, read_role
+from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, read_role
 from cluster.check.states.log import InvalidState, StateLog
 from cluster.check.states.step import RaftState, Step
 from cluster.core.types import MS, Micros, NodeId, Role
+from cluster.telemetry.reported_state import ID_FIELD
 
 _BURST_GAP_US: Final[Micros] = 5 * MS  # the lines of one handler follow each other faster, unless it waits for a disk
 _BURST_WAIT_US: Final[Micros] = 30 * MS  # for the rest of the last burst

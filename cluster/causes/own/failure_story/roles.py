@@ -5,10 +5,9 @@ from __future__ import annotations
 from textwrap import shorten
 
 from cluster.causes.own.failure_story.model import StoryLine
-from cluster.check.states.fields import ID_FIELD, to_raft_role
 from cluster.core.types import NodeId, Role
 from cluster.telemetry.events import RoleReported
-from cluster.telemetry.reported_state import ReportedState, StateReported
+from cluster.telemetry.reported_state import ID_FIELD, ReportedState, StateReported, to_raft_role
 from cluster.text.event_phrases import format_election, format_predicate
 
 _STATE_CHARS_MAX = 100  # with its label, two rows of a terminal

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cluster.check.states.fields import to_raft_role
 from cluster.check.states.tracker import StateTracker
 from cluster.core.types import SECOND, Micros, NodeId, Role
+from cluster.telemetry.reported_state import to_raft_role
 
 
 class StatedRoles:

@@ -99,7 +99,8 @@ def run_timers(log):
         else:
             log.put("term", 1)
             report("candidate", 1, "store")
-            time.sleep(0.1)
+            while time.monotonic() < STARTED + 2.2:
+                yield
             report("leader", 1, "store")
     while BUG != "panics when late" or time.monotonic() < last + 1:
         last = time.monotonic()
