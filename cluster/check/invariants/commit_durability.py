@@ -132,7 +132,7 @@ class CommitDurability(Monitor):
             first, commit_term = self._first_applied[index]
             if term_at(state.log, index) == first.term and event.term >= commit_term:
                 done, _ = self.applied_words
-                evidence = f"{event.node} overwrites entry {index} of term {first.term}, which other nodes have {done}"
+                evidence = f"{event.node} overwrites entry {index} of term {first.term}, which {first.node} has {done}"
                 application = Observation(first.node, first.at_us, f"{done} entry {index} of term {first.term}")
                 return self._violated(
                     event.at_us, evidence, application, truncation, detail=ViolationDetail((event.node,))

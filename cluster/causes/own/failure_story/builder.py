@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import combinations, pairwise
 from operator import attrgetter
 
 from msgspec.structs import replace
@@ -62,14 +62,16 @@ def build_failure_story(
     causes = list(map(read_cause, diagnosis.causes))
     ranked = focus.rank(context.faults)
     faults = _select_faults(context, focus, ranked, diagnosis)
-    roles = _list_roles(context, proof)
-    lines = [*_describe_faults(context, focus, faults, proof), *_select_roles(roles, faults, proof), *proof]
+    roles = _list_roles(context, focus, proof)
+    lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
+    lines += [*_select_roles(roles, faults, focus, proof), *proof]
     lines = sorted(_add_causes(lines, causes), key=_order_line)
     omitted = {
-        "role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),
-        "witness row": sum(line not in lines for line in story.lines),
+        "other role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),
+        "other witness row": sum(line not in lines for line in story.lines),
     }
-    remarks = [*story.remark.splitlines(), "" if ranked else "No injected fault precedes this."]
+    has_fault = any(fault.verb != EXIT for fault in ranked)
+    remarks = [*story.remark.splitlines(), "" if has_fault else "No injected fault precedes this."]
     remarks.append(_describe_omissions(focus, [fault for fault in ranked if fault not in faults], omitted))
     if (diagnosis.runs or diagnosis.untested) and not causes:
         remarks.append(f"Cause: {summarize_experiments(diagnosis)}.")
@@ -97,28 +99,23 @@ def _select_faults(context: Context, focus: Focus, ranked: Sequence[Fault], diag
     numbers = {cause.number for cause in diagnosis.causes if cause.kind == "fault"}
     decisive = [fault for fault in context.faults if fault.line.fault in numbers]
     others = [fault for fault in ranked if fault not in decisive]
-    if others and not diagnosis.runs:  # otherwise the run is shrunk, and even its unlikely faults could not be removed
-        # Beside a known loss of data, a mere coincidence in time or place would only distract.
-        worst = Rating.DIRECT if focus.rate(others[0]) is Rating.DESTRUCTIVE else Rating.INDIRECT
-        others = [fault for fault in others if focus.rate(fault) <= worst] or others[:1]
+    if not diagnosis.runs:  # otherwise the run is shrunk, and even its unlikely faults could not be removed
+        others = focus.select(others)
     return decisive + others[: max(0, _FAULTS_MAX - len(decisive))]
 
 
-def _describe_faults(
-    context: Context, focus: Focus, faults: Sequence[Fault], proof: Sequence[StoryLine]
-) -> Iterator[StoryLine]:
-    """Yield the faults with their lost changes and restarts, and the first states of a node that the proof accuses."""
-    nodes = {node for line in proof for node in line.nodes}
-    for fault in faults:
-        yield fault.line
-        effects = [_describe_loss(fault, crash, focus) for crash in fault.crashes if crash.lost]
-        for line in (*effects, *fault.repairs.values()):
-            # Of a fault on several nodes, only the effects on the proof's nodes are worth their lines.
-            if line.at_us <= proof[-1].at_us and (line.nodes[0] in nodes or line.nodes == fault.line.nodes):
-                yield line
+def _describe_fault(fault: Fault, focus: Focus, proof: Sequence[StoryLine]) -> Iterator[StoryLine]:
+    """Yield a fault's line, and those of its effects."""
+    nodes = dict.fromkeys(node for line in proof for node in line.nodes)
+    cuts = [f"{node} from {peer}" for node, peer in combinations(nodes, 2) if peer in fault.blocked.get(node, ())]
+    yield replace(fault.line, text=f"{fault.line.text}, which separates {cuts[0]}") if cuts else fault.line
+    losses = [_describe_loss(fault, crash, focus) for crash in fault.crashes if crash.lost]
+    for line in (*losses, *fault.repairs.values()):
+        # Of a fault on several nodes, only the effects on the proof's nodes are worth their lines.
+        if line.at_us <= proof[-1].at_us and (line.nodes[0] in nodes or line.nodes == fault.line.nodes):
+            yield line
     # A first state shows what has survived a restart. Without it, any later bug would look like a missing sync.
-    first_states = {line.nodes: line for line in _list_states(context, proof) if line.kind == "state"}
-    yield from first_states.values()
+    yield from (line for line in fault.first_states if line.nodes[0] in focus.accused and line.at_us < focus.until_us)
 
 
 def _describe_loss(fault: Fault, crash: CrashObserved, focus: Focus) -> StoryLine:
@@ -129,39 +126,31 @@ def _describe_loss(fault: Fault, crash: CrashObserved, focus: Focus) -> StoryLin
     return StoryLine(crash.at_us, "disk", (crash.node,), text, fault=fault.line.fault)
 
 
-def _list_states(context: Context, proof: Sequence[StoryLine]) -> list[StoryLine]:
-    """List what an accused node has reported since the proof's first fact, and before it broke an invariant."""
-    wrong = next((line for line in proof if line.is_wrong and line.kind == "state"), None)
-    if wrong is None:
+def _list_roles(context: Context, focus: Focus, proof: Sequence[StoryLine]) -> list[StoryLine]:
+    """List the leader changes and an accused node's role changes, except those that the proof shows itself."""
+    if len(context.view.nodes) == 1 and not focus.accused:
         return []
-    states = (line for line in context.roles.details if line.nodes[0] in wrong.nodes)
-    return [line for line in states if proof[0].at_us <= line.at_us < wrong.at_us]
-
-
-def _list_roles(context: Context, proof: Sequence[StoryLine]) -> list[StoryLine]:
-    """List the role changes up to the end of the proof, except those that it shows itself."""
+    roles = [line for line in context.roles.other_changes if line.nodes[0] in focus.accused]
+    roles = [line for line in roles if proof[0].at_us <= line.at_us] + context.roles.leader_changes
     stated = {(line.at_us, line.nodes) for line in proof if line.kind == "state"}
-    if len(context.view.nodes) == 1 and not stated:
-        return []
-    roles = (line for line in (*context.roles.leader_changes, *_list_states(context, proof)) if line.kind == "role")
-    roles = (line for line in roles if line.at_us <= proof[-1].at_us and (line.at_us, line.nodes) not in stated)
+    roles = [line for line in roles if line.at_us <= proof[-1].at_us and (line.at_us, line.nodes) not in stated]
     return sorted(roles, key=attrgetter("at_us"))
 
 
-def _select_roles(roles: Sequence[StoryLine], faults: Sequence[Fault], proof: Sequence[StoryLine]) -> list[StoryLine]:
-    began_us = min(line.at_us for line in (*(fault.line for fault in faults), *proof))
-    earlier = (
-        [] if any(fault.names_leader for fault in faults) else [line for line in roles if line.at_us < began_us][-1:]
-    )
-    wrong = next((line for line in proof if line.is_wrong and line.kind == "state"), None)
-
+def _select_roles(
+    roles: Sequence[StoryLine], faults: Sequence[Fault], focus: Focus, proof: Sequence[StoryLine]
+) -> list[StoryLine]:
     def rank(line: StoryLine) -> tuple[bool, Micros]:
-        if wrong is not None and line.nodes[0] in wrong.nodes:
-            return False, abs(line.at_us - wrong.at_us)
+        if line.nodes[0] in focus.accused:
+            return False, abs(line.at_us - focus.until_us)
         # A lost write is read only at the end of the run, so the events near the proof's first line say the most.
         return True, abs(line.at_us - proof[0].at_us)
 
-    return sorted([*earlier, *(line for line in roles if line.at_us >= began_us)], key=rank)[:_ROLES_MAX]
+    began_us = min(line.at_us for line in (*(fault.line for fault in faults), *proof))
+    candidates = [line for line in roles if line.at_us >= began_us]
+    if not any(fault.names_leader for fault in faults):
+        candidates += [line for line in roles if line.at_us < began_us][-1:]
+    return sorted(candidates, key=rank)[:_ROLES_MAX]
 
 
 def _add_causes(lines: list[StoryLine], causes: Sequence[Cause]) -> list[StoryLine]:
@@ -185,13 +174,12 @@ def _add_causes(lines: list[StoryLine], causes: Sequence[Cause]) -> list[StoryLi
 
 def _describe_omissions(focus: Focus, faults: Sequence[Fault], others: dict[str, int]) -> str:
     """Count the omitted faults, by kind if they are plausible causes, and the `others`, by their noun."""
-    plausible = Counter(
-        _NOUNS.get(each.verb, ("network fault",)) for each in faults if focus.rate(each) < Rating.UNLIKELY
-    )
-    suspects = join_words([format_count(count, *nouns) for nouns, count in plausible.items()])
-    counts = [format_count(count, f"other {noun}") for noun, count in others.items() if count]
-    if unlikely_count := len(faults) - plausible.total():
-        counts.insert(0, format_count(unlikely_count, "less likely fault"))
+    plausible = [fault.verb for fault in faults if focus.rate(fault) < Rating.UNLIKELY]
+    unlikely = [fault.verb for fault in faults if focus.rate(fault) is Rating.UNLIKELY]
+    kinds = Counter(_NOUNS.get(verb, ("network fault",)) for verb in plausible)
+    suspects = join_words([format_count(count, *nouns) for nouns, count in kinds.items()])
+    totals = Counter("other exit" if verb == EXIT else "less likely fault" for verb in unlikely) + Counter(others)
+    counts = [format_count(count, noun) for noun, count in totals.items()]
     parts = filter(None, (suspects and f"{suspects} that could also be the cause", join_words(counts)))
     return f"Not shown: {text}." if (text := "; ".join(parts)) else ""
 

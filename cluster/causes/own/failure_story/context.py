@@ -11,13 +11,14 @@ from msgspec.structs import replace
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.processes import describe_exit
 from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.causes.own.failure_story.roles import Roles
+from cluster.causes.own.failure_story.roles import Roles, describe_first_state
 from cluster.causes.own.failure_story.suspects import EXIT, Fault
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.fold import fold
 from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.reported_state import StateReported
+from cluster.telemetry.reachability import find_blocked_peers
+from cluster.telemetry.reported_state import ReportedState, StateReported
 from cluster.telemetry.run_story.model import ActionKind, Entry
 from cluster.telemetry.run_story.wording import describe_action
 from cluster.telemetry.view import EMPTY
@@ -57,7 +58,9 @@ class Context:
             case events.FaultBegan() if is_in_story and event.kind != "every":
                 self._add_fault(event)
             case StateReported():
-                self.roles.add_state(event, before.traffic.states.get(event.node))
+                self._add_state(event, before.traffic.states.get(event.node))
+            case events.FaultPlanChanged() if self.faults:
+                self._add_plan(event, self.faults[-1])
             case events.RoleReported():
                 self.roles.add_role(event, is_known=is_in_story)
             case events.ProcessChanged(state="down"):
@@ -69,15 +72,24 @@ class Context:
             case events.ProcessChanged(state="starting" | "up") if event.node in self._stopped_by:
                 self._add_recovery(event, before.nodes[event.node].process)
             case traffic.TrafficCounted():
-                for node in event.stale_leaders.keys() & self._recovered_from.keys():
-                    line = self._recovered_from[node].repairs[node]
-                    if event.at_us - line.at_us in _STALE_REPORT_US:
-                        text = f"{line.text}, and still acts as the leader"
-                        self._recovered_from.pop(node).repairs[node] = replace(line, text=text)
+                self._mark_stale_leaders(event)
             case traffic.MessagesManipulated():
                 self.faults.append(
                     Fault(StoryLine(event.at_us, "fault", (), f"command: {event.text}"), "", event.at_us)
                 )
+
+    def _add_plan(self, event: events.FaultPlanChanged, newest: Fault) -> None:
+        if newest.is_shaped and not newest.blocked:
+            newest.blocked = find_blocked_peers(each for each in event.plan.links if each.fault_id == newest.line.fault)
+
+    def _add_state(self, event: StateReported, before: ReportedState | None) -> None:
+        self.roles.add_state(event, before)
+        # In real time, a process's first report can overtake the news of its start.
+        fault = self._recovered_from.get(event.node)
+        if self.view.nodes[event.node].process == "down":
+            fault = self._stopped_by.get(event.node)
+        if fault and before and before.epoch != event.epoch:
+            fault.first_states.append(describe_first_state(event))
 
     def _add_recovery(self, event: events.ProcessChanged, earlier_state: str) -> None:
         if earlier_state not in RECOVERIES:
@@ -87,6 +99,13 @@ class Context:
         fault.repairs[event.node] = StoryLine(event.at_us, "repair", (event.node,), text, fault=fault.line.fault)
         if fault.verb == EXIT:
             fault.ended_us = event.at_us
+
+    def _mark_stale_leaders(self, event: traffic.TrafficCounted) -> None:
+        for node in event.stale_leaders.keys() & self._recovered_from.keys():
+            line = self._recovered_from[node].repairs[node]
+            if event.at_us - line.at_us in _STALE_REPORT_US:
+                text = f"{line.text}, and still acts as the leader"
+                self._recovered_from.pop(node).repairs[node] = replace(line, text=text)
 
     def _add_fault(self, began: events.FaultBegan) -> None:
         command = _DURATION.sub("", began.text)
@@ -115,6 +134,7 @@ class Context:
                 end.at_us if end else sys.maxsize,
                 has_struck_leader=not self.roles.leaders.keys().isdisjoint(line.nodes),
                 names_leader=verb in PREDICATES and not self.roles.leaders.keys().isdisjoint(nodes),
+                is_shaped=not nodes,
                 had_effect=not (end and end.no_effect),
                 is_damaging=verb == "wipe" or (verb == "action" and arguments[0] in damaging),
                 crashes=crashes,

@@ -18,13 +18,13 @@ class Roles:
 
     Attributes:
         leaders: The term of each node that leads.
-        details: The other role changes, and the first state after each restart.
+        other_changes: The other role changes, such as a candidacy.
     """
 
     def __init__(self) -> None:
         self.leaders: dict[NodeId, int] = {}
         self.leader_changes: list[StoryLine] = []
-        self.details: list[StoryLine] = []
+        self.other_changes: list[StoryLine] = []
         self._stating: set[NodeId] = set()  # the nodes whose state has a role, which a probe reports only later
 
     def add_role(self, event: RoleReported, *, is_known: bool) -> None:
@@ -44,8 +44,6 @@ class Roles:
         is_first = before is None or before.epoch != event.epoch
         if is_first and before is not None:
             self.leaders.pop(node, None)  # its last report can follow the news of its exit
-            text = f"{node}: first state after the restart: {_summarize_state(state)}"
-            self.details.append(StoryLine(event.at_us, "state", (node,), text))
         if role not in tuple(Role):  # another word may be the program's name for its leader
             self._stating.discard(node)
             return
@@ -56,7 +54,7 @@ class Roles:
         elif self.leaders.pop(node, None) is not None:
             self.leader_changes.append(_describe_role(event, format_predicate("step down")))
         elif "role" in event.fields and not is_first:
-            self.details.append(
+            self.other_changes.append(
                 _describe_role(event, f"becomes a {role} in term {term}" if term else f"becomes a {role}")
             )
 
@@ -69,10 +67,12 @@ def _describe_role(event: RoleReported | StateReported, predicate: str) -> Story
     return StoryLine(event.at_us, "role", (event.node,), f"{event.node} {predicate}")
 
 
-def _summarize_state(state: ReportedState) -> str:
-    """Return, for example, "follower, term 1, vote for n2, log ends at 7"."""
+def describe_first_state(event: StateReported) -> StoryLine:
+    """Describe the first report of a restarted process, as in "follower, term 1, vote for n2, log ends at 7"."""
+    state = ReportedState().updated(event)
     vote = state.value("voted_for")
     words = {"role": state.value("role"), "voted_for": f"vote for {vote}" if vote else "no vote"}
     parts = [str(words.get(name, f"{name} {text}")) for name, text in state.fields.items() if name != ID_FIELD]
     parts += [f"log ends at {state.log.last_index}"] if state.log else []
-    return shorten(", ".join(parts), _STATE_CHARS_MAX, placeholder=" …")
+    summary = shorten(", ".join(parts), _STATE_CHARS_MAX, placeholder=" …")
+    return StoryLine(event.at_us, "state", (event.node,), f"{event.node}: first state after the restart: {summary}")

@@ -22,6 +22,7 @@ from typing import Final
 
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry.reachability import BlockedPeers
 from cluster.telemetry.traffic import CrashObserved
 
 EXIT: Final = "exit"  # the verb of an exit that no fault has caused directly
@@ -39,7 +40,8 @@ class Fault:
         names_leader: Whether its line says that it struck the leader.
         is_damaging: Whether it is a wipe, or an action that is declared to damage data.
         crashes: Its crash points and lost changes.
-        repairs: The line in which each node runs again.
+        is_shaped, blocked: Whether its line only quotes its command, such as `partition ring`, and then its cuts.
+        repairs, first_states: The lines in which each node runs again, and first reports its state after that.
     """
 
     line: StoryLine
@@ -47,10 +49,13 @@ class Fault:
     ended_us: Micros
     has_struck_leader: bool = False
     names_leader: bool = False
+    is_shaped: bool = False
     had_effect: bool = True
     is_damaging: bool = False
     crashes: list[CrashObserved] = field(default_factory=list)
     repairs: dict[NodeId, StoryLine] = field(default_factory=dict)
+    first_states: list[StoryLine] = field(default_factory=list)
+    blocked: BlockedPeers = field(default_factory=dict)
 
     def has_destroyed(self, since_us: Micros) -> bool:
         """Return whether it is known to have destroyed data that was written at that time or later."""
@@ -71,6 +76,7 @@ class Focus:
 
     Attributes:
         since_us, until_us: The period in which a lasting fault can have done the damage.
+        accused: The nodes whose state violates a check.
     """
 
     def __init__(self, proof: Sequence[StoryLine], since_us: Micros, node_count: int) -> None:
@@ -84,7 +90,7 @@ class Focus:
         # If several nodes miss a write, the fault need not have struck any of these readers.
         self.nodes = {node for line in lines if not line.is_final or len(line.nodes) == 1 for node in line.nodes}
         self._exited = [line.nodes for line in proof if line.kind == "exit"]
-        self._accused = {node for line in proof if line.is_wrong and line.kind == "state" for node in line.nodes}
+        self.accused = {node for line in proof if line.is_wrong and line.kind == "state" for node in line.nodes}
         # Nobody can take over from a sole node, so its pause only delays the responses.
         self._is_pause_harmless = node_count == 1 and all(line.kind == "operation" for line in proof)
 
@@ -92,7 +98,19 @@ class Focus:
         """Return the faults that precede the violation, the likeliest cause first."""
         earlier = [fault for fault in faults if fault.line.at_us <= self.until_us and not self._is_violation(fault)]
         earlier.reverse()  # of two equal faults, the later one left less time to recover
-        return sorted(earlier, key=lambda fault: (self.rate(fault), self.measure_distance_us(fault)))
+        earlier.sort(key=lambda fault: fault.verb == "slow")  # and a delay does less harm than a loss or a duplicate
+        return sorted(earlier, key=lambda fault: (self.rate(fault), self._measure_distance_us(fault)))
+
+    def select(self, ranked: Sequence[Fault]) -> list[Fault]:
+        """Return the faults that are worth a line. Beside a better suspect, a mere coincidence would only distract."""
+        has_evidence = any(self.rate(fault) < Rating.DIRECT for fault in ranked[:1])
+        return [
+            fault
+            for fault in ranked
+            if fault is ranked[0]
+            or (rating := self.rate(fault)) <= Rating.DIRECT
+            or (rating is Rating.INDIRECT and not has_evidence and self._measure_distance_us(fault) < _AFTERMATH_US)
+        ]
 
     def _is_violation(self, fault: Fault) -> bool:
         return fault.verb == EXIT and fault.line.nodes in self._exited and fault.ended_us > self.until_us
@@ -102,7 +120,7 @@ class Focus:
             return Rating.UNLIKELY
         nodes = fault.line.nodes
         is_direct = fault.has_struck_leader or not nodes or not self.nodes.isdisjoint(nodes)
-        distance_us = self.measure_distance_us(fault)
+        distance_us = self._measure_distance_us(fault)
         is_lasting = fault.verb in _LASTING_VERBS
         is_timely = fault.ended_us >= self.since_us if is_lasting else distance_us == 0
         is_direct |= is_timely and fault.verb in PARTITION_VERBS  # it cuts off the nodes on both sides
@@ -110,14 +128,14 @@ class Focus:
             return Rating.DESTRUCTIVE if is_direct else Rating.DIRECT
         if is_timely and is_direct:
             has_point = any(crash.point for crash in fault.crashes)
-            has_restarted = is_lasting and not self._accused.isdisjoint(fault.repairs)
+            has_restarted = is_lasting and not self.accused.isdisjoint(fault.repairs)
             return Rating.INTERRUPTING if has_point or has_restarted else Rating.DIRECT
         # Damage to older data, such as a torn record, can stay unnoticed for any time.
         is_near = is_direct and (distance_us < _AFTERMATH_US or fault.has_destroyed(0))
         is_within = is_lasting and fault.ended_us >= self._began_us
         return Rating.INDIRECT if is_timely or is_near or is_within else Rating.UNLIKELY
 
-    def measure_distance_us(self, fault: Fault) -> Micros:
+    def _measure_distance_us(self, fault: Fault) -> Micros:
         return min(max(fault.line.at_us - end_us, began_us - fault.ended_us, 0) for began_us, end_us in self._periods)
 
 

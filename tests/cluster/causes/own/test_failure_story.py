@@ -11,6 +11,7 @@ from cluster.causes.own.failure_story.layout import format_story
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.policy import Policy
 from cluster.core.types import MS
+from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
@@ -208,6 +209,26 @@ def test_crash_of_an_accused_node_is_shown_beside_nearer_faults():
         "7.0 s  n1 becomes a candidate in term 3",
         "9.0 s  n1: term 1",
     ]
+
+
+def test_each_restart_has_its_own_first_state():
+    facts = (StateFact(1000 * MS, "n1", "term 5"), StateFact(9000 * MS, "n1", "term 1"))
+    items = [state(1000, "n1", 1, "follower", 5), StateViolated(9000 * MS, "n1", "term", facts)]
+    for epoch, at_ms in ((2, 3000), (3, 6000)):
+        items += [*fault(epoch, at_ms, at_ms + 1, "crash n1"), process(at_ms, "down"), process(at_ms + 1, "starting")]
+        items.append(state(at_ms + 2, "n1", epoch, "follower", epoch))
+    assert [line for line in tell("term", *items) if "first state" in line] == [
+        "3.0 s  n1: first state after the restart: follower, term 2",
+        "6.0 s  n1: first state after the restart: follower, term 3",
+    ]
+
+
+@pytest.mark.parametrize(("peer", "ending"), [("n2", ", which separates n1 from n2"), ("n3", "")])
+def test_shaped_partition_says_if_it_separates_the_nodes_of_the_proof(peer, ending):
+    began, ended = fault(1, 5000, 6000, "cut ring")
+    plan = events.FaultPlanChanged(5000 * MS, FaultPlan(links=(LinkFault(peer, "n1", cut=True, fault_id=1),)), (NODES,))
+    lines = tell("acked", *LOST, replace(began, targets=NODES), plan, ended)
+    assert lines[1] == f"5.0 s  fault: partition ring for 1.0 s{ending}"
 
 
 def test_state_lines_name_the_leader_and_outrank_a_late_probe():
