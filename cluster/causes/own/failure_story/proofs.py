@@ -133,7 +133,8 @@ def _describe_missed_write(status: CheckStatusChanged, operations: Sequence[Oper
     writes = [_describe_operation(each) for each in operations if each.result in (missed[0].write, write)]
     if count > 1:
         first, last = writes
-        series = f"the first of {count:,} {'missed' if hits else 'lost'} in a row"
+        series = f"the first of {count:,} {'missed' if hits else 'lost'}"
+        series += " in a row" if len(missed) > count else ""
         writes = [replace(first, text=f"{first.text}, {series}"), replace(last, text=f"{last.text}, the last of them")]
     total = f"reads missed {len(missed):,} acknowledged writes" if hits else status.evidence
     lines = (*writes, wrong, *map(_describe_result, hits[:1]))
