@@ -136,7 +136,7 @@ def test_pair_reports_killed_processes_of_both_runs(tmp_path: Path) -> None:
         redis = broken.server()
         os.kill(redis, signal.SIGKILL)
         canonical = broken.next()
-        kv1 = min(canonical.below)
+        kv1 = min(canonical.below, key=lambda pid: (pid < canonical.zygote, pid))  # process IDs wrap around
         os.kill(kv1, signal.SIGKILL)
         code, found = canonical.ends()
     assert (code, found["good"]) == (4, False)
