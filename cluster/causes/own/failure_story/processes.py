@@ -10,7 +10,9 @@ from cluster.telemetry.events import CheckStatusChanged, UnexpectedExit
 
 
 def describe_exit(node: NodeId, exit: UnexpectedExit) -> str:
-    return f"{node} was killed by {exit.signal}" if exit.signal else f"{node} exited with {exit.exit_code}"
+    if exit.signal:
+        return f"{node} was killed by {exit.signal}"
+    return f"{node} could not be started" if exit.exit_code is None else f"{node} exited with {exit.exit_code}"
 
 
 def describe_process(status: CheckStatusChanged, last_write: Sequence[StoryLine]) -> FailureStory | None:
