@@ -182,7 +182,9 @@ def test_real_time_story_shows_the_guilty_fault_and_is_the_same_in_the_debugger(
     assert "action chop store runs" in story
     recording = re.search(r"(?m)^recording +(.*)", done.stdout)[1]
     answer = faultline(tmp_path, "debug", recording, "--do", "why violation").stdout
-    assert answer.startswith(f"{story}\nEvidence of the first violation (linearizability), by step:")
+    # A register shows the loss sooner than the final reads do, unless it happens to be overwritten first.
+    subject = r"( of the first violation \(linearizability\))?"
+    assert re.match(rf"{re.escape(story)}\nEvidence{subject}, by step:", answer)
 
 
 @needs("native")
