@@ -79,7 +79,8 @@ async def test_fault_that_delays_only_replication_warns_but_passes(write_file, s
         extra_args = ["--replicaof", "127.0.0.1", "{db.client.proxy}"]
     """
     path = write_file(ONE_REDIS + 'extra_args = ["--repl-diskless-sync", "no"]' + replica)
-    async with faultline.Lab(servers=path, strict=strict) as lab:
+    # Unlike pytest's timeout, this one shows the step that hangs.
+    async with asyncio.timeout(2 * DEADLINE_S), faultline.Lab(servers=path, strict=strict) as lab:
         await lab.run("latency db 1ms")
         reader, writer = await asyncio.open_connection("127.0.0.1", lab.endpoints["db"].proxy_port)
         with closing(writer):
