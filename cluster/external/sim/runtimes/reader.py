@@ -138,7 +138,9 @@ class TurnReader:
     def _record_missing(self, report: Report) -> None:
         if not report.paths:
             self.turn.missing[f"the system call {report.call or report.number}"] = None
-        elif not OPTIONAL_HOST_FILE.fullmatch(path := report.paths[0].decode(errors="replace")):
+        elif OPTIONAL_HOST_FILE.fullmatch(path := report.paths[0].decode(errors="replace")):
+            self.turn.optional_files[path] = None
+        else:
             self.turn.missing[re.sub(r"(?<=/)\d+(?=/)", "PID", path)] = None
 
 

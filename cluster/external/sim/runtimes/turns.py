@@ -39,6 +39,7 @@ class Turn(msgspec.Struct, gc=False):
     is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
     missing: dict[str, None] = {}  # the optional system calls and the /proc files that the native runtime does not have
+    optional_files: dict[str, None] = {}  # likewise, the files that most programs do without
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
     had_input: bool = False

@@ -267,8 +267,8 @@ class ServerFleet:
             details = (
                 f"; a server must stay in the foreground, and a command that runs once belongs in [setup.{server.name}]"
             )
-        elif exited.turn.missing:
-            details += f"; the simulated host lacks {list_first(exited.turn.missing)}"
+        elif missing := _list_quoted_missing(exited.turn, member.log_tail) or list(exited.turn.missing):
+            details += f"; the simulated host lacks {list_first(missing)}"
         text = mask_passwords(f"{subject}: {exited}{details}", server.masked)
         return EnvironmentFailed(text + self.save_log(server.node))
 
@@ -297,15 +297,20 @@ class ServerFleet:
         elif not member.is_stopping:
             server = member.server
             exit = build_exit(self._clock.lab_us, server.node, exited.status, member.log_tail, server.command)
+        # A restart would not help a server that cannot read what a crash has left of its files.
+        is_damaged = not member.is_ready and bool(self.machines[member.server.node].details)
         self._kill(member, reason)
         if exit:
             self._emit(exit)
-            self._apply_exit_policy(member, exit, text, split.removeprefix("; "))
+            self._apply_exit_policy(member, exit, text, split.removeprefix("; "), is_damaged=is_damaged)
         self._engine.loop.call_soon(self._reconcile, member)
 
-    def _apply_exit_policy(self, member: _Member, exit: UnexpectedExit, text: str, split: str) -> None:
+    def _apply_exit_policy(
+        self, member: _Member, exit: UnexpectedExit, text: str, split: str, *, is_damaged: bool
+    ) -> None:
         hint = self._exits.explain_rejection(member.server, exit, list(member.log_tail))
         if hint is not None:
+            hint = "" if is_damaged and member.server.on_exit == "fail" else hint
             detail = ViolationDetail(exit=exit, hint=split if split and exit.crashed else hint)
             text += f" ({hint})" if hint else ""
             self._engine.outbox.report_problem(exit.process, "crash", text, ProblemKind.CRASH, detail)
@@ -419,3 +424,9 @@ class ServerFleet:
 
     def _report_state(self, member: _Member, state: str, reason: str) -> None:
         self._emit(ProcessChanged(self._clock.lab_us, member.server.node, state, 0, member.epoch, reason))
+
+
+def _list_quoted_missing(turn: Turn, log_tail: Iterable[str]) -> list[str]:
+    """Return the missing files that a server's last lines name. It has probably done without the others."""
+    words = {word.rstrip(".") for line in log_tail for word in re.findall(r"/[\w./-]+", line)}
+    return [path for path in (*turn.missing, *turn.optional_files) if path in words]

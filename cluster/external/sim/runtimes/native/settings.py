@@ -17,7 +17,7 @@ from cluster.external.lab.options import user_python_path
 from cluster.external.sim.disk.file_table import FileTable
 from cluster.sim.rng import SeededRng
 
-RUNTIME_VERSION: Final = 2
+RUNTIME_VERSION: Final = 3
 RUNTIME_FILE: Final = "faultline-runtime"
 RANDOM_DEVICE_FILE: Final = "random_device.so"
 
@@ -58,17 +58,19 @@ HOST_FILES: Final = {
         f"{name}: {_MEMORY_BYTES // divisor >> 10} kB\n"
         for name, divisor in (("MemTotal", 1), ("MemFree", 2), ("MemAvailable", 2))
     ),
+    **dict.fromkeys(("proc/mounts", "proc/self/mounts"), "/dev/root / ext4 rw,relatime 0 0\n"),
+    "proc/self/mountinfo": "1 0 8:1 / / rw,relatime - ext4 /dev/root rw\n",
     "proc/self/cgroup": "",
     "proc/net/if_inet6": f"{1:032} 01 80 10 80 lo\n",
     "sys/devices/system/cpu/online": f"0-{_CPU_COUNT - 1}\n",
     "sys/devices/system/cpu/possible": f"0-{_CPU_COUNT - 1}\n",
 }
 _OWN_PROC_FILES: Final = ("maps", "fd", "cwd", "cmdline", "environ")
-# Language runtimes try these in every program, and do without them. A report names any other missing file.
+# Language runtimes try these in every program, and do without them. A report names one only if the program does.
 OPTIONAL_HOST_FILE: Final = re.compile(
     r"/sys/(fs/cgroup|kernel/mm|devices/system)/.*|/proc/sys/(vm|crypto|net)/.*"
     r"|/proc/\d+/stat|/proc/sys/kernel/cap_last_cap"
-    r"|/proc/(self/)?(cgroups|filesystems|mounts|mountinfo|coredump_filter|smaps|stat|version_signature)"
+    r"|/proc/(self/)?(cgroups|filesystems|coredump_filter|smaps|stat|version_signature)"
 )
 _RANDOM_DEVICE_PATH: Final = f"/faultline-{RANDOM_DEVICE_FILE}"  # LD_PRELOAD cannot hold a path with a space
 # Even an unused variable can move a program's objects, and so change a run. These differ between two terminals.

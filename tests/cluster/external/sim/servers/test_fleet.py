@@ -218,3 +218,17 @@ def test_server_sees_a_fixed_account_and_its_own_children(run):
         time.sleep(1e6)
     """
     assert run(python_table("server.a", code))[1] == [(2, "nobody sleep 99 0")]
+
+
+def test_server_finds_a_mount_table(run):
+    code = "print(*(open('/proc/' + name).read().split()[-1] for name in ('mounts', 'self/mountinfo')));"
+    code += "import psutil; print([each[:3] for each in psutil.disk_partitions(all=True)]);"
+    _, logs = run(python_table("server.a", code + WAIT).replace("-Suc", "-uc"))
+    assert [text for _, text in logs] == ["0 rw", "[('/dev/root', '/', 'ext4')]"]
+
+
+@pytest.mark.parametrize("needed", ["/proc/filesystems", "/proc/diskstats"])
+def test_failed_start_names_the_missing_file_that_the_server_needed(run, needed):
+    code = f"try: open('/proc/self/cpuset')\nexcept OSError: pass\nopen('{needed}')"
+    with pytest.raises(EnvironmentFailed, match=rf"the simulated host lacks {needed} \("):
+        run(python_table("server.a", code))
