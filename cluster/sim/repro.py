@@ -39,7 +39,8 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 10: a run of a server file, with its dependencies. Other programs are still saved as version 9.
 # 11: the crash points and waits of servers, and `ProgramSetup.numbers_repetitions`. Other programs need this version
 #     only for a script with `every`.
-# 12: `ProgramSetup.rereads_missing`, and the facts of a story as fields. It replaces version 11.
+# 12: `ProgramSetup.rereads_missing`, `checks_writes` and `keeps_lock_files`, `CrashPoint.tears`, and the facts of a
+#     story as fields. It replaces version 11.
 VERSION: Final = 12
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12)
 _VERSION_WITH_KEEP_GOING: Final = 6

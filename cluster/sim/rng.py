@@ -11,7 +11,7 @@ import random
 from collections.abc import Sequence
 from typing import TypeVar
 
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import Micros
 
 T = TypeVar("T")
 
@@ -40,7 +40,7 @@ class SeededRng:
     def chance(self, probability: float) -> bool:
         return self.random() < probability
 
-    def sample(self, population: list[NodeId], k: int) -> list[NodeId]:
+    def sample(self, population: list[T], k: int) -> list[T]:
         """Return `k` distinct items in random order (a partial Fisher-Yates shuffle)."""
         pool = list(population)
         for at in range(k):

@@ -8,7 +8,7 @@ new fields and give them defaults.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 
@@ -249,11 +249,23 @@ class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
     data: bytes
 
 
+# With its default options, ext4 saves a file's data before a rename that replaces another file (auto_da_alloc). Its
+# journal also saves a directory change before any later change of a file's size. POSIX promises neither.
+Ext4Rule = Literal["", "replace", "journal"]
+
+
 class LostChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A file operation, such as "write log", that a node made at `at_us` and never synced."""
+    """A file operation, such as "write log", that a node made at `at_us` and never synced.
+
+    Attributes:
+        emptied: The path of the file, if the loss has left it empty.
+        ext4_rule: What would have prevented the loss on ext4, if anything.
+    """
 
     at_us: Micros
     text: str
+    emptied: str = ""
+    ext4_rule: Ext4Rule = ""
 
 
 class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash"):

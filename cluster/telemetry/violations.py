@@ -14,7 +14,8 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         key: The key involved, if any. For lost writes, the first lost key.
         values: The values involved (None for absent). For lost writes, (acknowledged value, value found instead).
-        operation: For a linearizability violation: "read", "write" or "cas".
+        operation: For a linearizability violation: "read", "write" or "cas". For a dead cluster that still serves
+            reads, "write".
         process: For a linearizability violation: the client process.
         lost: The number of lost writes.
         exit: The exit that is the violation. Its `log_tail` has only the line to quote.

@@ -16,7 +16,7 @@ from cluster.external.router.live_clock import LiveClock
 from cluster.external.servers.gateway import Gateway
 from cluster.external.servers.roles import ShardRoles
 from cluster.external.workloads import WORKLOADS
-from cluster.external.workloads.base import Workload
+from cluster.external.workloads.base import Client, Operation, Workload
 from cluster.external.workloads.durable_kv import DurableKv
 from cluster.server_file.addresses import LOOPBACK
 
@@ -89,6 +89,9 @@ class ServerWorkload:
         """Do not read a missing write again, so that an older repro gives its stored run."""
         if isinstance(self._workload, DurableKv):
             self._workload.may_reread = False
+
+    def next_operation(self, client: Client) -> Operation:
+        return self._workload.next_operation(client)
 
     def list_unchecked(self) -> dict[str, str]:
         return self._workload.list_unchecked()

@@ -284,7 +284,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         plan = replace(plan, options=_choose_latency(plan.options, _LATENCIES[:4], rng), varies_latency=False)
     if plan.rate is None:  # strikes wait for writes
         plan = replace(plan, rate=rng.choice(_RATES[1:]))
-    setup = replace(choose_timed_setup(plan, seed), checks_recovery=True, rereads_missing=True)
+    setup = replace(choose_timed_setup(plan, seed), checks_recovery=True, rereads_missing=True, checks_writes=True)
     if plan.is_adaptive:
         setup = replace(
             setup, duration_max_us=_find_horizon_us(plan), service_timeout_us=_find_service_timeout_us(plan)
@@ -294,7 +294,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         return setup
     faults = _generate_faults(plan, SeededRng(seed, "faults"), omitted=OUTAGE_KINDS)
     kinds = [kind for kind in possible if rng.chance(0.7)] or possible  # a run has room for only a few strikes
-    return replace(setup, faults=tuple(faults), strike_kinds=tuple(kinds))
+    return replace(setup, faults=tuple(faults), strike_kinds=tuple(kinds), keeps_lock_files="power" in kinds)
 
 
 def _find_service_timeout_us(plan: SweepPlan) -> Micros:

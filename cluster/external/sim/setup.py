@@ -24,6 +24,7 @@ from cluster.server_file.model import ServerFile
 from cluster.supervisor.profiles import USER_NODE_CLIENTS_MAX
 from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.telemetry.traffic import Ext4Rule
 
 # Every message takes at least this long. Otherwise two nodes could exchange messages forever without time passing.
 HOP_US: Final[Micros] = 100
@@ -63,12 +64,21 @@ class Stall(msgspec.Struct, frozen=True):
 
 
 class FileChange(msgspec.Struct, frozen=True):
-    """A file operation, such as "write log". `number` counts the node's file operations over the whole run."""
+    """A file operation, such as "write log". `number` counts the node's file operations over the whole run.
+
+    A lost change also has `is_torn`, if a part of it survived, and the other fields of `LostChange`.
+    """
 
     node: NodeId
     number: int
     at_us: Micros = 0
     text: str = ""
+    is_torn: bool = False
+    emptied: str = ""
+    ext4_rule: Ext4Rule = ""
+
+    def as_torn(self) -> FileChange:
+        return replace(self, text=f"{self.text} (torn)", is_torn=True)
 
 
 class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
@@ -78,6 +88,7 @@ class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
         at_us, for_us: The time and the duration in the fault's line, which identify it.
         after, before: The operations, such as "write wal/*.log". `after` is "" at the start of the process.
         skips: How often the server first passes the point unharmed.
+        tears: Whether the fault waits for a write that can tear, and tears it.
     """
 
     at_us: Micros
@@ -86,6 +97,7 @@ class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
     after: str
     before: str
     skips: int = 0
+    tears: bool = False
 
     def holds(self, line: ScriptLine) -> bool:
         return line.at_us == self.at_us and isinstance(line.command, model.Crash) and line.command.for_us == self.for_us
@@ -124,6 +136,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
             were moved between directories or into the data directory. It is also off in older repros.
         checks_recovery: Whether servers fail if they never serve their data again. It is also off in older repros.
         rereads_missing: Whether a write that the final reads miss is read again later. It is also off in older repros.
+        checks_writes: Whether servers fail if they never accept a write again. It is also off in older repros.
+        keeps_lock_files: Whether a power loss spares the contents of a server's lock files, as with `is_explored`.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
@@ -147,6 +161,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     simulates_directories: bool = False
     checks_recovery: bool = False
     rereads_missing: bool = False
+    checks_writes: bool = False
+    keeps_lock_files: bool = False
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()
     faults: tuple[str, ...] = ()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import combinations, pairwise
 from operator import attrgetter
 
@@ -19,7 +19,7 @@ from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fau
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.traffic import CrashObserved
+from cluster.telemetry.traffic import CrashObserved, LostChange
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
 
@@ -38,6 +38,7 @@ _NOUNS = {
     **dict.fromkeys(PARTITION_VERBS, ("partition",)),
     **dict.fromkeys(("skew", "drift"), ("clock fault",)),
 }
+_EXT4_ADVICE = {"replace": "sync the file before renaming it.", "journal": "sync the directory after that change."}
 
 
 def rank_check(check: str) -> int:
@@ -65,13 +66,14 @@ def build_failure_story(
     roles = _list_roles(context, focus, proof)
     lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
     lines += [*_select_roles(roles, faults, focus, proof), *proof]
-    lines = sorted(_add_causes(lines, causes), key=_order_line)
+    lines = sorted(_add_causes(lines, causes, records.crashes), key=_order_line)
     omitted = {
         "other role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),
         "other witness row": sum(line not in lines for line in story.lines),
     }
     has_fault = any(fault.verb != EXIT for fault in ranked)
-    remarks = [*story.remark.splitlines(), "" if has_fault else "No injected fault precedes this."]
+    remarks = [*story.remark.splitlines(), *dict.fromkeys(line.remark for line in lines)]
+    remarks.append("" if has_fault else "No injected fault precedes this.")
     remarks.append(_describe_omissions(focus, [fault for fault in ranked if fault not in faults], omitted))
     if (diagnosis.runs or diagnosis.untested) and not causes:
         remarks.append(f"Cause: {summarize_experiments(diagnosis)}.")
@@ -120,10 +122,23 @@ def _describe_fault(fault: Fault, focus: Focus, proof: Sequence[StoryLine]) -> I
 
 def _describe_loss(fault: Fault, crash: CrashObserved, focus: Focus) -> StoryLine:
     # A server also loses old changes that do not matter, such as those of its lock files.
-    change = next((each for each in crash.lost if each.at_us >= focus.since_us), crash.lost[-1])
-    more = f", and {format_count(crash.lost_count - 1, 'other change')}" if crash.lost_count > 1 else ""
-    text = f"{crash.node} loses the unsynced '{change.text}'{more}"
-    return StoryLine(crash.at_us, "disk", (crash.node,), text, fault=fault.line.fault)
+    timely = [each for each in crash.lost if each.at_us >= focus.since_us] or crash.lost[-1:]
+    # An empty file is the likeliest reason why a server cannot start. A replaced one had data that the server expects.
+    emptied = [each for each in timely if each.emptied and focus.has_exit]
+    change = max(emptied, key=lambda each: bool(each.ext4_rule), default=timely[0])
+    line = StoryLine(crash.at_us, "disk", (crash.node,), "", fault=fault.line.fault)
+    return _describe_change(line, change, crash.lost_count - 1)
+
+
+def _describe_change(line: StoryLine, change: LostChange, other_count: int = 0) -> StoryLine:
+    more = f", and {format_count(other_count, 'other change')}" if other_count else ""
+    effect = f", which leaves `{change.emptied}` empty" if change.emptied else ""
+    remark = f"POSIX allows the loss of '{change.text}', but ext4's defaults prevent it. To be safe elsewhere, "
+    return replace(
+        line,
+        text=f"{line.nodes[0]} loses the unsynced '{change.text}'{more}{effect}",
+        remark=remark + _EXT4_ADVICE[change.ext4_rule] if change.ext4_rule else "",
+    )
 
 
 def _list_roles(context: Context, focus: Focus, proof: Sequence[StoryLine]) -> list[StoryLine]:
@@ -153,7 +168,8 @@ def _select_roles(
     return sorted(candidates, key=rank)[:_ROLES_MAX]
 
 
-def _add_causes(lines: list[StoryLine], causes: Sequence[Cause]) -> list[StoryLine]:
+def _add_causes(lines: list[StoryLine], causes: Sequence[Cause], crashes: Iterable[CrashObserved]) -> list[StoryLine]:
+    changes = {(crash.node, each.at_us, each.text): each for crash in crashes for each in crash.lost}
     for cause in causes:
         rerun = mask_controls(f"{cause.condition}, the check passes")
         if cause.kind == "fault":
@@ -167,7 +183,8 @@ def _add_causes(lines: list[StoryLine], causes: Sequence[Cause]) -> list[StoryLi
             losses = (each for each in lines if (each.kind, each.nodes) == ("disk", line.nodes))
             loss = min((each for each in losses if each.at_us >= line.at_us), key=attrgetter("at_us"), default=None)
             lines = [each for each in lines if each is not loss]
-            line = replace(loss or line, text=f"{cause.node} loses the unsynced '{cause.event}'")
+            change = changes.get((cause.node, cause.at_us, cause.event), LostChange(cause.at_us, cause.event))
+            line = _describe_change(loss or line, change)
         lines.append(replace(line, rerun=rerun))
     return lines
 

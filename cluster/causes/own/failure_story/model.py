@@ -21,6 +21,7 @@ class StoryLine(msgspec.Struct, frozen=True):
         fault, message: The ID of the fault that it begins or ends, and of its message, or 0.
         is_wrong: Whether the event shows the violation.
         requested_us, is_final: When an operation was sent, and whether it is a final read.
+        remark: What the story adds below its lines if it shows this one.
     """
 
     at_us: Micros
@@ -34,6 +35,7 @@ class StoryLine(msgspec.Struct, frozen=True):
     is_wrong: bool = False
     requested_us: Micros = 0
     is_final: bool = False
+    remark: str = ""
 
 
 class FailureStory(msgspec.Struct, frozen=True):

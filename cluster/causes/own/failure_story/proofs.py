@@ -60,7 +60,9 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
     if check == _NO_CRASHES and nodes:  # an older recording has no details of the exit
         return FailureStory(check, f"{nodes[0]} crashed.", (replace(line, kind="exit"),))
     if check == "recovery":
-        return FailureStory(check, "The service did not recover.", (*last_write, line))
+        is_unwritable = status.detail and status.detail.operation == "write"
+        headline = "The service never accepted a write again." if is_unwritable else "The service did not recover."
+        return FailureStory(check, headline, (*last_write, line))
     return FailureStory(check, f"The {display_check(check)} check failed.", (line,))
 
 

@@ -90,6 +90,7 @@ class Focus:
         # If several nodes miss a write, the fault need not have struck any of these readers.
         self.nodes = {node for line in lines if not line.is_final or len(line.nodes) == 1 for node in line.nodes}
         self._exited = [line.nodes for line in proof if line.kind == "exit"]
+        self.has_exit = bool(self._exited)
         self.accused = {node for line in proof if line.is_wrong and line.kind == "state" for node in line.nodes}
         # Nobody can take over from a sole node, so its pause only delays the responses.
         self._is_pause_harmless = node_count == 1 and all(line.kind == "operation" for line in proof)

@@ -12,8 +12,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from msgspec.structs import replace
-
 from cluster.external.sim.setup import FileChange
 from cluster.runtime.platform.file_attributes import write_attributes
 from cluster.sim.rng import SeededRng
@@ -41,6 +39,10 @@ class Write(NamedTuple):
         start = self.new_size - len(self.appended)
         return range((start // BLOCK_BYTES + 1) * BLOCK_BYTES, self.new_size, BLOCK_BYTES)
 
+    @property
+    def can_tear(self) -> bool:
+        return len(self.sectors) > 1 or bool(self.block_boundaries)
+
 
 @dataclass(eq=False)
 class Inode:
@@ -56,6 +58,7 @@ class Inode:
     entries: dict[str, Inode] = field(default_factory=dict)
     durable_entries: dict[str, Inode] = field(default_factory=dict)
     former_names: set[str] = field(default_factory=set)
+    replacing_rename: int = 0  # the number of the latest rename that put it in the place of another file
 
     @property
     def file_type(self) -> int:
@@ -122,12 +125,25 @@ def revert_data(inode: Inode, path: Path, keep_chance: float, create_rng: Create
                 writable_bytes = min(writable_bytes, size, write.new_size)
             if size != write.new_size or len(kept) < len(write.sectors):
                 is_torn = bool(kept) or size != write.old_size
-                lost.append(replace(write.change, text=f"{write.change.text} (torn)") if is_torn else write.change)
+                lost.append(write.change.as_torn() if is_torn else write.change)
         inode.size = os.fstat(fd).st_size
         if inode.copy:
             inode.set_copy(file.readall())
     inode.writes.clear()
     return lost
+
+
+def tear_latest_write(inode: Inode, path: Path, rng: SeededRng) -> FileChange:
+    """Undo a part of a file's latest write, which must be able to tear. The file's other data becomes durable."""
+    write = inode.writes[-1]
+    inode.writes.clear()
+    with _editing(path, path.lstat()), path.open("r+b", buffering=0) as file:
+        if write.block_boundaries:
+            inode.size = file.truncate(rng.choice(write.block_boundaries))
+        else:
+            offsets = rng.sample(list(write.sectors), rng.between(1, len(write.sectors) - 1))
+            _write_pieces(file.fileno(), {offset: write.undo[offset] for offset in offsets}, inode.size)
+    return write.change.as_torn()
 
 
 def overwrite(path: Path, pieces: Iterable[tuple[int, bytes]]) -> None:

@@ -7,7 +7,6 @@ Invariant: a random choice depends on the time of its step, not on earlier steps
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -28,7 +27,7 @@ _RARE_STEP_CHANCE: Final = 0.2
 _ROUTINE_CALLS: Final = ("write", "fsync", "sql")
 _NAMES_MAX: Final = 3
 # Servers such as PostgreSQL deliberately leave an empty lock file to the operator. That failure would hide all others.
-FILLING_LOCK_FILE = re.compile(r"(create|write) .*\.(pid|lock)")
+_LOCK_SUFFIXES: Final = (".pid", ".lock")
 _PRUNE_OPERATIONS: Final = 10_000  # rare enough that visiting all unsynced changes costs little
 
 
@@ -54,6 +53,8 @@ class Machine:
         aim: Set while a crash waits for a crash point of this node.
         stops_between: Replaces `aim` for a server. It receives the process's previous operation and its next one.
         is_struck: Whether the process has stopped at a crash point, and its fault has yet to begin.
+        tears: Whether the next power loss must tear the latest write.
+        tearable_count: The number of writes that could have torn.
         details: Sentences about crash points and lost data, with their times.
     """
 
@@ -72,7 +73,7 @@ class Machine:
         self._node = node
         self._seed = setup.seed
         self._is_server = setup.options.servers is not None
-        self._keeps_lock_files = self._is_server and setup.is_explored  # its power losses also strike during a start
+        self._keeps_lock_files = self._is_server and (setup.keeps_lock_files or setup.is_explored)
         self._clock = clock
         self._kept = {change.number for change in setup.kept_changes if change.node == node}
         self._operation_count = 0
@@ -90,8 +91,14 @@ class Machine:
         self.stops_between: Callable[[FileOperation | None, FileOperation], bool] | None = None
         self._previous: FileOperation | None = None
         self.is_struck = False
+        self.tears = False
+        self.tearable_count = 0
         self.lost_changes: list[FileChange] = []
         self.details: list[tuple[Micros, str]] = []
+
+    @property
+    def can_tear(self) -> bool:
+        return self.disk is not None and self.disk.can_tear
 
     def mark_durable(self) -> None:
         """Make the files of a stopped server durable, and follow them from now on by the lenient rules for servers."""
@@ -137,7 +144,7 @@ class Machine:
         return sent_count if self.is_struck else None
 
     def _try_strike(self, chance: float, sent_count: int, place: str) -> bool:
-        if self.disk is not None and self.disk.can_tear:
+        if self.can_tear:
             chance = _TEAR_CHANCE
         elif self._is_rare_step:
             chance = _RARE_STEP_CHANCE  # low enough to reach the end of a long step
@@ -159,8 +166,9 @@ class Machine:
         self._operation_count += 1
         self._first_numbers.setdefault(now_us, self._operation_count)
         self.disk.finish(operation, FileChange(self._node, self._operation_count, now_us, str(operation)))
+        self.tearable_count += self.disk.can_tear
         if self._operation_count in self._kept or (
-            self._keeps_lock_files and FILLING_LOCK_FILE.fullmatch(str(operation))
+            self._keeps_lock_files and changes_lock_file(operation, ("create", "write"))
         ):
             self.disk.keep(operation)
         if self.disk.is_outside_move(operation):
@@ -181,9 +189,11 @@ class Machine:
         """Discard unsynced data, and return the lost changes. `fault_key` varies their share between faults."""
         assert self.disk is not None, "the setup has a power fault"
         keep_chance = SeededRng(self._seed, "power", fault_key).choice(_KEEP_CHANCES)
+        torn = []
         if isinstance(self.disk, NativeDisk):
             self.disk.write_back(self._clock.lab_us)
-        lost = self.disk.lose_power(keep_chance, self._create_rng)
+            torn = self.disk.tear(self._create_rng) if self.tears else []
+        lost = self.disk.lose_power(keep_chance, self._create_rng) + torn
         self.lost_changes += lost
         if lost:
             # A server has many old ones that do not matter, such as its lock files.
@@ -203,6 +213,10 @@ class Machine:
     def add_detail(self, text: str) -> None:
         now_us = self._clock.lab_us
         self.details.append((now_us, f"at {now_us / SECOND:.3f} s, {self._node} {text}"))
+
+
+def changes_lock_file(operation: FileOperation | None, calls: Collection[str]) -> bool:
+    return operation is not None and operation.call in calls and operation.paths[-1].endswith(_LOCK_SUFFIXES)
 
 
 def list_first(names: Collection[str]) -> str:

@@ -36,8 +36,12 @@ import os
 import stat
 from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import dataclass
+from itertools import takewhile
 from pathlib import Path
 from typing import Final, NamedTuple
+
+from msgspec.structs import replace
 
 from cluster.external.sim.disk.inodes import (
     CreateRng,
@@ -87,13 +91,15 @@ class OutsideFile(NamedTuple):
 Entry = tuple[Inode, str]  # a directory and a name
 
 
-class _Relink(NamedTuple):
+@dataclass(slots=True)
+class _Relink:
     """An atomic change to directory entries. None removes an entry. Earlier changes to `needs` persist first."""
 
     change: FileChange
     targets: dict[Entry, Inode | None]
     needs: list[Entry]
     held_bytes: int  # in the copies of the files that it removes
+    next_resize: tuple[Inode, int] | None = None  # the first later change of a file's size, by its number
 
     def persist(self) -> None:
         for (directory, name), inode in self.targets.items():
@@ -256,7 +262,10 @@ class Disk:
                 inode.status = status
 
     def _add_write(self, inode: Inode, write: Write) -> None:
-        self.can_tear = len(write.sectors) > 1 or bool(write.block_boundaries)
+        self.can_tear = write.can_tear
+        if write.new_size != write.old_size:
+            for relink in takewhile(lambda each: not each.next_resize, reversed(self._relinks)):
+                relink.next_resize = inode, write.change.number
         inode.writes.append(write)
         inode.size = write.new_size
 
@@ -273,6 +282,8 @@ class Disk:
             targets[self._list_entries(source)[-1]] = None
             if source[:-1] != target[:-1] and _holds_durably(self._root, set(inode.list_tree())):
                 parents = self._list_entries(target[:-1])  # the file must not vanish with a new directory
+        if self._find(target):
+            inode.replacing_rename = change.number
         self._relink(targets, change, parents)
         if inode.is_pinned:
             self._pin(target)
@@ -328,7 +339,7 @@ class Disk:
             inode.is_pinned = True
             inode.writes.clear()
             if inode.file_type != stat.S_IFDIR:
-                self.pinned_paths.add("/".join(names).encode(errors="replace").decode())
+                self.pinned_paths.add(_display_path(names))
 
     def _persist(self, entries: Iterable[Entry], before: float = math.inf) -> None:
         """Make the changes to these entries durable, and the earlier changes that those depend on."""
@@ -351,21 +362,32 @@ class Disk:
     def lose_power(self, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
         """Rewrite the data directory of a stopped node. Return the changes that were lost or torn, oldest first."""
         self._scan_before_power_loss()
-        lost: list[FileChange] = []
+        lost_relinks: list[_Relink] = []
         stale: set[Entry] = set()
         for relink in self._relinks:
-            can_persist = not lost if self._orders_relinks else stale.isdisjoint((*relink.targets, *relink.needs))
+            can_persist = not stale if self._orders_relinks else stale.isdisjoint((*relink.targets, *relink.needs))
             if can_persist and create_rng(relink.change).chance(keep_chance):
                 relink.persist()
             else:
                 stale.update(relink.targets)
-                lost.append(relink.change)
+                lost_relinks.append(relink)
         self._relinks.clear()
         self._outside_sizes.clear()
         self.can_tear = False
         self._revert_names()
+        lost: list[FileChange] = []
+        lost_numbers = {each.change.number for each in lost_relinks}
         for names, inode in self._root.walk():
-            lost += self._revert_file(inode, names, keep_chance, create_rng)
+            had_data = inode.size > 0
+            if changes := self._revert_file(inode, names, keep_chance, create_rng):
+                emptied = _display_path(names) if had_data and not inode.size else ""
+                renamed = 0 if inode.replacing_rename in lost_numbers else inode.replacing_rename
+                lost += (
+                    replace(each, emptied=emptied, ext4_rule="replace" if each.number < renamed else "")
+                    for each in changes
+                )
+        lost_numbers.update(each.number for each in lost)
+        lost[:0] = (_describe_lost_relink(each, lost_numbers) for each in lost_relinks)
         return sorted(dict.fromkeys(lost), key=lambda change: change.number)
 
     def _revert_file(self, inode: Inode, names: Names, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
@@ -386,6 +408,19 @@ class Disk:
             if inode in renamed:
                 self._save_metadata(inode, self._data_dir.joinpath(*names))
         rearrange(self._data_dir, old, new)
+
+
+def _display_path(names: Names) -> str:
+    return "/".join(names).encode(errors="replace").decode()
+
+
+def _describe_lost_relink(relink: _Relink, lost_numbers: set[int]) -> FileChange:
+    if relink.next_resize is None:
+        return relink.change
+    inode, number = relink.next_resize
+    # A file that has lost its name is not reverted, and so still has its unsynced writes.
+    is_saved = number not in lost_numbers and all(write.change.number != number for write in inode.writes)
+    return replace(relink.change, ext4_rule="journal") if is_saved else relink.change
 
 
 def _set_entry(entries: dict[str, Inode], name: str, inode: Inode | None) -> None:

@@ -34,6 +34,7 @@ from cluster.external.sim.disk.inodes import (
     compare_sectors,
     count_bytes,
     list_displaced,
+    tear_latest_write,
 )
 from cluster.external.sim.disk.model import Disk, Entry, FileOperation, Target
 from cluster.external.sim.setup import FileChange
@@ -235,6 +236,15 @@ class NativeDisk(Disk):
 
     def list_unsynced(self) -> list[FileChange]:
         return [*self._unsynced, *(each.change for each in self._relinks)]
+
+    def tear(self, create_rng: CreateRng) -> list[FileChange]:
+        """Before a power loss, save only a part of the latest operation. Return it, or nothing if it cannot tear."""
+        self._scan_path(self._names, None)
+        inode = self._find(self._names)
+        if not (self.can_tear and inode and inode.writes):  # a sync or the kernel may have saved it since
+            return []
+        self._persist(self._list_entries(self._names))
+        return [tear_latest_write(inode, self._data_dir.joinpath(*self._names), create_rng(inode.writes[-1].change))]
 
     def lose_power(self, keep_chance: float, create_rng: CreateRng) -> list[FileChange]:
         self.has_lost_failed_pages = False

@@ -305,7 +305,10 @@ class Run(ABC):
     def _report_crash(self, node: NodeId, point: str, lost: Sequence[FileChange]) -> None:
         if self._listener is None or not (point or lost):
             return
-        newest = tuple(traffic.LostChange(each.at_us, each.text) for each in lost[-traffic.LOST_CHANGES_MAX :])
+        newest = tuple(
+            traffic.LostChange(each.at_us, each.text, each.emptied, each.ext4_rule)
+            for each in lost[-traffic.LOST_CHANGES_MAX :]
+        )
         self._listener(traffic.CrashObserved(self.clock.lab_us, node, point, newest, len(lost)))
         self._log_disk(node, [f"stopped {point}"] if point else [])
         self._log_disk(node, (f"lost: {each.text}, from {each.at_us / SECOND:.4f} s" for each in lost))

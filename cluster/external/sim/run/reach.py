@@ -23,6 +23,8 @@ class Situation(StrEnum):
     ACTION_CRASH = "crashes_in_an_action"
     MISSED_ACTION = "actions_in_an_outage"
     LOST_CHANGE = "unsynced_changes_lost"
+    TEARABLE_WRITE = "writes_that_could_tear"
+    TORN_WRITE = "torn_writes"
 
 
 class ReachCounter:

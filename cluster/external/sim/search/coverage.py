@@ -57,6 +57,8 @@ def measure_coverage(plan: SweepPlan, totals: ProgramTotals) -> Coverage | None:
     choices = [("workload", exploration.workloads), *exploration.params.items()]
     settings = [f"{name}={value}" for name, values in choices for value in values]
     impossible = set() if target.servers else {Situation.FILE_CRASH, Situation.ACTION_CRASH, Situation.MISSED_ACTION}
+    if not target.servers or "power" not in plan.fault_kinds:
+        impossible |= {Situation.TEARABLE_WRITE, Situation.TORN_WRITE}
     if len(exploration.find_largest_cluster(plan.nodes)) == 1:
         impossible |= {Situation.FAILOVER, Situation.MISSED_ACTION}
     situations = [each for each in Situation if totals.situations[each] or each not in impossible]

@@ -12,6 +12,7 @@ from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import ProgramIdentity
 from cluster.external.sim.run.diagnostics import FSYNC_NOTE
 from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome
+from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.search.coverage import Coverage, measure_coverage
 from cluster.external.sim.search.stories import build_group_story
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
@@ -118,6 +119,8 @@ def build_program_report(
     notes = [_describe_remark(seeds) for code, seeds in totals.notes.items() if code != FSYNC_NOTE or not tests_power]
     if verdict.code is ExitCode.PASS and not any(each.code == "leader_unchanged" for each in warnings):
         notes += _list_failover_notes(plan, totals)
+    if verdict.code is ExitCode.PASS and plan.options.servers and "power" in plan.fault_kinds and not plan.exploration:
+        notes += _list_tear_notes(totals)
     return ProgramReport(
         verdict=verdict,
         unchecked=totals.state_gaps,
@@ -134,6 +137,14 @@ def build_program_report(
 def _describe_length(totals: ProgramTotals) -> dict[str, object]:
     extended = {reason.value: count for reason, count in totals.extensions.items()}
     return {"min_us": totals.shortest_us, "max_us": totals.longest_us, "extended_seeds": extended}
+
+
+def _list_tear_notes(totals: ProgramTotals) -> list[str]:
+    if totals.situations[Situation.TORN_WRITE]:
+        return []
+    if count := totals.situations[Situation.TEARABLE_WRITE]:
+        return [f"torn writes were not tested: {format_count(count, 'write')} could tear, but none did; run more seeds"]
+    return ["torn writes were not tested: none could tear, as no write crossed a 4 KiB block or overwrote two sectors"]
 
 
 def _list_failover_notes(plan: SweepPlan, totals: ProgramTotals) -> list[str]:

@@ -8,6 +8,9 @@ For example, a server rewrites `state` at 2.0 s and at 2.5 s, and is struck the 
 has the fault "at 2.25 crash n1 for 80ms", and a `CrashPoint` that holds this fault back until n1 is between "truncate
 state" and "write state". The fault therefore still finds its point after shrinking has moved that a little.
 
+A write can tear only if it crosses a block or a sector, which a small one rarely does. Power losses therefore also aim
+at those writes, and then always tear them.
+
 Invariants:
 - The outcome's setup gives the same run.
 - Setup steps, `init` commands and a server's first start after them are never struck.
@@ -29,7 +32,7 @@ from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.protocol.outbox import Clock
-from cluster.external.sim.disk.machine import FILLING_LOCK_FILE, CrashReporter
+from cluster.external.sim.disk.machine import CrashReporter, changes_lock_file
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
@@ -63,6 +66,9 @@ _RARE_VISITS_MAX: Final = 6  # a compaction comes about this often in a run, and
 # Most bugs destroy the old data before the new data is in place. Other rare points get only a share of the chance.
 _DESTRUCTIVE_CALLS: Final = ("truncate", "rename", "remove")
 _HARMLESS_SHARE: Final = 0.25
+# Each kind of write is torn once in a run, because more would crowd out the other strikes. A log of small records has
+# only a few writes that can tear, so the chance is high, but it lets a later one be the first.
+_TEAR_CHANCE: Final = 0.5
 _DOWN_MS: Final = (20, 300)  # the files matter, not the outage
 _ALL_CHANCE: Final = 0.25  # for a power loss to reach the peers too, which could otherwise repair the damage
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a point can come in a shrunk run
@@ -83,6 +89,10 @@ class _Visits:
     count: int = 0
     last_us: Micros = 0
     count_at_last: int = 0
+
+    def record_time(self, now_us: Micros) -> None:
+        self.count_at_last = self.count_at_last + 1 if self.last_us == now_us else 1
+        self.last_us = now_us
 
 
 @dataclass
@@ -116,6 +126,8 @@ class PointStriker:
         self._clock = clock
         self._report_crash = report_crash
         self._rng = SeededRng(setup.seed, "points")
+        self._tear_rng = SeededRng(setup.seed, "tears")
+        self._torn: set[str] = set()  # the kinds of write
         self._acting = acting
         self._fuses: dict[NodeId, int] = {}  # how many more points each server passes before its strike
         self._kinds = [kind for kind in setup.point_kinds or setup.strike_kinds if kind in ("crash", "power")]
@@ -129,6 +141,7 @@ class PointStriker:
         self._used_slots: set[tuple[int, str]] = set()
         self._struck: _Crash | None = None
         self._visits = defaultdict[_Place, _Visits](_Visits)
+        self._tearable_visits = defaultdict[_Place, _Visits](_Visits)  # only those after a write that can tear
         self._operation_counts = Counter[tuple[NodeId, str]]()
         self._risky: set[tuple[str, str]] = set()
         self._startup_places = defaultdict[NodeId, set[_Place]](set)
@@ -139,12 +152,17 @@ class PointStriker:
 
     def begin(self) -> None:
         self._began_us = self._clock.lab_us
+        for machine in self._fleet.machines.values():
+            machine.tearable_count = 0
 
     def end_turn(self) -> None:
         """Begin the fault of a server that has stopped at a point."""
         if (crash := self._struck) is not None:
             self._struck = None
+            machine = self._fleet.machines[crash.point.node]
+            machine.tears = crash.point.tears
             self._inject(crash)
+            machine.tears = False
 
     def stop(self) -> None:
         for crash in self._waiting:
@@ -190,9 +208,12 @@ class PointStriker:
         if self._began_us is None:
             return False
         if self._fleet.has_been_ready(node) and len(self._commands.faults.table.active()) < ACTIVE_FAULTS_MAX:
-            self._struck = self._take_waiting(place) or self._choose(place, visits)
-        visits.count_at_last = visits.count_at_last + 1 if visits.last_us == self._now_us else 1
-        visits.last_us = self._now_us
+            self._struck = self._take_waiting(place)
+            if not (self._struck or _is_filling_lock_file(previous, operation)):
+                self._struck = self._choose_tear(place) or self._choose(place, visits)
+        visits.record_time(self._now_us)
+        if self._fleet.machines[node].can_tear:
+            self._tearable_visits[place].record_time(self._now_us)
         if self._struck is not None:
             phase = "" if self._fleet.is_ready(node) else "during recovery, "
             self._struck.detail = phase + describe_point(previous, operation)
@@ -201,16 +222,27 @@ class PointStriker:
     def _take_waiting(self, place: _Place) -> _Crash | None:
         for crash in self._waiting:
             point = crash.point
-            if (point.node, point.after, point.before) == place and point.at_us <= self._now_us:
+            is_suitable = self._fleet.machines[point.node].can_tear or not point.tears
+            if (point.node, point.after, point.before) == place and point.at_us <= self._now_us and is_suitable:
                 crash.passes += 1
                 if crash.passes > point.skips:
                     self._waiting.remove(crash)
                     return crash
         return None
 
+    def _choose_tear(self, place: _Place) -> _Crash | None:
+        node, after, _ = place
+        is_possible = self._aim and "power" in self._kinds and self._fleet.machines[node].can_tear
+        if not is_possible or after in self._torn or not self._tear_rng.chance(_TEAR_CHANCE):
+            return None
+        if not self._may_strike(node):
+            return None
+        self._torn.add(after)
+        return self._plan_crash(place, self._tearable_visits[place], tears=True)
+
     def _choose(self, place: _Place, visits: _Visits) -> _Crash | None:
         node, after, before = place
-        if self._aim is None or FILLING_LOCK_FILE.fullmatch(after):
+        if self._aim is None:
             return None
         if self._setup.point_kinds and after.startswith(_DESTRUCTIVE_CALLS):
             self._risky.add((after, before))
@@ -220,16 +252,24 @@ class PointStriker:
             self._fuses[node] -= 1
             return None
         del self._fuses[node]
+        return self._plan_crash(place, visits)
+
+    def _plan_crash(self, place: _Place, visits: _Visits, *, tears: bool = False) -> _Crash:
+        node, after, before = place
         now_us = self._now_us
+        gap_us = now_us - visits.last_us
+        # Which write crosses a block depends on all earlier ones, so it can come far sooner in a shrunk run.
+        lead_us = max(0, gap_us - 1) if tears else min(gap_us // 2, _LEAD_MAX_US)
         point = CrashPoint(
-            at_us=now_us - min((now_us - visits.last_us) // 2, _LEAD_MAX_US),
+            at_us=now_us - lead_us,
             for_us=self._rng.between(*_DOWN_MS) * MS,
             node=node,
             after=after,
             before=before,
             skips=visits.count_at_last if visits.last_us == now_us else 0,
+            tears=tears,
         )
-        kind = self._rng.choice(self._kinds)
+        kind = "power" if tears else self._rng.choice(self._kinds)
         target = "all" if kind == "power" and self._rng.chance(_ALL_CHANCE) else node
         [line] = parse_lines(self._setup, [f"at {point.at_us / SECOND:.6f} {kind} {target} for {point.for_us // MS}ms"])
         self._commands.striker.rest_after(now_us + point.for_us)
@@ -282,6 +322,11 @@ class PointStriker:
             and verbs.isdisjoint(_EXCLUSIVE_VERBS)
             and all(self._fleet.is_ready(other) for other in self._setup.nodes if other != node)
         )
+
+
+def _is_filling_lock_file(previous: FileOperation | None, operation: FileOperation) -> bool:
+    """Another thread's operation can come between the creation and the write, so the next operation also counts."""
+    return changes_lock_file(previous, ("create", "truncate", "write")) or changes_lock_file(operation, ("write",))
 
 
 @lru_cache(maxsize=1_024)

@@ -7,7 +7,7 @@ import contextvars
 import itertools
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
@@ -40,6 +40,8 @@ from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.traffic import TrafficCounted
 
 _ADAPTER_RESTART_US: Final[Micros] = SECOND  # as in real time
+
+T = TypeVar("T")
 
 
 class _AdapterChannel:
@@ -126,7 +128,7 @@ class ServerEngine:
         async with self._tasks:
             await self.loop.create_future()
 
-    def observe(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+    def observe(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         return self._observer.run(self._tasks.create_task, coroutine)
 
     def close(self) -> None:

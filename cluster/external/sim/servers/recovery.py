@@ -1,16 +1,19 @@
-"""`RecoveryProbe`: decides whether a cluster is *dead*: no server serves its acknowledged data, long after all faults.
+"""`RecoveryProbe`: decides whether a cluster is *dead*: long after all faults, it cannot be read or cannot be written.
 
-The probe runs only if the final reads have failed. It repeats one read on every server, outside the history. That read
-has worked before or names an acknowledged key, so it is valid in any run, including a shrunk one. If it succeeds, the
-recovery was only slow. Otherwise a second attempt rules out the test's own parts: it uses new adapters and connections,
-and ignores the ready and role probes.
+If the final reads have failed, the probe repeats one read on every server, outside the history. That read has worked
+before or names an acknowledged key, so it is valid in any run, including a shrunk one. If it succeeds, the recovery was
+only slow. Otherwise a second attempt rules out the test's own parts: it uses new adapters and connections, and ignores
+the ready and role probes.
+
+Writes are probed in the same way, but after all reads, which they would disturb. Each is a new operation of a type that
+has worked before, because a correct server may reject a duplicate.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from cluster.commands import model
@@ -28,6 +31,19 @@ _READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can
 _INTERVAL_S: Final = 2
 _INIT_S: Final = 0.1  # enough for most adapters, whose first read then precedes any idle timeout
 _SECOND_ATTEMPT_MIN_US: Final[Micros] = 10 * SECOND  # for a few requests, each of which may time out
+_DRAWS_MAX: Final = 1_000  # of operations, to find a write; every workload has far more than one in a hundred
+# A correct cluster accepts writes again by itself after these faults.
+_TRANSIENT_FAULTS: Final = (
+    model.Crash
+    | model.Pause
+    | model.Partition
+    | model.ShapedPartition
+    | model.Isolate
+    | model.LinkCommand
+    | model.Refuse
+)
+
+_Request = tuple[Client, Operation]
 
 
 def choose_wait_us(ready_timeout_us: Micros, faults: Sequence[ScriptLine], ended_us: Micros) -> Micros:
@@ -48,13 +64,23 @@ def choose_wait_us(ready_timeout_us: Micros, faults: Sequence[ScriptLine], ended
     return max(RECOVERY_MAX_US, _READY_TIMEOUTS * ready_timeout_us) + extra_us
 
 
+def find_lasting_fault(faults: Sequence[ScriptLine]) -> str:
+    """Name a fault after which a correct cluster may refuse writes until an operator acts, or ""."""
+    for command in (line.command for line in faults):
+        is_transient = isinstance(command, _TRANSIENT_FAULTS) and not isinstance(command, model.Stop)
+        if isinstance(command, model.Fault) and not is_transient:
+            return f"the action {command.name}" if isinstance(command, model.Action) else f"a {command.verb} fault"
+    return ""
+
+
 class RecoveryProbe:
     """Call `feed` with each line of the history, and `run` after the final reads.
 
     Attributes:
-        has_recovered: Whether a read succeeded, and the final reads should be repeated.
+        has_recovered: Whether a request succeeded. After a read, the final reads should be repeated.
         errors: The last error of each server, if the cluster is dead.
         hint: Why a cluster that did not recover is not known to be dead.
+        write_types: The types of write that have succeeded, and that a working server does not refuse.
         cited: The request IDs of the first successful read and write, which are often all that a repro needs.
     """
 
@@ -64,6 +90,8 @@ class RecoveryProbe:
         self._clients = engine.cluster.workload.gateway.clients
         self._servers = [server for server in engine.sandbox.servers if server.client]
         self._written: dict[str, None] = {}  # the keys, in order; only lin-kv has others than ""
+        self.write_types: set[str] = set()
+        self._verb = "read"  # of the latest request
         self._final_successes: set[str] = set()
         self._final_failures: dict[str, str] = {}  # the operation type, by key
         self._requests: dict[int, int] = {}  # the latest ID, by client process
@@ -82,12 +110,13 @@ class RecoveryProbe:
             if line.is_write:
                 self._written[line.key] = None
                 self._last_write = line
+                self.write_types |= {line.f} - {"cas"}
             elif line.is_final:
                 self._final_successes.add(line.key)
         elif line.is_final and not line.is_write:
             self._final_failures[line.key] = line.f
 
-    def choose_read(self) -> tuple[Client, Operation] | None:
+    def choose_read(self) -> _Request | None:
         """Return a valid read of acknowledged data that the final reads have missed, or None."""
         unread = [key for key in (*self._final_failures, *self._written) if key not in self._final_successes]
         key = next((key for key in unread if key in self._written), None)
@@ -97,12 +126,23 @@ class RecoveryProbe:
         client, operation = self._clients.last_reads[failed_type]
         return client, build_read(parse_key_or_value(key)) if key else operation
 
-    async def run(self, read: tuple[Client, Operation], deadline_us: Micros, ready_timeout_us: Micros) -> None:
+    def choose_write(self) -> _Request | None:
+        """Return a new write of a type that has succeeded, or None if there is none."""
+        client = self._clients.create(self._servers[0].node)
+        for _ in range(_DRAWS_MAX):
+            operation = self._engine.cluster.workload.next_operation(client)
+            if operation.f in self.write_types and not operation.is_read:
+                return client, operation
+        return None
+
+    async def run(self, choose: Callable[[], _Request | None], deadline_us: Micros, ready_timeout_us: Micros) -> None:
+        """Send the requests that `choose` returns, until one succeeds."""
+        self.has_recovered = False
         for monitor in self._engine.cluster.monitors.values():  # their commands would be most of the wait's cost
             monitor.interval_s = _INTERVAL_S
         earlier_bytes = self._count_response_bytes()
         self._engine.exited_adapters.clear()
-        first_errors = await self._read_until(read, deadline_us, is_routed=True)
+        first_errors = await self.try_until(choose, deadline_us)
         if not first_errors:
             self.has_recovered = True
             return
@@ -118,13 +158,14 @@ class RecoveryProbe:
             engine.renew_client(server)
         await asyncio.sleep(_INIT_S)
         deadline_us = self._clock.lab_us + max(ready_timeout_us, _SECOND_ATTEMPT_MIN_US)
-        errors = await self._read_until(read, deadline_us, is_routed=False)
+        errors = await self.try_until(choose, deadline_us, is_routed=False)
         # An adapter may need its server in order to start, so it is suspect only if that server is ready.
         has_broken_adapter = not were_connected and (ready - self._clients.ready or ready & engine.exited_adapters)
         if not errors and were_connected:
             self.has_recovered = True
         elif not errors:  # the final reads are not repeated, because a new adapter may reset the data
-            self.hint = "a new client could read; check that the adapter reconnects, and the ready and role probes"
+            self.hint = f"a new client could {self._verb}; check that the adapter reconnects, "
+            self.hint += "and the ready and role probes"
         elif has_broken_adapter or any(error == INVALID_RESPONSE for error in errors.values()):
             self.hint = "the adapter broke, so the service may be up; make it acknowledge init and respond with errors"
         else:
@@ -142,21 +183,26 @@ class RecoveryProbe:
         yield f"{self._last_write.node} acknowledged the last write at {self._last_write.at_us / SECOND:.3f} s"
         for node, error in self.errors.items():
             state = "never became ready again" if node in self._unready else "is ready"
-            yield f"{node} {state}; last read: {error}"
+            yield f"{node} {state}; last {self._verb}: {error}"
 
-    async def _read_until(
-        self, read: tuple[Client, Operation], deadline_us: Micros, *, is_routed: bool
+    async def try_until(
+        self, choose: Callable[[], _Request | None], deadline_us: Micros, *, is_routed: bool = True
     ) -> dict[NodeId, str]:
-        """Return {} once a server serves the read, or else each server's error after the deadline."""
+        """Return {} once a server serves a request, or else each server's error after the deadline."""
         results = asyncio.Queue[tuple[str, str]]()
         errors = {}
+        written_us = dict(self._clients.written_us)
         while True:
             is_last_round = self._clock.lab_us >= deadline_us
             for server in self._servers:
+                if (request := choose()) is None:
+                    return {}
+                self._verb = "read" if request[1].is_read else "write"
                 node = self._clients.route(server.node) if is_routed else server.node
-                self._clients.invoke(*read, lambda *result: results.put_nowait(result), is_recorded=False, node=node)
+                self._clients.invoke(*request, lambda *result: results.put_nowait(result), is_recorded=False, node=node)
                 outcome, errors[server.node] = await results.get()
-                if outcome == "ok":
+                # A write also counts if it is acknowledged after its timeout.
+                if outcome == "ok" or (self._verb == "write" and self._clients.written_us != written_us):
                     return {}
             if is_last_round:
                 return errors

@@ -28,7 +28,7 @@ from cluster.external.sim.servers.crash_points import PointStriker
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
-from cluster.external.sim.servers.recovery import WAIT_MAX_US, RecoveryProbe, choose_wait_us
+from cluster.external.sim.servers.recovery import WAIT_MAX_US, RecoveryProbe, choose_wait_us, find_lasting_fault
 from cluster.external.sim.servers.sandbox import Sandbox
 from cluster.external.sim.servers.stated_roles import StatedRoles
 from cluster.external.sim.servers.strikes import ServerStriker
@@ -48,6 +48,7 @@ from cluster.telemetry.violations import ViolationDetail
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
 _LEADERLESS_MAX_US: Final[Micros] = 40 * SECOND  # the slowest usual election timeouts are 30 s
+_EXCUSED_WAIT_US: Final[Micros] = 10 * SECOND  # for a write whose failure is only worth a note
 
 
 class ServerRun(Run):
@@ -128,7 +129,12 @@ class ServerRun(Run):
             extensions=pacer.list_extensions(),
             risky_points=self._points.count_strikes(),
             fault_points=self._points.fault_points,
-            situations=outcome.situations | {Situation.FILE_CRASH: len(self._points.fault_points)},
+            situations={
+                **outcome.situations,
+                Situation.FILE_CRASH: len(self._points.fault_points),
+                Situation.TEARABLE_WRITE: sum(machine.tearable_count for machine in self._nodes.machines.values()),
+                Situation.TORN_WRITE: sum(change.is_torn for change in outcome.lost_changes),
+            },
             notes=notes,
             state_gaps=outcome.state_gaps | engine.cluster.workload.list_unchecked(),
             actions=dict(self._commands.actions.successes),
@@ -191,6 +197,8 @@ class ServerRun(Run):
         self._read_all_data()
         if self._setup.checks_recovery:
             self._check_recovery()
+        if self._setup.checks_writes and not (self._engine.is_dead or self._recovery.hint or self._violated_us):
+            self._check_writes()
         self._check_stated_roles()
         super()._run_final_reads()
 
@@ -220,19 +228,46 @@ class ServerRun(Run):
         if excuse := self._excuse_outage(wait_us):
             probe.hint = f"even a correct cluster may stay down after {excuse}; read its logs (--log-dir)"
             return
-        self._run_until(self._engine.observe(probe.run(read, self._healed_us + wait_us, ready_timeout_us)).done)
+        probing = probe.run(lambda: read, self._healed_us + wait_us, ready_timeout_us)
+        self._run_until(self._engine.observe(probing).done)
         if probe.has_recovered:
             self._read_all_data()
         elif probe.errors:
-            self._engine.is_dead = True
-            node, error = next(iter(probe.errors.items()))
-            waited_s = (self.clock.lab_us - self._healed_us) // SECOND
-            since = "all faults" if self._commands.injected else "the workload"
-            text = f"no server could read acknowledged data {waited_s} s after {since} had ended: {error}"
             cluster = self._engine.cluster
-            node = next(filter(cluster.find_progress, self._setup.nodes), node)
-            detail = ViolationDetail(progress=cluster.find_progress(node))
-            self._handle_problem(control.Problem(node, control.ProblemKind.DEAD, text, detail=detail))
+            node = next(filter(cluster.find_progress, self._setup.nodes), next(iter(probe.errors)))
+            self._report_dead(node, "read acknowledged data", ViolationDetail(progress=cluster.find_progress(node)))
+
+    def _check_writes(self) -> None:
+        probe = self._recovery
+        if not probe.write_types:
+            return
+        ready_timeout_us = self._setup.options.init_timeout_us
+        wait_us = choose_wait_us(ready_timeout_us, self._commands.injected, self._ended_us)
+        if excuse := self._excuse_outage(wait_us) or find_lasting_fault(self._commands.injected):
+            attempt = self._engine.observe(probe.try_until(probe.choose_write, self.clock.lab_us + _EXCUSED_WAIT_US))
+            self._run_until(attempt.done)
+            if errors := attempt.result():
+                self._notes["unwritable"] = (
+                    f"no server accepted a write at the end of the run ({next(iter(errors.values()))}), "
+                    f"but even a correct cluster may refuse them after {excuse}"
+                )
+            return
+        probing = probe.run(probe.choose_write, self._healed_us + wait_us, ready_timeout_us)
+        self._run_until(self._engine.observe(probing).done)
+        # A leader without a `client` may accept the writes that no client can send to it.
+        leaders = [each for each in self._engine.sandbox.servers if each.node == self._find_leader()]
+        if probe.errors and leaders and not leaders[0].client:
+            probe.hint = f"no client could write, but the leader, {leaders[0].name}, has no `client`"
+        elif probe.errors:
+            self._report_dead(next(iter(probe.errors)), "accept a write", ViolationDetail(operation="write"))
+
+    def _report_dead(self, node: NodeId, ability: str, detail: ViolationDetail) -> None:
+        self._engine.is_dead = True
+        waited_s = (self.clock.lab_us - self._healed_us) // SECOND
+        since = "all faults" if self._commands.injected else "the workload"
+        error = next(iter(self._recovery.errors.values()))
+        text = f"no server could {ability} {waited_s} s after {since} had ended: {error}"
+        self._handle_problem(control.Problem(node, control.ProblemKind.DEAD, text, detail=detail))
 
     def _excuse_outage(self, wait_us: Micros) -> str:
         """Name an event after which a correct cluster may need an operator, or return ""."""

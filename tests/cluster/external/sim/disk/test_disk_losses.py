@@ -9,7 +9,7 @@ import pytest
 from cluster.external.sim.disk.inodes import BLOCK_BYTES
 from cluster.external.sim.disk.model import FILE_BYTES_MAX, Disk, FileOperation, OutsideFile
 from cluster.external.sim.setup import FileChange
-from tests.cluster.external.sim.disk.test_disk import ACTIONS, NESTED, OLD, X, Y
+from tests.cluster.external.sim.disk.test_disk import ACTIONS, NESTED, NEW, OLD, X, Y
 
 
 @pytest.fixture
@@ -211,3 +211,26 @@ def test_older_repro_does_not_follow_moves(tmp_path):
     report_outside(disk, outside, 0)
     move_in(disk, outside)
     assert lose_power(disk)[0] == {"a": "new"}
+
+
+@pytest.mark.parametrize(
+    ("script", "keeps", "lost"),
+    [
+        pytest.param(NEW + "rename t a", [True], [("write", "a", "replace")], id="replaced"),
+        pytest.param(NEW + "rename t a; fsync .", [], [("write", "a", "replace")], id="synced rename"),
+        pytest.param(NEW + "rename t a", [], [("write", "t", ""), ("rename", "", "")], id="lost rename"),
+        pytest.param(NEW + "rename t b", [True], [("write", "b", "")], id="new name"),
+        pytest.param(NEW + "fsync t; rename t a; write a 3 x", [True], [("write", "", "")], id="later write"),
+        pytest.param(OLD + "truncate a; write a 0 x", [True], [("write", "a", "")], id="truncated"),
+        pytest.param(OLD + "create b; truncate a; fsync a", [], [("create", "", "journal")], id="later size"),
+        pytest.param(OLD + "create b; write a 0 new; fsync a", [], [("create", "", "")], id="same size"),
+        pytest.param(OLD + "create b; write a 3 x", [], [("create", "", ""), ("write", "", "")], id="lost size"),
+        pytest.param("create b; write b 0 x; fsync b", [], [("create", "", "journal")], id="synced file"),
+        pytest.param("create b; write b 0 x", [], [("create", "", "")], id="unsynced file"),
+    ],
+)
+def test_loss_names_the_emptied_file_and_what_prevents_it_on_ext4(disk, script, keeps, lost):
+    run(disk, script)
+    choices = iter(keeps)
+    changes = disk.lose_power(0.5, lambda _: SimpleNamespace(chance=lambda _: next(choices, False), choice=min))
+    assert [(each.text, each.emptied, each.ext4_rule) for each in changes] == lost

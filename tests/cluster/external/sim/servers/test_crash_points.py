@@ -23,7 +23,7 @@ ATOMIC = "echo 1 > new; mv new state"
 POINT = CrashPoint(at_us=SECOND, for_us=50 * MS, node="n1", after="truncate state", before="write state")
 
 
-def open_store(folder, *script, recover=":", save=":", keys=""):
+def open_store(folder, *script, recover=":", save=":", keys="", faults="crash"):
     """Open a server that cannot start without its state, and appends to a log far more often than it saves."""
     (folder / "store.toml").write_text(f"""
         workload = "none"
@@ -35,7 +35,7 @@ def open_store(folder, *script, recover=":", save=":", keys=""):
             while sleep 0.7; do for i in 1 2 3 4 5 6 7 8; do echo $i >> log; done; {save}; done
         ''']
     """)
-    return open_sweep(folder / "store.toml", *script, for_s=8, faults="crash")
+    return open_sweep(folder / "store.toml", *script, for_s=8, faults=faults)
 
 
 def aim_at(plan, point):
@@ -87,6 +87,15 @@ def test_no_strike_leaves_an_empty_pid_file(tmp_path):
         outcomes = [run_program(launcher, choose_setup(plan, seed)) for seed in range(12)]
     assert {each.verdict for each in outcomes} == {"pass"}
     assert "create a.pid" in {point.before for each in outcomes for point in each.setup.crash_points}
+
+
+@pytest.mark.parametrize("faults", ["crash", "power"])
+@pytest.mark.parametrize(("name", "verdicts"), [("a.pid", {"pass"}), ("a.data", {"pass", "violation"})])
+def test_no_strike_empties_a_pid_file_that_is_rewritten(tmp_path, faults, name, verdicts):
+    save = f"echo 1 > {name}; {{ echo 1 >> log; echo 1; }} > {name}"  # the log's write stands for another thread
+    recover = f"test ! -e {name} || test -s {name} || exit 1"
+    with open_store(tmp_path, recover=recover, save=save, faults=faults) as (launcher, plan):
+        assert {run_program(launcher, choose_setup(plan, seed)).verdict for seed in range(12)} == verdicts
 
 
 def test_point_can_be_the_third_of_its_kind_in_one_turn(tmp_path):

@@ -4,8 +4,12 @@ import errno
 
 import pytest
 
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.errors import EnvironmentFailed
-from tests.cluster.external.sim.servers.rig import python_table
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.plan import choose_setup
+from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.cluster.external.sim.servers.test_fleet import WAIT, run  # noqa: F401
 from tests.programs import needs
 from tui.cli.exits import report_internal_error
@@ -77,3 +81,28 @@ def test_internal_failure_names_its_seed(run, monkeypatch, capsys, error, raised
     if raised is KeyError:
         report_internal_error(caught.value)
         assert "in seed 0: KeyError" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("sync", "is_empty"), [("", True), ("os.fsync(file)", False)])
+def test_story_names_the_empty_file_and_says_that_ext4_prevents_it(tmp_path, monkeypatch, sync, is_empty):
+    monkeypatch.setattr("cluster.external.sim.disk.machine._KEEP_CHANCES", (0,))
+    code = f"""
+        os.chdir('{{data}}')
+        assert open('state').read()
+        time.sleep(1)
+        file = os.open('new', os.O_WRONLY | os.O_CREAT)
+        os.write(file, b'1')
+        {sync}
+        os.rename('new', 'state')
+        os.fsync(os.open('.', os.O_RDONLY))
+        {WAIT}
+    """
+    (tmp_path / "lab.toml").write_text(python_table("server.a", code, "file.state = '0'"))
+    events = []
+    with open_sweep(tmp_path / "lab.toml", "at 2 power a for 1ms") as (launcher, plan):
+        run_program(launcher, choose_setup(plan, 0), events.append)
+    story = build_failure_story(StoryRecords(events))
+    assert bool(story) == is_empty
+    if story:
+        assert story.lines[1].text == "a loses the unsynced 'write new', which leaves `state` empty"
+        assert story.remark.startswith("POSIX allows the loss of 'write new', but ext4's defaults prevent it.")

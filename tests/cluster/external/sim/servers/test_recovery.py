@@ -1,10 +1,13 @@
-"""A cluster that never serves its data again fails. One that is slow or has an excuse does not."""
+"""A cluster that never serves its data or accepts a write again fails. One that is slow or has an excuse does not."""
 
+import re
 import sys
 
 import pytest
 from msgspec.structs import replace
 
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from cluster.external.sim.search.shrink import shrink
@@ -30,6 +33,7 @@ action.remove = { command = ["true"], effect = "retire", undo = "refill" }
 """
 CRASH = "at 2 crash db for 100ms"
 DEAD = "restarted() and dict(code=11)"
+READ_ONLY = f"f != 'read' and {DEAD}"
 SPARE = "[server.spare]\ncommand = ['sleep', '9999']\n"
 
 
@@ -119,7 +123,7 @@ def test_new_adapter_cannot_hide_a_table_that_the_server_has_lost(tmp_path, at_s
 
 
 def test_older_repro_stays_vacuous(tmp_path):
-    assert run(write_file(tmp_path, DEAD), CRASH, checks_recovery=False).verdict == "vacuous"
+    assert run(write_file(tmp_path, DEAD), CRASH, checks_recovery=False, checks_writes=False).verdict == "vacuous"
 
 
 def test_shrinking_keeps_the_fault_although_reads_of_missing_keys_always_fail(tmp_path):
@@ -129,3 +133,57 @@ def test_shrinking_keeps_the_fault_although_reads_of_missing_keys_always_fail(tm
         best = shrink(launcher, failing, ("recovery", ""), lambda _: None).best
     assert best.setup.faults == ("at 2 crash n1 for 100ms",)
     assert len(best.started) < 5 < len(failing.started)
+
+
+@pytest.mark.parametrize(
+    ("workload", "script"),
+    [("lin-kv", ()), ("g-set", ()), ("lin-kv", ("at 1 pause db for 100ms", "at 1 isolate spare for 100ms"))],
+)
+def test_cluster_that_never_accepts_a_write_again_fails(tmp_path, workload, script):
+    events = []
+    with open_sweep(write_file(tmp_path, READ_ONLY, workload, SPARE), *script, CRASH, for_s=3, rate=30) as opened:
+        outcome = run_program(opened[0], choose_setup(opened[1], 0), events.append)
+    [finding] = outcome.findings
+    assert finding.check == "recovery"
+    assert int(re.search(r"no server could accept a write (\d+) s after all faults", finding.evidence)[1]) >= 60
+    assert build_failure_story(StoryRecords(events)).headline == "The service never accepted a write again."
+
+
+@pytest.mark.parametrize(
+    "override",
+    [
+        f"age < 55 and {READ_ONLY}",
+        "f == 'add' and body['element'] in data.get(key, []) and dict(code=21)",
+        "f == 'add' and age > 3 and time.sleep(5.5)",  # acknowledged after its timeout
+    ],
+)
+def test_late_or_unique_writes_pass(tmp_path, override):
+    outcome = run(write_file(tmp_path, override, "g-set"), CRASH)
+    assert (outcome.verdict, outcome.findings) == ("pass", ())
+    assert not {"recovery", "unwritable"} & outcome.notes.keys()
+
+
+@pytest.mark.parametrize(
+    ("line", "excuse"),
+    [
+        ("at 1 action drain db for 200ms", "the action drain"),
+        ("at 1 disk db full for 100ms", "a disk fault"),
+        ("at 1 skew db +1s for 100ms", "a skew fault"),
+    ],
+)
+def test_refused_writes_with_an_excuse_keep_their_verdict(tmp_path, line, excuse):
+    path = write_file(tmp_path, READ_ONLY)
+    outcome = run(path, line, CRASH)
+    assert outcome.verdict == run(path, line, CRASH, checks_writes=False).verdict == "pass"
+    assert outcome.notes["unwritable"].endswith(f"may refuse them after {excuse}")
+
+
+def test_writes_are_not_required_of_a_standby_whose_leader_has_no_client(tmp_path):
+    leader = SPARE + "role = { command = ['echo', 'primary'], leader = 'primary' }"
+    outcome = run(write_file(tmp_path, READ_ONLY, rest=leader), CRASH)
+    assert not outcome.findings
+    assert "the leader, spare, has no `client`" in outcome.notes["recovery"]
+
+
+def test_older_repro_does_not_probe_writes(tmp_path):
+    assert run(write_file(tmp_path, READ_ONLY), CRASH, checks_writes=False).verdict == "pass"
