@@ -143,7 +143,9 @@ class _WatchChecker:
     def _check_stream(self, deliveries: dict[Operation, Delivery]) -> int:
         """Report a stream's first anomaly, and return the highest revision that it has received."""
         opening = next(iter(deliveries))
-        start = deliveries[opening].start
+        requested, first = opening.value.get("start", 0), deliveries[opening]
+        # The response says where "now" is. Only a compaction that it reports excuses a later start than requested.
+        start = max(requested, min(first.start, first.compacted)) if requested else first.start
         received: dict[Event, Operation] = {}
         previous = 0
         for operation, delivery in deliveries.items():
@@ -151,7 +153,7 @@ class _WatchChecker:
                 for revision, events in groupby(batch, lambda event: event.revision):
                     for event in events:
                         # A stream from "now" may begin just before the revision that its server reports.
-                        if name := _classify(event, opening.value.get("start", 0), previous, received):
+                        if name := _classify(event, requested, previous, received):
                             earlier = received.get(event) or next(reversed(received.values()), opening)
                             self._add(name, event, opening, earlier, operation, start=start, previous=previous)
                             return previous
@@ -201,7 +203,7 @@ def describe_watch_operation(operation: Operation, details: dict[str, Any]) -> s
     elif operation.f == "list":
         action, events = f"list at revision {result['revision']}", result["events"]
     else:
-        action = f"watch {operation.value['stream']} from revision {result['start']}"
+        action = f"watch {operation.value['stream']} from revision {operation.value.get('start') or result['start']}"
         events = [event for batch in result["batches"] for event in batch]
     nearest = min(range(len(events)), key=lambda index: abs(events[index][0] - details["revision"]), default=0)
     first = max(0, nearest - 2)
