@@ -29,6 +29,8 @@ _WORD_START = r"(?<!\w)(?<!\d\.)|(?<=[\\-][a-z])|(?<=%\w\w)|(?<=\dm)"  # also af
 _WORD_END = r"(?!\w|\.\d)"
 _QUOTED = re.compile(rf""""(?>[^"\\\n]|\\.)*+"|(?<!\w)'[^'\n]*'|{_AFTER_NAME}(?<![\w"'])\w+""")
 _BACKSLASHES_MAX = 8  # for one character, after three rounds of escaping
+# Only a name's end counts, since TOKEN_FILE or SECRET_DIR is a path. So is PWD, unlike MYSQL_PWD.
+_SECRET_VARIABLE = re.compile(r"(?i)(?:token|secret|passwd|passphrase|apikey|(?:^|_)(?:pass|auth|key)|_pwd)$")
 _HELD_BYTES_MAX = 64 * 1024  # longer than any escaped password
 
 # A value after a name that suggests a secret. In prose, only a space follows "password", so SQL needs its quote.
@@ -71,6 +73,10 @@ def list_spellings(passwords: Iterable[str]) -> tuple[str, ...]:
     spellings = set(filter(None, passwords))
     spellings |= {line for each in spellings for line in each.splitlines() if len(line) >= PART_CHARS_MIN}
     return tuple(sorted(spellings, key=lambda spelling: (-len(spelling), spelling)))
+
+
+def is_secret_variable(name: str, value: str) -> bool:
+    return bool(_SECRET_VARIABLE.search(name)) and len(value) >= PART_CHARS_MIN
 
 
 def is_ordinary(password: str) -> bool:

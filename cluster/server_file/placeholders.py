@@ -32,7 +32,7 @@ from cluster.server_file.model import (
     Server,
     ServerFile,
 )
-from cluster.server_file.passwords import list_spellings
+from cluster.server_file.passwords import is_secret_variable, list_spellings
 from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
 
 # Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
@@ -87,8 +87,12 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     servers = tuple(map(expander.expand_server, file.programs))
     named = [*file.constants.items(), *(item for server in servers for item in server.env.items())]
     passwords = [value for name, value in named if name.lower().endswith("password")]
-    masked = list_spellings([*passwords, *(server.password for server in servers)])
-    return tuple(replace(server, masked=masked) for server in servers)
+    passwords += (server.password for server in servers)
+    # A token that the file itself spells out, such as etcd's cluster token, is usually just an ID.
+    from_host = {value for name, value in file.constants.items() if name.startswith("env.")}
+    tokens = {value for name, value in named if is_secret_variable(name.removeprefix("env."), value)} & from_host
+    masked = list_spellings([*passwords, *tokens])
+    return tuple(replace(server, masked=masked, passwords=list_spellings(passwords)) for server in servers)
 
 
 def allocate_simulated(file: ServerFile) -> dict[NodeId, Allocation]:

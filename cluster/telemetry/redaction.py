@@ -39,8 +39,9 @@ _JSON_STRING = re.compile(r'"((?>[^"\\]|\\.)*+)("?)')  # a truncated value has n
 class Redactor:
     """Use one instance for a whole run, because it numbers the values that would have the same mask."""
 
-    def __init__(self, secrets: Sequence[str]) -> None:
+    def __init__(self, secrets: Sequence[str], *, masks_commands: bool = False) -> None:
         self._secrets = secrets
+        self._command_secrets = secrets if masks_commands else ()  # a server's command arrives without its passwords
         self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
         self._numbers = defaultdict[str, dict[str, int]](dict)  # by masked and real value
 
@@ -57,7 +58,7 @@ class Redactor:
             case StderrLine(text=text):  # a mask can be longer than its secret, and readers reject an oversized event
                 return replace(value, text=mask_passwords(text, self._secrets)[: max(len(text), STDERR_CHARS_MAX)])
             case ServerInfo():
-                return replace(value, command=mask_passwords(value.command, self._secrets))
+                return replace(value, command=mask_passwords(value.command, self._command_secrets))
             case HistoryLine():
                 return self._mask_history(value)
             case StateReported():

@@ -120,3 +120,57 @@ def test_repro_has_no_password_and_repeats_the_run(runtime, target, password):
     replay = find_violation(runtime, "sim", "--repro", path, *target, "--log-dir=out/logs", "--json")["replay"]
     assert (replay["same"], replay["reproduced"]) == (True, True)
     assert_masked(password, f"{path}.flt", "out/logs/db.log", report["page"])
+
+
+TOKEN_FILE = """
+[server.db]
+env.SITE = "{env.SHOP_SITE}"
+command = ["{python}", "-IS", "{dir}/server.py", "{env.SHOP_TOKEN}"]
+ready = { command = ["true"] }
+"""
+TOKEN_SERVER = """
+import os, sys, time
+time.sleep(1)
+raise ValueError(f"{os.environ['SITE']} refused {sys.argv[1]}")
+"""
+
+
+@pytest.fixture
+def token_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "out"))
+    monkeypatch.setenv("SHOP_TOKEN", "Zqx-Wvk")
+    monkeypatch.setenv("SHOP_SITE", "Jyv-north")
+    Path("out").mkdir()
+    Path("db.toml").write_text(TOKEN_FILE)
+    Path("server.py").write_text(TOKEN_SERVER)
+    return "db.toml"
+
+
+@needs("native")
+def test_repro_has_no_host_variable_and_still_names_its_crash(runtime, token_file, monkeypatch):
+    search = ("-w", "none", "--explore=60s", "--stop=1", "--for=3s", "--faults=none", "--out=out", "--json")
+    (violation,) = find_violation(runtime, "sim", token_file, *search)["violations"]
+    assert "ValueError: Jyv-north refused ***" in violation["evidence"]
+    path = Path(violation["repro"])
+    assert path.name == "repro-db-crash-ValueError-refused-0.json"
+    assert re.findall(b"Zqx|Wvk|Jyv", read_decoded(path)) == []
+
+    older = json.loads(path.read_text()) | {"format": "faultline repro 11"}
+    older["finding"]["code"] = "crash ValueError Jyv north refused Zqx"
+    Path("older.json").write_text(json.dumps(older))
+    for repro, token in ((path, "Zqx-Wvk"), ("older.json", "Zqx-Wvk"), (path, "Zqx-rotated")):
+        monkeypatch.setenv("SHOP_TOKEN", token)
+        assert find_violation(runtime, "sim", "--repro", str(repro), token_file, "--json")["replay"]["reproduced"]
+    assert [each for each in Path("out").iterdir() if each.is_file() and b"Zqx" in read_decoded(each)] == []
+
+
+@pytest.mark.processes
+def test_real_time_run_masks_only_the_secret_variable_and_only_in_the_servers_output(runtime, token_file):
+    run = ("-w", "none", "--for=3s", "--headless", "--record=out/run.flt", "--json")
+    find_violation(runtime, "own", token_file, *run)
+    for name in ("printed.txt", "run.flt", "db.log"):
+        text = next(Path("out").rglob(name)).read_bytes()
+        assert b"Jyv-north refused ***" in text
+        assert b"refused Zqx" not in text
+    assert b"server.py Zqx-Wvk" in Path("out/run.flt").read_bytes()

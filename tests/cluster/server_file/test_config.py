@@ -330,6 +330,24 @@ def test_password_comes_from_the_url_or_its_key(lines, password, user):
 
 
 @pytest.mark.parametrize(
+    ("key", "variable", "value", "is_masked"),
+    [
+        ("A", "SHOP_TOKEN", "heron-1", True),
+        ("A", "KEY", "heron-1", True),
+        ("API_KEY", "SHOP", "heron-1", True),
+        ("A", "SHOP_TOKEN", "off", False),
+        ("A", "TOKEN_FILE", "/etc/token", False),
+        ("A", "PWD", "/srv/shop", False),
+        ("A", "BYPASS", "cache", False),
+    ],
+)
+def test_host_variable_is_masked_only_if_named_like_a_secret(key, variable, value, is_masked):
+    text = f'{DB}env.{key} = "{{env.{variable}}}"\nenv.CLUSTER_TOKEN = "cluster-1"'
+    (server,) = expand(parse_server_file(text, "lab.toml", WORKLOADS, host={f"env.{variable}": value}))
+    assert (server.masked, server.passwords) == ((value,) if is_masked else (), ())
+
+
+@pytest.mark.parametrize(
     ("text", "key"),
     [
         (DB + 'client = "postgres://app:hunter2@127.0.0.1:{client}"', "server.db.client"),

@@ -108,7 +108,7 @@ class Program(msgspec.Struct, frozen=True):
 
     def encode_repro(self, repro: ProgramRepro, outcome: ProgramOutcome, items: Sequence[Event | HistoryLine]) -> bytes:
         """Add the run's dependencies and its recorded `items` to a repro, and encode it without secrets."""
-        redact = Redactor(self.launcher.kind.list_secrets()).redact
+        redact = Redactor(self.launcher.kind.list_secrets(), masks_commands=True).redact
         if repro.plan.exploration:
             # A fix is tested with the failure's settings: first with its seed, and then with as many as led up to it.
             seed = repro.setup.seed

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Sequence
 from enum import StrEnum
 from typing import Final, NamedTuple
 
@@ -16,6 +17,7 @@ from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
+from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.results import LineResult
@@ -24,6 +26,8 @@ from cluster.telemetry.verdict import Verdict
 
 BREAKPOINT_NOTE: Final = "breakpoint"
 MISSED_POINT_NOTE: Final = "missed point"
+_CRASH_WORDS = 5  # enough to get past a prefix such as "panic: runtime error"
+_CRASH_CHARS_MAX = 60  # the code becomes a part of a file name
 
 RunListener = Callable[[Event | HistoryLine], None]
 TurnWatcher = Callable[[Micros, NodeId, Turn], None]
@@ -155,6 +159,14 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         if (kind == (UNKNOWN, VACUOUS) or is_unrecovered) and self.verdict is Verdict.VACUOUS:
             return Finding(*kind, self.reason)
         return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
+
+
+def name_crash(evidence: str, secrets: Sequence[str]) -> str:
+    """Return the first words of a server's error, so that a long search can tell a rare crash from a common one."""
+    # IDs, numbers, paths and the count in parentheses differ between runs of one bug.
+    error = re.sub(r"\([^()]*\)", "", mask_passwords(evidence.partition(": ")[2], secrets))
+    words = [word for word in re.findall(r"[\w/]+", error) if word.isalpha()]
+    return " ".join(["crash", *words[:_CRASH_WORDS]])[:_CRASH_CHARS_MAX]
 
 
 def format_hang(seed: int, finding: Finding) -> str:

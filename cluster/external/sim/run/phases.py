@@ -10,7 +10,6 @@ Invariants:
 from __future__ import annotations
 
 import os
-import re
 import shlex
 import sys
 from abc import ABC, abstractmethod
@@ -48,6 +47,7 @@ from cluster.external.sim.run.outcome import (
     RunStopped,
     TurnWatcher,
     format_hang,
+    name_crash,
 )
 from cluster.external.sim.run.parts import Nodes, RunEngine
 from cluster.external.sim.run.reach import ReachCounter, Situation
@@ -71,8 +71,6 @@ _TICKS_PER_REPORT = 10
 _HANG_COST = 40_000
 _JVM_COST_FACTOR = 8  # such a server spends most of a short run on loading and compiling its classes
 _HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
-_CRASH_WORDS = 5  # enough to get past a prefix such as "panic: runtime error"
-_CRASH_CHARS_MAX = 60  # the code becomes a part of a file name
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
 
@@ -443,7 +441,8 @@ class Run(ABC):
                 for (kind, code), text in self._problems.items()
                 if name == PROTOCOL and kind is control.ProblemKind.VIOLATION
             ]
-            code = _name_crash(check.evidence) if name == NO_CRASHES and self._setup.is_explored else ""
+            is_named = name == NO_CRASHES and self._setup.is_explored
+            code = name_crash(check.evidence, self._launcher.kind.list_secrets()) if is_named else ""
             findings += problems or [Finding(name, code, check.evidence)]
         if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
             findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))
@@ -461,14 +460,6 @@ class Run(ABC):
 def _name_state_check(check: str) -> str:
     """Return the code of a state check's finding. It names the repro file, if the check's stored name is unsuitable."""
     return "" if display_check(check) == check else display_check(check).replace(" ", "-")
-
-
-def _name_crash(evidence: str) -> str:
-    """Return the first words of a server's error, so that a long search can tell a rare crash from a common one."""
-    # IDs, numbers, paths and the count in parentheses differ between runs of one bug.
-    error = re.sub(r"\([^()]*\)", "", evidence.partition(": ")[2])
-    words = [word for word in re.findall(r"[\w/]+", error) if word.isalpha()]
-    return " ".join(["crash", *words[:_CRASH_WORDS]])[:_CRASH_CHARS_MAX]
 
 
 def _index_remarks(texts: Iterable[str], known_keys: dict[str, str]) -> dict[str, str]:

@@ -13,9 +13,10 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from cluster.commands.model import Action
+from cluster.external.lab.checkers import NO_CRASHES
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
-from cluster.external.sim.run.outcome import MISSED_POINT_NOTE, ProgramOutcome
+from cluster.external.sim.run.outcome import MISSED_POINT_NOTE, ProgramOutcome, name_crash
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.report import ProgramReport, Replay, build_program_report
 from cluster.external.sim.search.totals import ProgramTotals
@@ -46,6 +47,10 @@ def recheck(
         # In a changed program, the loop may end by itself.
         recorded = []
         outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"), record_into(recorded))
+    if repro.finding.check == NO_CRASHES and repro.setup.is_explored and not outcome.find(repro.finding.kind):
+        # In format 11, the code has the words of any secret in the error.
+        code = name_crash(repro.finding.evidence, program.launcher.kind.list_secrets())
+        repro = replace(repro, finding=replace(repro.finding, code=code))
     if outcome.verdict is Verdict.VACUOUS and outcome.undecided is not None and outcome.find(repro.finding.kind):
         # The run is vacuous only because shrinking left few operations.
         outcome = replace(outcome, verdict=Verdict.UNKNOWN, reason=outcome.undecided.evidence)
