@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Literal
 
 import msgspec
@@ -12,6 +12,7 @@ import msgspec
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.server_file.errors import ServerFileError, quote
+from cluster.server_file.passwords import mask_sentence
 from cluster.server_file.placeholders import ExpansionBudget
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_files import read_text
@@ -43,6 +44,11 @@ _TEXT_KEYS = (
     "lesson",
     "action_items",
 )
+# All texts for the trainee, except `detail`, with which an answer is compared.
+_SHOWN_KEYS = {
+    *_TEXT_KEYS,
+    *("service", "summary", "question", "other_diagnoses", "other_changes", "notes", "notice", "problem"),
+} - {"detail"}
 
 
 class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
@@ -157,18 +163,31 @@ def fill_placeholders(file: CausesFile, values: Mapping[str, str], path: str) ->
     Raise `ServerFileError` if the result is too large or invalid.
     """
     budget = ExpansionBudget(path)
-
-    def fill(value: Any, *keys: str) -> Any:
-        if isinstance(value, dict):
-            return {key: fill(item, *keys, key) for key, item in value.items()}
-        if isinstance(value, tuple | list):
-            return [fill(item, *keys) for item in value]
-        return budget.expand(".".join(keys), value, values) if isinstance(value, str) else value
-
-    file = msgspec.convert(fill(msgspec.to_builtins(file)), CausesFile)
+    file = _map_strings(file, lambda keys, text: budget.expand(".".join(keys), text, values))
     for key, reason in _find_errors(file):
         raise ServerFileError(path, key, reason)
     return file
+
+
+def mask_texts(file: CausesFile, passwords: Sequence[str]) -> CausesFile:
+    """Mask the passwords in the texts that the trainee reads. Scripts and commands keep them, since they must run."""
+
+    def mask(keys: Sequence[str], text: str) -> str:
+        is_shown = keys[0] == "roles" or (keys[-1] in _SHOWN_KEYS and keys[0] not in ("shell", "vary", "param"))
+        return mask_sentence(text, passwords) if is_shown else text
+
+    return _map_strings(file, mask)
+
+
+def _map_strings(file: CausesFile, convert: Callable[[Sequence[str], str], str]) -> CausesFile:
+    def visit(value: Any, *keys: str) -> Any:
+        if isinstance(value, dict):
+            return {key: visit(item, *keys, key) for key, item in value.items()}
+        if isinstance(value, tuple | list):
+            return [visit(item, *keys) for item in value]
+        return convert(keys, value) if isinstance(value, str) else value
+
+    return msgspec.convert(visit(msgspec.to_builtins(file)), CausesFile)
 
 
 def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:

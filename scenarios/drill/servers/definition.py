@@ -33,11 +33,13 @@ from cluster.server_file.errors import ServerFileError
 from cluster.server_file.host import build_search_path
 from cluster.server_file.loading import load_server_file
 from cluster.server_file.model import ServerFile
+from cluster.server_file.passwords import list_spellings
+from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
 from scenarios.drill.servers.application import APPLICATION, OBJECTIVE
-from scenarios.drill.servers.causes_file import CausesFile, ServerCause, read_causes_file
+from scenarios.drill.servers.causes_file import CausesFile, ServerCause, mask_texts, read_causes_file
 from scenarios.drill.servers.requirements import check_precondition, explain_unavailable, find_missing_key
 from scenarios.drill.trainee.actions import SERVER_FAMILY
 from scenarios.spec.causes import RANDOM_CAUSE
@@ -100,6 +102,11 @@ class ServerDrill(msgspec.Struct, frozen=True):
         assert self.lab.user_nodes.servers is not None
         return self.lab.user_nodes.servers
 
+    def list_passwords(self) -> tuple[str, ...]:
+        """Return the passwords that the server file and `shell.env` declare."""
+        variables = (value for name, value in self.file.shell.env.items() if name.lower().endswith("password"))
+        return list_spellings([*list_passwords(self.servers), *variables])
+
 
 def load_server_drill(
     source: str, seed: int, cause: str = "", *, family: str = "", is_scripted: bool = False, is_new_seed: bool = False
@@ -149,7 +156,8 @@ def load_server_drill(
 
     options = UserNodeOptions(command=(), python_path=user_python_path())
     lab = build_server_spec(server_path, workload="lin-kv", rate=0, seed=seed, params=file.param, options=options)
-    return ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable, family, code)
+    drill = ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable, family, code)
+    return replace(drill, file=mask_texts(file, drill.list_passwords()))
 
 
 def normalize_system(source: str) -> str:

@@ -12,6 +12,7 @@ import shutil
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
+from functools import partial
 from math import inf
 from typing import Any
 
@@ -19,8 +20,7 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.server_file.passwords import list_spellings, mask_credentials, mask_echoes
-from cluster.server_file.placeholders import list_passwords
+from cluster.server_file.passwords import mask_credentials, mask_echoes, mask_passwords
 from cluster.session.commander import LabCommander
 from cluster.session.live import LiveSession
 from cluster.telemetry.traffic import PHASE_RUNNING
@@ -38,7 +38,7 @@ from scenarios.drill.servers import measurements, shells, workspace
 from scenarios.drill.servers.added_impact import Period, find_added_outages
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.application import APPLICATION, FAILED_SHARE_MAX, Application, Request
-from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, fill_placeholders
+from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, ServerCause, fill_placeholders
 from scenarios.drill.servers.changes import list_changes
 from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.definition import ServerDrill
@@ -72,6 +72,7 @@ class ServerDriver:
 
     def __init__(self, drill: ServerDrill, batch_s: float, journal: Journal) -> None:
         self._drill = drill
+        self._passwords = drill.list_passwords()
         self._batch_s = batch_s
         self._journal = journal
         self._ledger = Ledger(has_random_values=drill.file.orders.random_values)
@@ -131,6 +132,7 @@ class ServerDriver:
         values = workspace.list_placeholders(servers) | workspace.list_setup_placeholders(self._drill.servers, servers)
         file = fill_placeholders(self._drill.file, values, self._drill.source)
         self._drill = replace(self._drill, file=file)
+        self._passwords = self._drill.list_passwords()  # one in `shell.env` may have had a placeholder
         run_dir = self._lab.session.run_dir
         infrastructure = list_infrastructure(self._drill.servers)
         if not file.releases and shutil.which(APPLICATION, path=self._drill.search_path):
@@ -138,8 +140,6 @@ class ServerDriver:
         shell = workspace.keep_used_firewalls(file)
         folder = workspace.create_workspace(run_dir, shell, servers, self._drill.search_path, infrastructure)
         self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request, file.releases)
-        variables = (value for name, value in shell.env.items() if name.lower().endswith("password"))
-        self._passwords = list_spellings([*list_passwords(self._drill.servers), *variables])
         self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
         self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
         self._observer.watch(self._application, self._journal.now_s)
@@ -252,8 +252,19 @@ class ServerDriver:
         return Inspection(names, damage, await test.run(file.failover))
 
     @property
+    def cause(self) -> ServerCause:
+        """The cause, with commands that can run. Those in `outcome` are masked."""
+        return self._drill.cause
+
+    @property
+    def unrestored_count(self) -> int:
+        """The number of orders that a partial restore has left missing, beyond the limit of `loses_writes_s`."""
+        return self._ledger.count_unrestored() if self.cause.loses_writes_s else 0
+
+    @property
     def outcome(self) -> ServerOutcome:
         cause = self._drill.cause
+        mask = partial(mask_passwords, passwords=self._passwords)
         check = self._cause_check
         losses = self._ledger.group_losses()
         return ServerOutcome(
@@ -272,10 +283,12 @@ class ServerDriver:
             alert=cause.alert,
             alert_periods=self._monitor.list_periods(cause.alert),
             detail_candidates=self._detail_candidates,
-            diagnostics=cause.diagnostics,
-            repair=cause.repair,
-            other_repair=cause.other_repair,
-            wrong_repair=cause.wrong_repair,
+            diagnostics=tuple(
+                replace(each, command=mask(each.command), expect=mask(each.expect)) for each in cause.diagnostics
+            ),
+            repair=tuple(map(mask, cause.repair)),
+            other_repair=tuple(map(mask, cause.other_repair)),
+            wrong_repair=tuple(map(mask, cause.wrong_repair)),
             why_wrong=cause.why_wrong,
         )
 

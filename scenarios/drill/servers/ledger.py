@@ -45,6 +45,7 @@ class Ledger:
         self.doomed_s = (inf, inf)  # the cause may lose the orders that were acknowledged in this period for good
         self._onset_loss_s = -inf  # when a read revealed the onset's latest loss
         self._is_all_written_off = False
+        self._has_restored_orders = False
 
     @property
     def acknowledged(self) -> list[int]:
@@ -106,9 +107,16 @@ class Ledger:
             return False
         return order.missing_s >= self.onset_s[0] and order.present_s <= self._onset_loss_s
 
-    def _is_awaited(self, order: _Order) -> bool:
+    def _is_restorable(self, order: _Order) -> bool:
         is_doomed = self.doomed_s[0] <= order.acknowledged_s <= self.doomed_s[1]
-        return self._was_lost_in_onset(order) and not (is_doomed or self._is_all_written_off)
+        return self._was_lost_in_onset(order) and not is_doomed
+
+    def _is_awaited(self, order: _Order) -> bool:
+        return self._is_restorable(order) and not self._is_all_written_off
+
+    def count_unrestored(self) -> int:
+        """Return how many orders a partial restore has left missing, even if they are written off."""
+        return sum(map(self._is_restorable, self._orders.values())) if self._has_restored_orders else 0
 
     def record_write(self, number: int, sent_s: float, answered_s: float) -> None:
         self._orders[number] = _Order(answered_s, sent_s)
@@ -117,6 +125,7 @@ class Ledger:
         self.read_count += 1
         order = self._orders[number]
         if is_present:
+            self._has_restored_orders |= self._is_restorable(order)
             order.present_s = sent_s
             order.missing_s = None
         elif order.missing_s is None:

@@ -6,6 +6,7 @@ import re
 from itertools import count
 
 from cluster.core.errors import EnvironmentFailed, FaultlineError, innermost_error
+from cluster.server_file.passwords import mask_sentence
 from cluster.text.escaping import escape_line
 from cluster.text.patterns import compile_pattern
 from cluster.text.phrases import format_count
@@ -35,10 +36,10 @@ async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repa
 
 async def _run_trial(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool, str]:
     try:
-        result = await _Trial(drill, listener).run(key)
+        is_proven, text = await _Trial(drill, listener).run(key)
     except* FaultlineError as errors:
-        result = False, str(innermost_error(errors))
-    return result
+        is_proven, text = False, str(innermost_error(errors))
+    return is_proven, mask_sentence(text, drill.list_passwords())
 
 
 class _Trial:
@@ -53,15 +54,18 @@ class _Trial:
         is_wrong = key == "wrong_repair"
         async with self._driver.start(proves_health=key == "repair"):
             await self._prove_incident()
-            if key == "repair" and self._driver.outcome.diagnostics:
+            if key == "repair" and self._driver.cause.diagnostics:
                 await self._prove_diagnostics()
-            for command in getattr(self._driver.outcome, key):
+            for command in getattr(self._driver.cause, key):
                 result = await self._driver.run_command(command)
                 # The servers may reject a mistake, but a command that does not exist proves nothing about it.
                 if result.exit_code and (not is_wrong or result.exit_code == _NOT_FOUND):
                     return False, escape_line(f"{key} failed at `{command}`: {result.describe()}")
             flaw = await self._find_flaw()
         if is_wrong:
+            if not flaw and (missing := self._driver.unrestored_count):
+                orders = format_count(missing, "order")
+                flaw = f"{orders} stayed missing, which costs points only with needs_all_orders = true"
             return bool(flaw), f"after {key}, {flaw or 'the service recovered without any harm'}"
         if flaw:
             return False, f"after {key}, {flaw}"
@@ -106,7 +110,7 @@ class _Trial:
         )
 
     async def _prove_diagnostics(self) -> None:
-        for diagnostic in self._driver.outcome.diagnostics:
+        for diagnostic in self._driver.cause.diagnostics:
             result = await self._driver.run_command(diagnostic.command)
             # An error can be the finding, but the shell's error for an unknown command is not.
             if result.exit_code == _NOT_FOUND:

@@ -30,11 +30,10 @@ class ScriptedDriver(driver.ServerDriver):
         file = read_causes_file(str(folder / "shop.causes.toml"), 1)
         cause = replace(file.cause["no_replicas"], alert="Lag")
         no_servers = SimpleNamespace(servers=())
-        super().__init__(
-            SimpleNamespace(source="shop", code="", family="", file=file, cause=cause, servers=no_servers),
-            BATCH_S,
-            Journal(print),
+        drill = SimpleNamespace(
+            source="shop", code="", family="", file=file, cause=cause, servers=no_servers, list_passwords=tuple
         )
+        super().__init__(drill, BATCH_S, Journal(print))
         self.now_s = self.check_exit_code = 0
         self._journal.now_s = lambda: self.now_s
         self._lab = SimpleNamespace(view=SimpleNamespace(lab=no_servers, nodes={}))
@@ -143,6 +142,23 @@ async def test_outcome_has_the_outages_the_audit_and_the_check_of_the_cause(tmp_
     assert (outcome.acknowledged, outcome.unverified, outcome.is_cause_gone) == (3, 1, is_gone)
     assert outcome.outages == (Outage(9, 11, 2),)
     assert outcome.losses == (DataLoss(1, 1, 20),)
+
+
+@pytest.mark.parametrize(
+    ("loses_writes_s", "restored", "expected"), [(1, [1], 1), (1, [3], 0), (1, [], 0), (0, [1], 0)]
+)
+async def test_orders_are_unrestored_only_after_a_partial_restore(tmp_path, loses_writes_s, restored, expected):
+    drill = ScriptedDriver(tmp_path)
+    drill._drill.cause = replace(drill.cause, loses_writes_s=loses_writes_s)
+    ledger = drill._ledger
+    ledger.onset_s, ledger.doomed_s = (5, 9), (4, 6)
+    ledger.record_write(3, 4, 4)
+    for order in (1, 2, 3):
+        ledger.record_read(order, 7, 7, is_present=False)
+    for order in restored:
+        ledger.record_read(order, 10, 10, is_present=True)
+    ledger.write_off()
+    assert drill.unrestored_count == expected
 
 
 async def test_health_check_that_the_cause_waives_is_no_damage(tmp_path, monkeypatch):

@@ -11,12 +11,12 @@ from scenarios.drill.report.saved_drill import read, write
 from scenarios.drill.scoring.rules import servers
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.servers import proof
+from scenarios.drill.servers import inspection, proof
 from scenarios.drill.servers.definition import load_server_drill
 from tests.e2e.cli_process import faultline
 from tests.programs import needs
 from tests.released.json_keys import assert_keeps_keys
-from tests.scenarios.drill.servers.files import CAUSES, UNBLOCK, write_drill
+from tests.scenarios.drill.servers.files import CAUSES, SERVERS, UNBLOCK, write_drill
 from tests.scenarios.drill.servers.responder import Responder
 
 pytestmark = [
@@ -148,6 +148,54 @@ async def test_validation_finds_a_planted_mistake(tmp_path, monkeypatch, correct
     is_valid, text = await proof.prove_cause(drill, print)
     assert not is_valid
     assert finding in text
+
+
+WITH_PASSWORDS = """
+summary = "Log in with Zqx-server."
+roles.cache = "accepts Zqx-server"
+other_diagnoses = ["Zqx-server has expired"]
+other_changes = ["store Zqx-shell"]
+shell.env.BACKUP_PASSWORD = "Zqx-shell"
+shell.command.redis-cli = 'PATH=$SYSTEM_PATH exec redis-cli --no-auth-warning -p {cache.client} "$@"'
+health.backup = { problem = "Zqx-shell is rejected", check = "test ! -e broken" }
+
+[cause.no_replicas]
+diagnosis = "The primary with Zqx-server requires a replica"
+releases = [{ version = "2.0", notes = "use Zqx-server" }]
+change = "rotate to Zqx-server"
+inject = "redis-cli -a Zqx-server config set min-replicas-to-write 1"
+check = "redis-cli -a Zqx-server config get min-replicas-to-write | grep -x 0"
+diagnostics = [{ command = "echo Zqx-server", notice = "It is Zqx-server.", expect = "Zqx-server" }]
+repair = ["redis-cli -a Zqx-server config set min-replicas-to-write 0"]
+other_repair = ["REDISCLI_AUTH=Zqx-server redis-cli config set min-replicas-to-write 0"]
+wrong_repair = ["redis-cli -a Zqx-server flushall"]
+why_wrong = "Zqx-server allows it."
+hints = ["Try Zqx-server."]
+lesson = "Zqx-server was shared."
+detail = ["cache"]
+"""
+PROTECTED = SERVERS.replace("appendonly yes", "requirepass {password}") + 'password = "Zqx-server"'
+PROTECTED = PROTECTED.replace('expect = "PONG"', 'expect = "NOAUTH"')
+
+
+async def test_drill_shows_and_saves_no_declared_password(tmp_path, monkeypatch):
+    monkeypatch.setattr(inspection, "HEALTH_PATIENCE_S", 0)
+    drill = load_server_drill(write_drill(tmp_path, WITH_PASSWORDS, PROTECTED), 1)
+    responder = Responder(drill, scale=0.1)
+    saved = await responder.run([*drill.cause.repair, "touch broken"])
+    assert saved.log.servers.is_cause_gone
+    assert saved.log.servers.repair == ("redis-cli -a *** config set min-replicas-to-write 0",)
+    write(tmp_path / "saved.json", saved)
+    changes = [change.text for change in responder.session.servers.changes]
+    assert "rotate to ***" in changes
+    shown = [(tmp_path / "saved.json").read_text(), render_postmortem(saved, saved.spec), *changes, *responder.events]
+    assert re.findall(".{0,40}Zqx", "\n".join(shown)) == []
+
+
+@pytest.mark.slow
+async def test_validation_runs_the_commands_with_their_passwords(tmp_path):
+    drill = load_server_drill(write_drill(tmp_path, WITH_PASSWORDS, PROTECTED), 1)
+    assert await proof.prove_cause(drill, print) == (True, "HighErrorRate paged; both repairs work")
 
 
 FLUSHED = """

@@ -33,6 +33,8 @@ class ScriptedDriver:
         self.truth = GroundTruth({"trace/app": (1,)}, cause_evidence={"trace/db": (1,)} if has_evidence else {})
         outcome = {"is_cause_gone": True, "inspection": Inspection(), "repair": ("fix",)} | outcome
         self.outcome = ServerOutcome(source="db", wrong_repair=("wipe",), **outcome)
+        self.cause = self.outcome
+        self.unrestored_count = 0
         self.commands = []
 
     def attach(self, _drill, _batch_s, journal):
@@ -77,7 +79,8 @@ def prove(monkeypatch):
         cause = ServerCause(
             diagnosis="", inject="", check="", repair=(), evidence="OOM", other_repair=driver.outcome.other_repair
         )
-        return await proof.prove_cause(SimpleNamespace(cause=cause), lambda _: None, **options)
+        drill = SimpleNamespace(cause=cause, list_passwords=lambda: ["hunter2"])
+        return await proof.prove_cause(drill, lambda _: None, **options)
 
     return run
 
@@ -138,6 +141,19 @@ async def test_first_failed_command_ends_the_trial(prove):
     driver = ScriptedDriver(repair=("fix", "next"), repair_exit=1)
     assert await prove(driver) == (False, "repair failed at `fix`: exit 1: no such rule")
     assert (driver.commands, len(driver.journal.batches)) == (["fix"], 5)
+
+
+async def test_failed_command_is_quoted_without_its_password(prove):
+    driver = ScriptedDriver(repair=("fix -a hunter2",), repair_exit=1)
+    assert await prove(driver) == (False, "repair failed at `fix -a ***`: exit 1: no such rule")
+
+
+@pytest.mark.parametrize("uses_wrong_repair", [False, True])
+async def test_excused_partial_restore_is_valid_as_a_repair_and_as_a_wrong_one(prove, uses_wrong_repair):
+    driver = ScriptedDriver(losses=(DataLoss(4, 0, 1, True),))
+    driver.unrestored_count = 4
+    is_proven, text = await prove(driver, uses_wrong_repair=uses_wrong_repair)
+    assert (is_proven, "4 orders stayed missing" in text) == (True, uses_wrong_repair)
 
 
 @pytest.mark.parametrize(("exit_code", "is_proven"), [(1, True), (127, False)])
