@@ -122,7 +122,7 @@ def _check_compiled_modules() -> Finding:
             return Finding("hot path", "note", detail, "run faultline compile again")
         case native.OFF:
             return Finding("hot path", "note", f"compiled modules are disabled by {native.ENV_VAR}=0")
-    return Finding("hot path", "note", "not compiled", "optional: run faultline compile to halve simulation time")
+    return Finding("hot path", "note", "not compiled", "optional: run faultline compile to speed up long sweeps")
 
 
 def _check_loopback() -> Finding:
