@@ -115,7 +115,7 @@ PROGRAMS = {
     "postgres": Program("apt-get install postgresql", "brew install postgresql@17", _find_postgres),
     "promtool": Program("apt-get install prometheus", "brew install prometheus"),
     "python3.11": Program("uv python install 3.11", "brew install python@3.11"),
-    "python3.14": Program("uv python install 3.14", "brew install python@3.14"),
+    "python3.15": Program("uv python install 3.15", "brew install python@3.15"),
     "redis-cli": Program("apt-get install redis-tools", "brew install redis"),
     "redis-server": Program("apt-get install redis-server", "brew install redis"),
     "ruby": Program("apt-get install ruby", "brew install ruby"),

@@ -195,7 +195,7 @@ def run_and_lose_power(runtime, data_dir):
     return output, {path.name: path.read_text().strip() for path in data_dir.iterdir()}, machine.disk.pinned_paths
 
 
-@pytest.mark.parametrize("interpreter", ["python3.11", "python3.14", "node20", "node24"])
+@pytest.mark.parametrize("interpreter", ["python3.11", "python3.15", "node20", "node24"])
 def test_exactly_the_synced_data_survives_with_every_api(interpreter, tmp_path):
     path = tmp_path / ("node.py" if "python" in interpreter else "node.mjs")
     path.write_text(PYTHON_WRITERS if "python" in interpreter else NODE_WRITERS)
@@ -208,7 +208,7 @@ def test_exactly_the_synced_data_survives_with_every_api(interpreter, tmp_path):
 
 @pytest.mark.parametrize(
     ("program", "suffix"),
-    [("python3.11", "py"), ("python3.14", "py"), ("node20", "mjs"), ("node24", "mjs"), ("go", "go")],
+    [("python3.11", "py"), ("python3.15", "py"), ("node20", "mjs"), ("node24", "mjs"), ("go", "go")],
 )
 def test_seed_decides_the_order_of_every_listing(program, suffix, tmp_path):
     interpreter = require(program)

@@ -22,7 +22,7 @@ from tests.programs import require
 pytestmark = pytest.mark.processes
 
 
-@pytest.fixture(scope="module", params=exhaustive_except(["python3.11", "python3.14"], ["python3.11"]))
+@pytest.fixture(scope="module", params=exhaustive_except(["python3.11", "python3.15"], ["python3.11"]))
 def runtime(request, tmp_path_factory):
     """All programs have the same path, so that they share a fork server."""
     folder = tmp_path_factory.mktemp("python")
@@ -120,7 +120,7 @@ def test_file_keeps_aging_after_a_crash(runtime, tmp_path, file_count):
 def test_subinterpreter_is_refused():
     source = "import concurrent.futures as futures; futures.InterpreterPoolExecutor().submit(int).result()"
     with pytest.raises(NodeRefused, match="uses a subinterpreter"):
-        run(resolve_runtime([require("python3.14"), "-c", source]), fresh=True)
+        run(resolve_runtime([require("python3.15"), "-c", source]), fresh=True)
 
 
 # Mocks the real functions: each raises an audit event before its system call, which this hook prevents.

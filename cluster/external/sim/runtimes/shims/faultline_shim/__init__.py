@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import gc
 import os
 import sys
 from collections.abc import Callable
@@ -30,7 +31,18 @@ def patch(owner: object, **replacements: object) -> None:
             for capable in (os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks):
                 if original in capable:
                     capable.add(value)
-        setattr(owner, name, value)
+        try:
+            setattr(owner, name, value)
+        except TypeError:
+            _patch_immutable_class(owner, name, value)
+
+
+def _patch_immutable_class(owner: object, name: str, value: object) -> None:
+    """Change a class that is written in C. A subclass would not do, because serializers look up the exact type."""
+    assert not name.startswith("__"), f"the interpreter would ignore a new {name} in {owner}"
+    (attributes,) = gc.get_referents(vars(owner))
+    attributes[name] = value
+    getattr(sys, "_clear_internal_caches" if sys.version_info >= (3, 13) else "_clear_type_cache")()
 
 
 def is_user_code(frame: FrameType) -> bool:

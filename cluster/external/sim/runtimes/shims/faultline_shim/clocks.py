@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import datetime as dt
-import gc
 import os
 import queue
 import resource
-import sys
 import threading
 import time
 from collections.abc import Callable
@@ -90,13 +88,6 @@ def _utcnow(cls: type[dt.datetime]) -> dt.datetime:
     return _now(cls, dt.timezone.utc).replace(tzinfo=None)  # noqa: UP017 - `datetime.UTC` needs 3.11
 
 
-def _patch_class_methods(immutable: type, **functions: Any) -> None:
-    """Change a class that is written in C. A subclass would not do, because serializers look up the exact type."""
-    (attributes,) = gc.get_referents(vars(immutable))
-    attributes.update({name: classmethod(function) for name, function in functions.items()})
-    getattr(sys, "_clear_internal_caches" if sys.version_info >= (3, 13) else "_clear_type_cache")()
-
-
 def install() -> None:
     patch(
         time,
@@ -122,5 +113,5 @@ def install() -> None:
     patch(resource, getrusage=_getrusage)
     patch(threading, _time=_monotonic)
     patch(queue, time=_monotonic)
-    _patch_class_methods(dt.datetime, now=_now, utcnow=_utcnow)
-    _patch_class_methods(dt.date, today=lambda cls: cls.fromtimestamp(_time()))
+    patch(dt.datetime, now=classmethod(_now), utcnow=classmethod(_utcnow))
+    patch(dt.date, today=classmethod(lambda cls: cls.fromtimestamp(_time())))
