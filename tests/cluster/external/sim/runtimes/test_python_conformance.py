@@ -116,6 +116,13 @@ def test_file_keeps_aging_after_a_crash(runtime, tmp_path, file_count):
     assert run(runtime, data_dir=str(tmp_path), now_us=9_000_000) == [(9_000, "7")]
 
 
+def test_fork_server_logs_nothing(runtime):
+    """Its stderr is read only when it exits, so any regular output would fill the pipe and block a long sweep."""
+    write(runtime, "input()")
+    run(runtime)
+    assert runtime.find_fork_server("n0").stop() == "no error message"
+
+
 @pytest.mark.exhaustive
 def test_subinterpreter_is_refused():
     source = "import concurrent.futures as futures; futures.InterpreterPoolExecutor().submit(int).result()"

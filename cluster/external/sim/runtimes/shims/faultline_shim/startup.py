@@ -12,6 +12,8 @@ import json
 import os
 import signal
 import socket
+import threading
+from _thread import get_ident as real_get_ident
 
 from . import (
     breakpoints,
@@ -69,6 +71,15 @@ def start() -> None:
     gc.freeze()
 
 
+def _fork() -> int:
+    """Fork with the real thread identifier. Since Python 3.13, `threading` compares it with its own in the child."""
+    simulated_get_ident = threading.get_ident
+    threading.get_ident = real_get_ident
+    pid = os.fork()
+    threading.get_ident = simulated_get_ident
+    return pid
+
+
 def _serve_forks(connection: socket.socket) -> None:
     """Serve requests to fork or to kill a child. Return only in a new child."""
     while True:
@@ -81,7 +92,7 @@ def _serve_forks(connection: socket.socket) -> None:
             connection.sendall(b"%d" % os.waitstatus_to_exitcode(os.waitpid(request["kill"], 0)[1]))
             continue
         SCHEDULER.current.reset_activity()  # each fork takes locks, which would add up to a busy loop
-        pid = os.fork()
+        pid = _fork()
         for standard, descriptor in enumerate(descriptors):
             if pid == 0:
                 os.dup2(descriptor, standard)
