@@ -22,7 +22,7 @@ import click
 import msgspec
 
 from cluster import __version__
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES
 from cluster.runtime import extras, native
 from cluster.runtime.platform import namespaces, sync_calls
@@ -68,8 +68,27 @@ class Finding(msgspec.Struct, frozen=True):
 
 def _check_python() -> Finding:
     detail = f"{platform.python_implementation()} {platform.python_version()} ({sys.executable})"
-    good = sys.version_info >= (3, 11)
-    return Finding("python", "ok" if good else "missing", detail, "" if good else "install Python 3.11 or newer")
+    is_supported = sys.version_info >= (3, 11)
+    if not is_supported:
+        return Finding("python", "missing", detail, "install Python 3.11 or newer")
+    obstacle = _explain_shim_failure()
+    return Finding("python", "note" if obstacle else "ok", detail, obstacle)
+
+
+def _explain_shim_failure() -> str:
+    """Try the shim on this interpreter and on `python3`, which runs a `.py` node. Return the first error, or ""."""
+    from cluster.external.sim.runtimes.choice import try_python_shim
+
+    interpreters = {os.path.realpath(path): path for path in (sys.executable, shutil.which("python3")) if path}
+    file_limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    for path in interpreters.values():
+        try:
+            try_python_shim(path)
+        except (FaultlineError, OSError) as error:
+            return f"nodes that run on {path} cannot be simulated: {error}"
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, file_limits)  # a node raises the limit that a later check shows
+    return ""
 
 
 def _check_installation() -> Finding:

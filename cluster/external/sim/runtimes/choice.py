@@ -81,6 +81,13 @@ def resolve_native(argv: Sequence[str]) -> Runtime:
     return NativeRuntime((executable, *command[1:]), program)
 
 
+def try_python_shim(interpreter: str) -> None:
+    """Start an idle node. Raise a `FaultlineError` if the shim does not work on this interpreter."""
+    runtime = interpreters.resolve_python(interpreter, ["-c", "input()"])
+    with TemporaryDirectory() as data_dir, NodeProcess(runtime, "n0", 0, data_dir=data_dir, fresh=True) as process:
+        process.start()
+
+
 def has_shim(argv: Sequence[str]) -> bool:
     """Return whether a command line runs Python, Node.js or Go source code. This starts no process."""
     interpreter, *arguments = add_interpreter(list(argv))

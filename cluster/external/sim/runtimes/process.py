@@ -27,6 +27,7 @@ from typing import Final, Self
 
 import msgspec
 
+from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import NODES_MAX, Micros
 from cluster.external.lab.crash_logs import DUMP_LINES_MAX
 from cluster.external.lab.options import advise_on_typescript
@@ -191,6 +192,9 @@ class NodeProcess:
                     busy = BusyTime(self.pid)
                 elif report.type in ("exit", "fault"):
                     raise self._describe_native_exit(report)
+                elif report.type == "shim_failed":
+                    self.close()
+                    raise EnvironmentFailed(report.text)
                 elif report.type == "refused" or self._reader.follow_step(report):
                     return report
                 self.pipes.write(response + b"\n")

@@ -98,6 +98,7 @@ class Report(msgspec.Struct, gc=False):
         "exit",
         "fault",
         "missing",
+        "shim_failed",
     ]
     wake: int = -1
     feature: str = ""
