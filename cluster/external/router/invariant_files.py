@@ -14,6 +14,8 @@ import traceback
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, redirect_stdout
 from functools import partial
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import module_from_spec
 from typing import Any, Final
 
 from cluster.check.states.custom import CustomInvariant, InvariantError, InvariantTimeout, MissingKey, States
@@ -60,7 +62,9 @@ class _InvariantFile:
         self._has_asserted = False
         self._open_messages = 0  # of failed asserts, which have not been evaluated to their end
         source = read_text(path, FILE_BYTES_MAX)
-        module = sys.modules[_MODULE_NAME] = type(sys)(_MODULE_NAME)  # `dataclass` looks a class's module up
+        # Since Python 3.15, formatting a traceback warns about a module without a loader.
+        spec = ModuleSpec(_MODULE_NAME, SourceFileLoader(_MODULE_NAME, path))
+        module = sys.modules[_MODULE_NAME] = module_from_spec(spec)  # `dataclass` looks a class's module up
         vars(module).update({"__file__": path, _RECORD_ASSERT: self._record_assert})
         try:
             tree = ast.parse(source, path)
