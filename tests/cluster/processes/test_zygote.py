@@ -41,6 +41,7 @@ _STOPPED_AT_BIRTH = """
 import os, select, signal, sys
 from cluster.net.framing import FrameSplitter
 from cluster.processes.zygote import REPORT_CODEC, REQUEST_CODEC, Kill, Spawn, Started, Stopped, fork_zygote
+from tests.pidfds import open_pidfd
 
 os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])  # on one CPU, the parent runs first
 zygote, channel = fork_zygote((), "/dev/null")
@@ -50,12 +51,12 @@ for name in "abcdefgh":
     channel.sendall(REQUEST_CODEC.encode(spawn) + REQUEST_CODEC.encode(Kill(name, signal.SIGSTOP)))
 while sum(isinstance(report, Stopped) for report in heard) < 8:
     heard.extend(map(REPORT_CODEC.decode_body, frames.feed(channel.recv(65536))))
-children = [os.pidfd_open(report.pid) for report in heard if isinstance(report, Started)]
+children = {report.pid: open_pidfd(report.pid) for report in heard if isinstance(report, Started)}
 os.kill(zygote, signal.SIGKILL)
-for child in children:
+for pid, child in children.items():
     if not select.select([child], [], [], 5)[0]:
         print("a child is left")
-        signal.pidfd_send_signal(child, signal.SIGKILL)
+        os.kill(pid, signal.SIGKILL)
 """
 
 # The zygote is descheduled between a fork and its report. The child's only action is to create a directory.

@@ -24,6 +24,7 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
+from tests.pidfds import open_pidfd
 
 DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower
 # For tests that need no election timeout: a process that stalls for a few seconds does not change the leader.
@@ -160,7 +161,7 @@ class ProcessWatcher:
     """Watches a set of running processes for their exit, using pidfds."""
 
     def __init__(self, pids: list[int]) -> None:
-        self._handles = {pid: os.pidfd_open(pid) for pid in pids}
+        self._handles = {pid: open_pidfd(pid) for pid in pids}
 
     async def all_gone(self, within_s: float = DEADLINE_S) -> None:
         left = await asyncio.get_running_loop().run_in_executor(None, self.still_there, within_s)
