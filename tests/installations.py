@@ -35,13 +35,13 @@ def pin_lower_bounds(lines):
 class Installation:
     """A virtual environment in `folder`. Its commands run outside the checkout and cannot import from it."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, interpreter=sys.executable):
         self.folder = folder
         self.python = folder / "venv" / "bin" / "python"
         self.script = self.python.with_name("faultline")
         self.settings = {"XDG_STATE_HOME": str(folder / "state"), "XDG_CONFIG_HOME": str(folder / "config")}
         if not self.python.exists():
-            self.run(sys.executable, "-m", "venv", "--without-pip", folder / "venv")
+            self.run(interpreter, "-m", "venv", "--without-pip", folder / "venv")
 
     def run(self, *command):
         """Run a command that must succeed, and return its standard output."""
@@ -62,11 +62,11 @@ class Installation:
 
 
 @contextmanager
-def _locked_installation(folder):
+def _locked_installation(folder, interpreter=sys.executable):
     folder.mkdir(exist_ok=True)
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        yield Installation(folder)
+        yield Installation(folder, interpreter)
 
 
 def build_wheel(shared_path):
@@ -85,9 +85,10 @@ def build_wheel(shared_path):
     return wheel
 
 
-def install_wheel(shared_path, *extras):
+def install_wheel(shared_path, *extras, interpreter=sys.executable):
     """Return the installation of the wheel with `extras`."""
-    with _locked_installation(shared_path / "-".join(("installed", *extras))) as installation:
+    folder = shared_path / "-".join(("installed", os.path.basename(interpreter), *extras))
+    with _locked_installation(folder, interpreter) as installation:
         if not installation.script.exists():
             wheel = build_wheel(shared_path)
             pins = pin_lower_bounds([*BASE, *(line for extra in extras for line in EXTRAS[extra])])

@@ -21,7 +21,7 @@ from tests.cluster.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
 from tests.installations import EXTRAS, PACKAGES, build_wheel, install_wheel
 from tests.marks import slow_except
-from tests.programs import needs
+from tests.programs import needs, require
 from tui.cli import LazyCommandGroup
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.processes, pytest.mark.timeout(1_200)]
@@ -35,6 +35,13 @@ def base(shared_path):
 @pytest.fixture
 def full(shared_path):
     return install_wheel(shared_path, *EXTRAS)
+
+
+@pytest.fixture
+def newest_python(shared_path):
+    installation = install_wheel(shared_path, interpreter=require("python3.15"))
+    assert installation.run(installation.python, "--version").startswith("Python 3.15.")
+    return installation
 
 
 def command_lines(group, words=()):
@@ -95,9 +102,9 @@ def test_every_module_can_be_imported(full):
 
 @pytest.mark.terminal
 @needs("tmux")
-@pytest.mark.parametrize("extras", slow_except(["base", "full"], ["base"]))
-def test_dashboard_draws_and_applies_a_fault(extras, request, runtime):
-    installation = request.getfixturevalue(extras)
+@pytest.mark.parametrize("fixture", slow_except(["base", "newest_python", "full"], ["base", "newest_python"]))
+def test_dashboard_draws_and_applies_a_fault(fixture, request, runtime):
+    installation = request.getfixturevalue(fixture)
     settings = [f"{name}={value}" for name, value in installation.settings.items()]
     command = [
         "env",
