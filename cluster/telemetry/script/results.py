@@ -24,6 +24,7 @@ from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.script.schedule import executed_command, fault_duration_us
 
 VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
+RENUMBERED_NOTE = "renumbered"  # a `heal ID` has ended another fault than in a lab, which can explain a failure
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
 NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line was reached")
 UNFINISHED_OUTCOMES = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcome.CANCELLED)
@@ -184,11 +185,12 @@ class ScriptTracker:
         return True
 
 
-def list_line_notes(results: Iterable[LineResult]) -> list[str]:
+def list_line_notes(results: Iterable[LineResult], only_code: str = "") -> list[str]:
     return [
         f"line {result.line.number}: {display_command(result.line.text)}: {note}"
         for result in results
-        for note in result.notes.values()
+        for code, note in result.notes.items()
+        if only_code in ("", code)
     ]
 
 

@@ -16,6 +16,7 @@ from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.script.results import RENUMBERED_NOTE, list_line_notes
 from cluster.telemetry.traffic import STDERR_CHARS_MAX
 from cluster.text.output_files import write_atomically
 from tui.browser.run_page.page import Page
@@ -75,6 +76,7 @@ def _build_page(
         ("reason", "\n".join((outcome.reason, *(outcome.undecided.witness if outcome.undecided else ())))),
         ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
         ("runtime", f"{identity.runtime} {identity.runtime_version}"),
+        *(("note", text) for text in list_line_notes(outcome.script_results, RENUMBERED_NOTE)),
         *(("crash", text) for text in outcome.crash_details),
     ]
     run = Timeline(recorded)

@@ -113,8 +113,13 @@ def format_preview(found: Sequence[FailureGroup]) -> TerminalText:
     failure = group_by_seed(found)[0][0]
     story = build_group_story(failure)
     rows = [] if story else [("found", _name_servers(failure, failure.finding.evidence))]
+    rows += _note_rows(failure)
     rows.append(("saved", f"{failure.repro} (seed {failure.first.setup.seed}, not yet shrunk)"))
     return TerminalText("\n".join([*(style.format_story(story) if story else ()), *style.format_rows(rows)]))
+
+
+def _note_rows(failure: FailureGroup) -> list[Row]:
+    return [("note", _name_servers(failure, note)) for note in failure.notes]
 
 
 def _name_servers(failure: FailureGroup, text: str) -> str:
@@ -149,6 +154,7 @@ def _run_rows(run: Sequence[FailureGroup]) -> list[Row]:
     size = f"{format_count(len(outcome.started), 'operation')}, {format_count(len(outcome.injected), 'fault')}"
     count = f"; found in {failure.count:,} seeds" if failure.count > 1 else ""
     rows = [
+        *_note_rows(failure),
         ("shrunk" if failure.is_minimized else "run", f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
         ("", "the budget ran out; raise --effort to shrink further" if failure.is_budget_spent else ""),
         ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),

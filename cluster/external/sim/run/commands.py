@@ -30,7 +30,7 @@ from cluster.external.sim.run.parts import Actions, Nodes, RunEngine, find_earli
 from cluster.external.sim.run.strikes import StrikeQueue, shorten_fault
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
-from cluster.faults.fault_table import ActiveFault, FaultTable
+from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
 from cluster.faults.plan import partition_sides
 from cluster.sim.rng import SeededRng
 from cluster.supervisor.event_hub import EventHub
@@ -40,7 +40,7 @@ from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
 from cluster.telemetry.script.fault_lifecycle import FaultLifecycle
-from cluster.telemetry.script.results import ScriptResults, repetition_client_name
+from cluster.telemetry.script.results import RENUMBERED_NOTE, ScriptResults, repetition_client_name
 from cluster.telemetry.script.schedule import Execution, iter_executions
 
 _StrikerT = TypeVar("_StrikerT", bound=StrikeQueue)
@@ -257,9 +257,14 @@ class CommandRunner(Generic[_StrikerT]):
             former = tuple(each + 1 if each >= repetition_id else each for each in former)
         if former == ids or not all(each in self.faults.table for each in former):
             return ids
-        ended = " ".join(f"#{each}" for each in former)
-        text = f"ended {ended}, as in version 0.7.0, where 'every' had no ID; to avoid the ambiguity, heal by node name"
-        self.results.add_note(execution.line_index, "renumbered", text)
+        faults = [fault for each in former for fault in self.faults.table.find(each)]
+        nodes = ",".join(dict.fromkeys(node for fault in faults for node in fault.targets))
+        text = (
+            f"{describe_ended(faults)}, because here 'heal ID' does not count 'every' lines, as in version 0.7.0; "
+            f"`own` counts them. For the same result in both, end a fault with 'heal {nodes}', "
+            "and limit an 'every' with 'every INTERVAL for DURATION COMMAND'"
+        )
+        self.results.add_note(execution.line_index, RENUMBERED_NOTE, text)
         return former
 
     # ---- faults -----------------------------------------------------------------------------------------------------

@@ -121,11 +121,13 @@ def build_program_report(
         notes += _list_failover_notes(plan, totals)
     if verdict.code is ExitCode.PASS and plan.options.servers and "power" in plan.fault_kinds and not plan.exploration:
         notes += _list_tear_notes(totals)
+    # Shrinking removes random faults, which changes the IDs of the others.
+    failure_notes = [note for group in totals.groups.values() for note in group.notes]
     return ProgramReport(
         verdict=verdict,
         unchecked=totals.state_gaps,
         script=totals.script_results,
-        notes=list_line_notes(totals.script_results) + notes,
+        notes=list(dict.fromkeys(list_line_notes(totals.script_results) + failure_notes + notes)),
         warnings=warnings,
         program=program,
         plan=plan,

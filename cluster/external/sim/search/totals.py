@@ -20,6 +20,7 @@ from cluster.sweep.seeds import FAILURES_MAX
 from cluster.sweep.totals import BaseTotals
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.script.results import RENUMBERED_NOTE, list_line_notes
 from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.verdict import Verdict
@@ -67,6 +68,11 @@ class FailureGroup(msgspec.Struct):
     @property
     def causes(self) -> tuple[Cause, ...]:
         return self.diagnosis.causes if self.diagnosis else ()
+
+    @property
+    def notes(self) -> list[str]:
+        """The notes that every report of the failure must show."""
+        return list_line_notes(self.smallest.script_results, RENUMBERED_NOTE)
 
     @property
     def finding(self) -> Finding:

@@ -89,7 +89,25 @@ def test_older_program_repro_keeps_its_fault_ids(sim):
 def test_heal_accepts_an_id_that_does_not_count_repetitions(sim):
     report = sim("every 1s pause n1 100ms\nat 0.5 pause n2\nat 0.7 heal 2", *ECHO, "--for", "1s")
     assert report["script"][2]["detail"] == "ended #3 pause n2"
-    assert "ended #3, as in version 0.7.0" in report["notes"][0]
+    assert "ended #3 pause n2, because" in report["notes"][0]
+
+
+@pytest.mark.exhaustive
+def test_every_report_of_a_failure_explains_a_renumbered_heal(sim, capsys):
+    script = "at 0.1 every 1s pause n1 800ms\nat 0.3 heal 1\nat 1 expect n1 up for 500ms"
+    report = sim(script, *ECHO, "--for", "2s")
+    [note], [failure] = report["notes"], report["violations"]
+    assert "with 'heal n1', and limit an 'every' with 'every INTERVAL for DURATION COMMAND'" in note
+    assert "does not count" in Path(failure["page"]).read_text()
+    run(["sim", *ECHO, "--seeds", "0..0", "--for", "2s", "--script", "script.txt"])
+    assert [note in text for text in capsys.readouterr()] == [True, True]  # the report, and its preview
+    for options in ((), ("--details",), ("--json",)):
+        run(["sim", "--repro", failure["repro"], ECHO[0], *options])
+        assert capsys.readouterr().out.count(note) == 1
+
+    advised = script.replace("every 1s", "every 1s for 200ms").replace("heal 1", "heal n1")
+    report = sim(advised, *ECHO, "--for", "2s")
+    assert (report["exit_code"], report["notes"]) == (0, [])
 
 
 @pytest.mark.exhaustive
