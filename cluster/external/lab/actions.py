@@ -68,6 +68,7 @@ class ActionRunner(ABC):
         self._lasting: dict[NodeId, tuple[ActiveFault, str]] = {}  # the faults that wait for this undo action
         self._unfinished: dict[NodeId, str] = {}  # why each task has not ended
         self._random_names: set[str] = set()
+        self._unexplained: dict[str, str] = {}  # each action's last failure, unless a fault explains it
         self.successes = Counter[str]()
         self.failures: dict[str, list[str]] = {}
         self.expects_failures = False
@@ -139,7 +140,7 @@ class ActionRunner(ABC):
             self._warn(node, "unrestored", f"{self._servers[node].name} was never restored: {self._unfinished[node]}")
         for node in [node for node, state in self._states.items() if state == "retired"]:
             await self._hold_down(node, "retired")
-        for name, (*_, failure) in self.failures.items():
+        for name, failure in self._unexplained.items():
             if not self.successes[name] and not self.expects_failures:
                 self._warn("", name, f"the action {name} never succeeded: {failure}")
                 if name in self._random_names and not any(self.successes[each] for each in self._random_names):
@@ -209,6 +210,7 @@ class ActionRunner(ABC):
             self._set_state(node, "leaving")
         self._unfinished.setdefault(node, f"{name} is still running")
         command = [word.replace(PID_MARK, str(self._find_pid(node))) for word in action.command]
+        was_impaired = self._is_impaired(node)
         status, lines = await self._run_command(server, command, action.timeout_us)
         lines = [line for line in lines if line.strip()]
         if action.effect == "damage":
@@ -217,6 +219,8 @@ class ActionRunner(ABC):
             end = f"timed out after {action.timeout_us / SECOND:g} s" if status is None else f"exited with {status}"
             self._unfinished[node] = f"{name} on {server.name} {end}{_quote_error(lines)}"
             self.failures.setdefault(name, []).append(self._unfinished[node])
+            if not (issuer == NEMESIS and action.is_maintenance and (was_impaired or self._is_impaired(node))):
+                self._unexplained[name] = self._unfinished[node]
             return self._unfinished[node]
         self.successes[name] += 1
         if action.effect == "retire":
@@ -231,6 +235,11 @@ class ActionRunner(ABC):
             self._set_state(node, None)
             self._release(node)
         return ""
+
+    def _is_impaired(self, node: NodeId) -> bool:
+        """Return whether a fault makes even a correct server fail its maintenance."""
+        commands = (fault.command for fault in self._lab.faults.table.active() if node in fault.targets)
+        return any(isinstance(each, model.Disk | model.Crash) for each in commands)
 
     async def _await_join(self, node: NodeId) -> None:
         """Keep starting a new member until it is ready. It may exit while a partition hides its peers."""

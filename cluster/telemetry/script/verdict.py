@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from cluster.commands import display_command
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.verdict import RunVerdict, Verdict
+
+_NOT_ATTEMPTED = (CommandOutcome.REJECTED, CommandOutcome.NOT_RUN)
 
 
 def derive_verdict(
@@ -39,8 +43,14 @@ def derive_verdict(
     if inconclusive_reason:
         return RunVerdict(Verdict.VACUOUS if is_vacuous else Verdict.UNKNOWN, inconclusive_reason)
     if unsuccessful := [line for line in line_results if not line.overall.outcome.succeeded]:
-        return RunVerdict(Verdict.UNKNOWN, f"not executed: {_describe_first(unsuccessful)}")
+        return RunVerdict(Verdict.UNKNOWN, f"{_name_failure(unsuccessful[0])}: {_describe_first(unsuccessful)}")
     return RunVerdict(Verdict.PASS)
+
+
+def _name_failure(result: LineResult) -> str:
+    if result.overall.outcome is CommandOutcome.FAILED:
+        return f"{display_command(executed_command(result.line.command).verb)} failed"
+    return "not executed" if result.overall.outcome in _NOT_ATTEMPTED else "unfinished"
 
 
 def _describe_first(line_results: Sequence[LineResult]) -> str:

@@ -19,6 +19,7 @@ from cluster.external.targets import kind_of
 from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.server_names import substitute_names
 from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
@@ -81,7 +82,9 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     runs = group_by_seed(totals.violations)
     stories = list(filter(None, (build_group_story(run[0]) for run in runs)))
     has_passed = report.verdict.code == GOOD
-    if not has_passed and (not runs or len(stories) < len(runs) or totals.divergence or totals.write_error):
+    has_only_failed_line = not (has_passed or runs) and report.verdict == derive_verdict(report.script, violated=False)
+    has_stories = runs and len(stories) == len(runs) and not (totals.divergence or totals.write_error)
+    if not (has_passed or has_only_failed_line or has_stories):
         return format_program_report(report, argv, log_dir)
     style = ReportStyle(sys.stdout)
     is_sweep = replay is None or replay.is_swept
@@ -89,6 +92,8 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     for run, story in zip(runs, stories, strict=True):
         lines += [*style.format_story(story), *style.format_rows(_run_rows(run)), *([""] if runs[1:] else [])]
     rows = _pass_rows(report) if has_passed else []
+    if has_only_failed_line:
+        rows.append(("UNKNOWN", "A line of the script never succeeded. No check failed."))
     if report.page and all(report.page != each.page for each in totals.violations):
         rows.append(("page", report.page))
     steps = _next_step_rows(report, runs[0][0].repro if runs else "", argv, log_dir)

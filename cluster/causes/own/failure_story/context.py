@@ -120,6 +120,8 @@ class Context:
         duration_us = lab_duration_us(self.view, began.at_us, end.at_us) if end else 0
         if duration_us >= MS and began.kind not in _KILLING_VERBS:
             text += f" for {format_duration(duration_us)}"
+        if end and end.reason == "failed":
+            text += ", and fails"
         killed = began.targets if began.kind in _KILLING_VERBS else ()
         crashes = [crash for node in killed for crash in self._crashes[began.at_us, node]]
         for crash in crashes:

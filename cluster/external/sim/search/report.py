@@ -121,6 +121,11 @@ def build_program_report(
         notes += _list_failover_notes(plan, totals)
     if verdict.code is ExitCode.PASS and plan.options.servers and "power" in plan.fault_kinds and not plan.exploration:
         notes += _list_tear_notes(totals)
+    notes += [
+        f"{format_count(each.count, 'random action')} failed: {each.text} (seed {each.first_seed})"
+        for name, each in totals.action_failures.items()
+        if name in plan.fault_kinds and not plan.exploration  # its coverage counts them
+    ]
     # Shrinking removes random faults, which changes the IDs of the others.
     failure_notes = [note for group in totals.groups.values() for note in group.notes]
     return ProgramReport(

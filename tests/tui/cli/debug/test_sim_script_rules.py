@@ -130,3 +130,24 @@ def test_two_leaders_without_terms_are_a_warning(sim):
     [warning] = report["warnings"]
     assert "leaders: store1" in warning["text"]
     assert "strict_command" in report
+
+
+@pytest.mark.exhaustive
+@needs("native")
+def test_action_that_ran_is_reported_as_failed(sim, capsys):
+    check = 'action.audit = { command = ["sh", "-c", "echo 2 orders are missing; exit 1"], effect = "maintain" }'
+    Path("servers.toml").write_text(SERVERS + check)
+    failure = "audit on store1 exited with 1: 2 orders are missing"
+    report = sim("at 0 action audit store1", "servers.toml", "--for", "1s")
+    assert (report["exit_code"], report["reason"]) == (3, f"action failed: line 1: at 0 action audit n1: {failure}")
+    assert run(["sim", "servers.toml", "--seeds", "0..0", "--for", "1s", "--script", "script.txt"]) == 3
+    headline, line, *_ = capsys.readouterr().out.splitlines()
+    assert headline.startswith("UNKNOWN    A line of the script never succeeded")
+    assert line.endswith(failure)
+    assert sim("at 0 heal 9", "servers.toml", "--for", "1s")["reason"].startswith("not executed: ")
+
+    report = sim("at 0 disk all full", "servers.toml", "--for", "5s", "--faults", "audit")
+    assert report["exit_code"] == 0
+    assert any("failed: audit on store" in note for note in report["notes"])
+    report = sim("at 0 action audit store1\nat 0.5 expect store1 down within 100ms", "servers.toml", "--for", "1s")
+    assert report["violations"][0]["story"]["lines"][0]["text"].endswith(", and fails")

@@ -128,3 +128,10 @@ def test_etcd_shrinks_to_one_member_that_leads_and_grows_again(run):
     assert (outcome.verdict, outcome.actions) == ("pass", {"remove": 2, "add": 1})
     assert outcome.warnings.keys() <= {"action exit"}  # etcd 3.4 panics if a status request follows its removal
     assert len(set(re.findall(r'"added-peer-id":"(\w+)', "".join(logs)))) == 4
+
+
+@pytest.mark.parametrize(("script", "verdict"), [(["at 0 disk all full"], "pass"), ([], "vacuous")])
+def test_disk_fault_excuses_random_maintenance(run, script, verdict):
+    outcome, _ = run(SERVER + action("exit 1", "effect = 'maintain'"), *script, faults="act")
+    assert (outcome.verdict, list(outcome.action_failures)) == (verdict, ["act"])
+    assert ("action act" in outcome.warnings) == (verdict == "vacuous")

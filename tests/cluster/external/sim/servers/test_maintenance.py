@@ -73,3 +73,14 @@ def test_maintenance_succeeds_on_a_healthy_server(file, server, actions):
     script = [f"at {second} action {name} {server}" for second, name in enumerate(actions, 1)]
     outcome, _ = run(EXAMPLES / file, *script, for_s=4, rate=10)
     assert (outcome.verdict, outcome.actions) == ("pass", dict.fromkeys(actions, 1))
+
+
+@needs("redis-server")
+@pytest.mark.parametrize(("file", "server"), [("redis.toml", "replica"), ("redis-cluster.toml", "redis1")])
+def test_redis_maintenance_fails_on_a_broken_disk(file, server):
+    script = (f"at 0 disk {server} fail for 1s", f"at 0.1 action save {server}", f"at 0.5 action rewrite {server}")
+    outcome, _ = run(EXAMPLES / file, *script, for_s=1, rate=1)
+    _, save, rewrite = (each.overall for each in outcome.script_results)
+    assert (save.outcome, rewrite.outcome, outcome.actions) == ("failed", "failed", {})
+    assert "exited with 1: the background save failed" in save.detail
+    assert "exited with 1: " in rewrite.detail
