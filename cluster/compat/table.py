@@ -103,6 +103,7 @@ MODULES: Final[dict[str, str]] = {
     "cluster.external.maelstrom.stderr_errors": "cluster.external.protocol.stderr_errors",
     "cluster.external.maelstrom.topology": "cluster.external.workloads.topology",
     "cluster.external.maelstrom.workloads": "cluster.external.workloads",
+    "cluster.external.protocol.stderr_errors": "cluster.text.stderr_errors",
     "cluster.external.proxy.throttle": "cluster.faults.bandwidth",
     "cluster.external.server_file": "cluster.server_file",
     "cluster.external.sim.changes": "cluster.external.sim.search.changes",

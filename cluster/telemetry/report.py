@@ -28,10 +28,12 @@ from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, list_line_notes, repetition_client_name
 from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport, StallSummary
+from cluster.telemetry.traffic import StderrLogged
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.unchecked import find_unchecked
 from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClassifiedSuspicion, ClusterView, SuspicionCause
+from cluster.text.dead_threads import DeadThreads
 
 SUSPICIONS_REPORTED_MAX = 1_000
 VIOLATIONS_REPORTED_MAX = 200
@@ -105,6 +107,7 @@ class Reporter:
         self._acked_lost_max = 0
         self._skips = Skips.from_view(initial)
         self.stalls = StallReport()
+        self.dead_threads = DeadThreads()
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
         self._load_initial_view(initial)
@@ -133,6 +136,8 @@ class Reporter:
             self.view = fold(self.view, event)
             self._record_event(event)
             self._skips.feed(event)
+            for line in event.lines if isinstance(event, StderrLogged) else ():
+                self.dead_threads.feed(line.at_us, line.node, line.text)
             if not (isinstance(event, e.ProcessDelayed) and self._is_injected_pause(event)):
                 self.stalls.feed(event)
             if self.view.tunings is not tunings_before and self.view.tunings:

@@ -8,16 +8,18 @@ A run is *vacuous* if it proves nothing even though no check failed, for example
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Self
 
 import msgspec
 
-from cluster.telemetry.check_names import display_check
+from cluster.commands import model
+from cluster.telemetry.check_names import NO_CRASHES, display_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.reported_state import format_facts
 from cluster.telemetry.script.results import UNFINISHED_OUTCOMES, LineResult
+from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
@@ -98,6 +100,8 @@ class UserNodeReport(LabReport, kw_only=True):
         report.warning_groups = list_warnings(reporter.view) + stopped
         report.warnings = [RunWarning(each.code, each.text) for each in report.warning_groups]
         report.notes = [*report.result.notes, *report.notes]
+        if death := reporter.dead_threads.find_unexpected():
+            report.notes.append(name_servers(reporter.view, death.describe(report.notes)))
         return report
 
     @property
@@ -166,6 +170,14 @@ def list_checks(view: ClusterView) -> list[CheckStatusChanged]:
     # A check of the nodes' state publishes no status until it has a case, but programs look it up by name.
     silent = [name for name in view.traffic.counts.state_gaps if name not in view.checks]
     return [*view.checks.values(), *(CheckStatusChanged(0, name, "ok", "", checked_count=0) for name in silent)]
+
+
+def qualify_pass(dead_thread: str, checks: Collection[str], script: Sequence[LineResult]) -> str:
+    """Return what a plain PASS would hide, or "". `checks` has those that examined anything."""
+    commands = (executed_command(each.line.command) for each in script)
+    has_own_check = any(isinstance(each, model.Expect | model.Action) for each in commands)
+    is_shallow = set(checks) == {NO_CRASHES} and not has_own_check
+    return ", and ".join(filter(None, (dead_thread, "nothing but crashes was checked" if is_shallow else "")))
 
 
 def format_state_witness(view: ClusterView) -> list[str]:

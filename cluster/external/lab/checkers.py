@@ -35,6 +35,7 @@ from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.external.targets import kind_of
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
+from cluster.telemetry.check_names import NO_CRASHES as NO_CRASHES
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import (
     Event,
@@ -60,7 +61,6 @@ from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCo
 from cluster.text.phrases import join_words
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
-NO_CRASHES: Final = "no crashes"  # violated if a server crashes
 RECOVERY: Final = "recovery"  # violated if simulated servers never serve their acknowledged data again
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term

@@ -12,10 +12,10 @@ from pathlib import Path
 from cluster.check.states.lines import find_update
 from cluster.core.types import Micros, NodeId
 from cluster.external.lab.options import PYTHON_NAME, add_interpreter, advise_on_typescript
-from cluster.external.protocol.stderr_errors import ERROR_LINE, LastError
 from cluster.processes.exits import signal_name
 from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.traffic import STDERR_CHARS_MAX
+from cluster.text.stderr_errors import ERROR_LINE, LastError
 
 # These match a fatal JSON log record and its message fields. The record is not parsed as JSON, because a long stack
 # trace at its end may have been truncated.

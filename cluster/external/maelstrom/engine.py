@@ -52,11 +52,11 @@ from cluster.external.protocol.message import (
     quote_value,
 )
 from cluster.external.protocol.outbox import Clock, Outbox
-from cluster.external.protocol.stderr_errors import LastError
 from cluster.external.states.leader import LeaderTracker
 from cluster.external.states.node_states import NodeStates
 from cluster.external.workloads import WORKLOADS
 from cluster.telemetry.traffic import ALL_CLIENTS, TrafficCounted
+from cluster.text.stderr_errors import LastError
 
 
 class Engine:

@@ -14,7 +14,7 @@ from cluster.external.clients.requests import Clients
 from cluster.external.maelstrom.initialization import PipeState
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.protocol.outbox import Clock, Outbox
-from cluster.external.protocol.stderr_errors import LastError
+from cluster.text.stderr_errors import LastError
 
 # Shorter than the usual client timeout, so that a hang just before the end of a run is still reported.
 HANG_THRESHOLD_US: Final[Micros] = 4 * SECOND

@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from cluster.external.protocol.control import adapter_process_name
-from cluster.external.protocol.stderr_errors import LastError
 from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
-
-# A correct server logs these when a peer is unreachable, a disk fails or it is stopped. They must not hide a bug.
-_FAULT_SYMPTOM = re.compile(
-    r"""Connect\w*(?:Error|Exception|Failed|Refused|Reset|Closed) | Timeout(?:Error|Exception) | Disconnected | EOF
-      | SocketException | ClosedChannel | Interrupt | UNAVAILABLE | ECONN | EPIPE
-      | (?i:connection\ (?:refused|reset|closed) | broken\ pipe | timed\ out | no\ space\ left | input/output)""",
-    re.VERBOSE,
-)
+from cluster.text.stderr_errors import FAULT_SYMPTOM, LastError
 
 
 class _Logged(NamedTuple):
@@ -55,7 +46,7 @@ class LoggedExceptions:
         if error.message.endswith(":"):  # the next line has the rest, which decides its rank
             return
         logged = _Logged(
-            is_unexpected=not _FAULT_SYMPTOM.search(error.message),
+            is_unexpected=not FAULT_SYMPTOM.search(error.message),
             is_in_users_code=not error.frame.is_library,
             text=f"{name} logged {error.text}{self.explain(process)}",
         )

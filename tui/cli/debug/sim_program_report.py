@@ -21,6 +21,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.verdict import derive_verdict
 from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.user_node_report import qualify_pass
 from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
@@ -139,9 +140,14 @@ def _describe_system(report: ProgramReport) -> str:
     return f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
 
 
+def _qualify_pass(report: ProgramReport) -> str:
+    return report.name_servers(qualify_pass(report.totals.dead_thread, report.totals.checks, report.script))
+
+
 def _pass_rows(report: ProgramReport) -> list[Row]:
     totals = report.totals
-    rows = [("PASS", f"No check failed on {_describe_system(report)}.")]
+    caveat = _qualify_pass(report)
+    rows = [("PASS", f"No check failed on {_describe_system(report)}{caveat and f', but {caveat}'}.")]
     rows += [row for row in _summary_rows(totals, has_messages=False, is_adaptive=False) if row[1] != totals.trace_hash]
     if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1) and not report.coverage:
         outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
@@ -344,5 +350,7 @@ def _verdict_row(report: ProgramReport) -> Row:
     reason = report.name_servers(report.verdict.reason.partition("\n")[0])
     if code == GOOD and report.replay:
         reason = f"the failure is gone from the stored run and from {format_count(report.totals.seed_count, 'seed')}"
+    if code == GOOD:
+        reason = "; ".join(filter(None, (reason, _qualify_pass(report))))
     label = "VACUOUS" if code == UNKNOWN and report.verdict.kind is Verdict.VACUOUS else ""
     return verdict_row(code, reason, len(report.warnings), label)

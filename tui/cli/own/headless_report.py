@@ -17,7 +17,13 @@ from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.traffic import WarningGroup
-from cluster.telemetry.user_node_report import UserNodeReport, count_elections, format_state_witness, list_checks
+from cluster.telemetry.user_node_report import (
+    UserNodeReport,
+    count_elections,
+    format_state_witness,
+    list_checks,
+    qualify_pass,
+)
 from cluster.telemetry.verdict import Verdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
@@ -132,6 +138,10 @@ def _verdict_row(report: UserNodeReport) -> Row:
         reason = " (with warnings; --strict makes them failures)" if fails_if_strict else " (with warnings)"
     elif verdict is Verdict.PASS and not list_checks(report.reporter.view):
         reason = " (no checker ran)"
+    death = report.reporter.dead_threads.find_unexpected()
+    checks = report.reporter.view.checks.keys() - report.unchecked.keys()
+    if verdict is Verdict.PASS and (caveat := qualify_pass(death.event if death else "", checks, report.script)):
+        reason += f": {caveat}"
     return "verdict", verdict.upper() + manual + reason
 
 

@@ -13,6 +13,7 @@ from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
 from cluster.causes.own.failure_story.context import Context
 from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.processes import select_dead_thread
 from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault, Focus, Rating
@@ -65,7 +66,7 @@ def build_failure_story(
     faults = _select_faults(context, focus, ranked, diagnosis)
     roles = _list_roles(context, focus, proof)
     lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
-    lines += [*_select_roles(roles, faults, focus, proof), *proof]
+    lines += [*_select_roles(roles, faults, focus, proof), *select_dead_thread(records, proof), *proof]
     lines = sorted(_add_causes(lines, causes, records.crashes), key=_order_line)
     omitted = {
         "other role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import NodeId
 from cluster.telemetry.events import CheckStatusChanged, UnexpectedExit
 
@@ -13,6 +14,16 @@ def describe_exit(node: NodeId, exit: UnexpectedExit) -> str:
     if exit.signal:
         return f"{node} was killed by {exit.signal}"
     return f"{node} could not be started" if exit.exit_code is None else f"{node} exited with {exit.exit_code}"
+
+
+def select_dead_thread(records: StoryRecords, proof: Sequence[StoryLine]) -> list[StoryLine]:
+    """Return a line for the likeliest thread that died before the violation, unless the proof quotes its exception."""
+    nodes = {node for line in proof for node in line.nodes}
+    earlier = [each for each in records.dead_threads.list_deaths() if each.at_us <= proof[-1].at_us]
+    death = max(earlier, key=lambda each: (each.is_unexpected, each.node in nodes, each.at_us), default=None)
+    if death is None or any(death.error.message in line.text for line in proof):
+        return []
+    return [StoryLine(death.at_us, "state", (death.node,), death.describe())]
 
 
 def describe_process(status: CheckStatusChanged, last_write: Sequence[StoryLine]) -> FailureStory | None:

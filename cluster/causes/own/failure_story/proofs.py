@@ -13,7 +13,7 @@ from cluster.causes.own.failure_story.processes import describe_process
 from cluster.causes.own.failure_story.records import Operation, StoryRecords
 from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.core.types import MS
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.check_names import NO_CRASHES, display_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.history_line import LOST_AFTER_US, SINGLE_WRITER_KEY_PREFIX, HistoryLine
@@ -24,7 +24,6 @@ from cluster.text.phrases import join_words, pluralize
 
 DURABILITY: Final = "acked"
 _LINEARIZABILITY = "linearizable"
-_NO_CRASHES = "no crashes"
 _COMMIT_QUORUM = "commit quorum"
 _LOST = "An acknowledged write was lost."
 _STALE = "A read was stale: it missed an acknowledged write."
@@ -57,7 +56,7 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         return story
     nodes = status.detail.nodes if status.detail else ()
     line = StoryLine(status.at_us, "check", nodes, status.evidence, is_wrong=True)
-    if check == _NO_CRASHES and nodes:  # an older recording has no details of the exit
+    if check == NO_CRASHES and nodes:  # an older recording has no details of the exit
         return FailureStory(check, f"{nodes[0]} crashed.", (replace(line, kind="exit"),))
     if check == "recovery":
         is_unwritable = status.detail and status.detail.operation == "write"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -13,6 +13,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import StateReported, StateViolated
+from cluster.text.dead_threads import DeadThreads
 
 _RECORDS_MAX = 200_000  # of each kind, because a live lab can run for days
 _CONTEXT_EVENTS = (
@@ -42,6 +43,7 @@ class StoryRecords:
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
+        self.dead_threads = DeadThreads()
         self._completed = deque[Operation](maxlen=_RECORDS_MAX)
         self._pending: dict[int, HistoryLine] = {}
         self._epochs: dict[NodeId, int] = {}  # of each node's last state
@@ -58,8 +60,8 @@ class StoryRecords:
             case traffic.CrashObserved():
                 self._has_crash_events = True
                 self.crashes.append(item)
-            case traffic.StderrLogged() if not self._has_crash_events:
-                self.crashes += legacy.read_disk_lines(item.lines)
+            case traffic.StderrLogged():
+                self._add_stderr(item.lines)
             # Most reports only change the log, and would displace the faults of a long run.
             case StateReported() if self._epochs.get(item.node) != item.epoch or {"role", "term"} & item.fields.keys():
                 self._epochs[item.node] = item.epoch
@@ -76,6 +78,12 @@ class StoryRecords:
                 self.result = legacy.read_witness(item)
             case _ if isinstance(item, _CONTEXT_EVENTS):
                 self.context.append(item)
+
+    def _add_stderr(self, lines: Sequence[traffic.StderrLine]) -> None:
+        for line in lines:
+            self.dead_threads.feed(line.at_us, line.node, line.text)
+        if not self._has_crash_events:
+            self.crashes += legacy.read_disk_lines(lines)
 
     def list_operations(self) -> list[Operation]:
         """Return the operations in the order of their results, followed by those without one."""

@@ -25,6 +25,7 @@ from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.verdict import Verdict
 
 BREAKPOINT_NOTE: Final = "breakpoint"
+DEAD_THREAD_NOTE: Final = "dead thread"
 MISSED_POINT_NOTE: Final = "missed point"
 _CRASH_WORDS = 5  # enough to get past a prefix such as "panic: runtime error"
 _CRASH_CHARS_MAX = 60  # the code becomes a part of a file name
@@ -102,6 +103,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         action_failures: Why each attempt at an action failed, by the action's name.
         situations, milestones: See `ReachCounter`.
         risky_points: See `PointStriker.count_strikes`.
+        dead_thread, checks: See `qualify_pass`.
     """
 
     setup: ProgramSetup
@@ -152,6 +154,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     situations: dict[Situation, int] = {}
     milestones: dict[str, int] = {}
     risky_points: dict[str, int] = {}
+    dead_thread: str = ""
+    checks: frozenset[str] = frozenset()
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""

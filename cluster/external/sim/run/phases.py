@@ -40,6 +40,7 @@ from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
 from cluster.external.sim.run.operations import Invocations, KeyedRngs, PlannedGenerator
 from cluster.external.sim.run.outcome import (
     BREAKPOINT_NOTE,
+    DEAD_THREAD_NOTE,
     Finding,
     Output,
     ProgramOutcome,
@@ -53,6 +54,7 @@ from cluster.external.sim.run.parts import Nodes, RunEngine
 from cluster.external.sim.run.reach import ReachCounter, Situation
 from cluster.external.sim.runtimes.turns import NodeHung, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
+from cluster.server_file.passwords import mask_passwords
 from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
@@ -64,6 +66,7 @@ from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.reported_state import StateReported, format_facts
 from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings
+from cluster.text.dead_threads import DeadThreads
 
 _START_US: Micros = 1 * MS  # events use a time of 0 for "never"
 _TICK_US: Micros = 50 * MS
@@ -125,6 +128,8 @@ class Run(ABC):
         self._stalls: list[Stall] = []
         self._imports: set[str] = set()
         self._notes: dict[str, str] = {}
+        self._dead_threads = DeadThreads()
+        self._passwords = launcher.kind.list_passwords()
         self._ticks = 0
         self._turns = 0
         self._began_us: Micros = 0
@@ -271,6 +276,8 @@ class Run(ABC):
             self._record_reports(node, turn, now_us)
         if turn.stderr:
             self._log(node, turn.stderr)
+            for line in turn.stderr if node in self._setup.nodes else ():
+                self._dead_threads.feed(now_us, node, mask_passwords(line, self._passwords))
         if self._watch is not None:
             self._watch(now_us, node, turn)
 
@@ -357,6 +364,8 @@ class Run(ABC):
         durability = self._checkers.durability
         cited = {each.request_id for each in (result.cited if result else ())} | durability.cite_missed()
         notes = _index_remarks(view.traffic.result.notes if view.traffic.result else (), {})
+        if death := self._dead_threads.find_unexpected():
+            notes[DEAD_THREAD_NOTE] = death.describe()
         warnings = self._list_warnings()
         machines = self._nodes.machines.values()
         details = [detail for machine in machines for detail in machine.details]
@@ -402,6 +411,8 @@ class Run(ABC):
             outages=view.traffic.result.outages if view.traffic.result else (),
             state_checks=tuple(state_checks),
             state_gaps=state_gaps,
+            dead_thread=death.event if death else "",
+            checks=frozenset(name for name, check in view.checks.items() if check.checked_count),
             unusable_code=self._engine.states.describe_unusable_code(),
             invariant_mistakes={each.name: each.describe_mistake() for each in self._invariants},
             incomplete_invariants={each.name: each.describe_incompleteness() for each in self._invariants},

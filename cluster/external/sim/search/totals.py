@@ -108,6 +108,7 @@ class ProgramTotals(BaseTotals):
         extensions: How many seeds lasted longer for each reason.
         action_failures: How often each action failed, and why it first did.
         settings: See `Coverage`.
+        dead_thread, checks: See `qualify_pass`.
         wall_max_s: The sweep ends with the first seed that finishes after this time.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
@@ -142,6 +143,8 @@ class ProgramTotals(BaseTotals):
     action_failures: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     settings: Counter[str] = msgspec.field(default_factory=Counter)
     risky_points: Counter[str] = msgspec.field(default_factory=Counter)
+    dead_thread: str = ""
+    checks: frozenset[str] = frozenset()
     next_seed: int = 0
     wall_max_s: float = math.inf
     activity: str = ""
@@ -201,6 +204,8 @@ class ProgramTotals(BaseTotals):
         self.faults.update("partition" if verb == "isolate" else verb for verb in verbs if verb != "action")
         self.faults.update(outcome.actions)
         self.failovers += outcome.failovers
+        self.dead_thread = self.dead_thread or outcome.dead_thread
+        self.checks |= outcome.checks
         self.shortest_us = min(self.shortest_us or outcome.ended_us, outcome.ended_us)
         self.longest_us = max(self.longest_us, outcome.ended_us)
         self.extensions.update(outcome.extensions)

@@ -18,7 +18,7 @@ from cluster.external.lab.checkers import RECOVERY
 from cluster.external.lab.target import action_process_name
 from cluster.external.protocol import control
 from cluster.external.sim.run.commands import CommandRunner
-from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped
+from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
@@ -113,6 +113,8 @@ class ServerRun(Run):
         notes = outcome.notes | self._nodes.notes
         if text := engine.cluster.exceptions.describe(includes_fault_symptoms=outcome.verdict is Verdict.VACUOUS):
             notes["exception"] = text
+            if death := self._dead_threads.find_unexpected():
+                notes[DEAD_THREAD_NOTE] = death.describe([text])
         has_probes = any(server.client or server.role or server.members for server in file.servers)
         if not has_probes and not engine.states.is_active:
             notes["no state"] = "no valid state line arrived; if the servers print any, use stderr or flush each line"

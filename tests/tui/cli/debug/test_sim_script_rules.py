@@ -13,7 +13,7 @@ from cluster.sim.run import run as run_setup
 from cluster.sim.setup import Setup
 from cluster.telemetry.script.schedule import default_run_length_us
 from cluster.telemetry.specs import UserNodeOptions
-from tests.e2e.test_script_table import ECHO, SERVERS
+from tests.e2e.test_script_table import ECHO, FORGETFUL_ECHO, SERVERS
 from tests.programs import needs
 from tui.cli import run
 
@@ -151,3 +151,53 @@ def test_action_that_ran_is_reported_as_failed(sim, capsys):
     assert any("failed: audit on store" in note for note in report["notes"])
     report = sim("at 0 action audit store1\nat 0.5 expect store1 down within 100ms", "servers.toml", "--for", "1s")
     assert report["violations"][0]["story"]["lines"][0]["text"].endswith(", and fails")
+
+
+DYING_THREAD = """
+[server.db]
+ports = ["port"]
+command = ["{python}", "-Sc", '''
+import socket, threading, time
+listener = socket.create_server(("127.0.0.1", {port}))
+threading.Timer(0.2, lambda: 1 / 0).start()
+time.sleep(1000)
+''']
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param(("sim", "--seeds", "0..0"), marks=needs("native"), id="sim"),
+        pytest.param(("own", "--headless"), marks=pytest.mark.processes, id="own"),
+    ],
+)
+def test_dead_thread_is_in_the_verdict_of_a_pass_and_in_the_story_of_a_failure(sim, capsys, command):
+    Path("db.toml").write_text(DYING_THREAD)
+
+    def report(script, *options):
+        Path("script.txt").write_text(script)
+        return run([*command, "db.toml", "--for", "2s", "--script", "script.txt", *options]), capsys.readouterr().out
+
+    code, out = report("at 0 heal")
+    assert (code, out.count("ZeroDivisionError")) == (0, 1)
+    assert out.endswith("PASS: a thread of db died, and nothing but crashes was checked\n")
+    assert report("at 0 expect db up for 100ms")[1].endswith("PASS: a thread of db died\n")
+    code, out = report("at 1.5 expect db down within 100ms", "--json")
+    document = json.loads(out)
+    story = (document["violations"][0] if command[0] == "sim" else document)["story"]
+    assert code == 1
+    assert story["lines"][0]["text"] == "a thread of db died: ZeroDivisionError: division by zero (<string>, line 3)"
+
+
+@pytest.mark.exhaustive
+def test_dead_thread_of_a_message_node_is_reported_unless_it_follows_the_violation(sim):
+    node = FORGETFUL_ECHO.replace("count != 2", "True")
+    Path("echo.py").write_text(f"import threading\nthreading.Timer(1, lambda: 1 / 0).start(){node}")
+    options = ("echo.py", "-w", "echo", "-n", "1", "--for", "2s", "--no-shrink")
+    death = "a thread of n0 died: ZeroDivisionError"
+    assert sim("at 0 heal", *options)["notes"][0].startswith(death)
+    for at_s, is_shown in ((0.5, False), (1.5, True)):
+        story = sim(f"at {at_s} expect n0 down within 100ms", *options)["violations"][0]["story"]
+        assert (death in json.dumps(story)) == is_shown

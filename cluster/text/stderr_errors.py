@@ -15,6 +15,13 @@ ERROR_LINE: Final = re.compile(
       | \S.*\(\w+Error\)$)""",
     re.IGNORECASE | re.VERBOSE,
 )
+# A correct server logs these when a peer is unreachable, a disk fails or it is stopped. They must not hide a bug.
+FAULT_SYMPTOM: Final = re.compile(
+    r"""Connect\w*(?:Error|Exception|Failed|Refused|Reset|Closed) | Timeout(?:Error|Exception) | Disconnected | EOF
+      | SocketException | ClosedChannel | Interrupt | UNAVAILABLE | ECONN | EPIPE
+      | (?i:connection\ (?:refused|reset|closed) | broken\ pipe | timed\ out | no\ space\ left | input/output)""",
+    re.VERBOSE,
+)
 _RECOVERED_PANIC = re.compile(r"panic serving \S+: (.*)")  # Go's HTTP server logs it, and continues
 _EXCEPTION = re.compile(r"[\w.<>]+(?:: |$)")  # any class name, such as queue.Empty
 _GROUP_MARGIN = re.compile(r"^ +\| ")  # before the tracebacks of an exception group
@@ -130,6 +137,9 @@ class LastError:
             self._trace_lines_left = 0 if is_other_stack else max(0, self._trace_lines_left - 1)
             return False
         return True
+
+    def clear(self) -> None:
+        self._begin("")
 
     def _begin(self, line: str, frame: Frame | None = None) -> None:
         self._wrapper_frame = self.frame if line.startswith("Caused by: ") else None
