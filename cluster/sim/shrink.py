@@ -22,6 +22,12 @@ from cluster.sim.setup import Setup
 RUNS_MAX = 150
 
 
+class ShrinkInterrupted(KeyboardInterrupt):
+    def __init__(self, best: Outcome) -> None:
+        super().__init__()
+        self.best = best
+
+
 class Search:
     """The smallest failing outcome so far, and the remaining budget of runs.
 
@@ -82,14 +88,16 @@ class Search:
 
 
 def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:
-    """Return the smallest failing outcome found within `runs_max` runs."""
+    """Return the smallest failing outcome found within `runs_max` runs. Ctrl-C raises `ShrinkInterrupted`."""
     assert failing.violation is not None, "only a failing run can be shrunk"
     search = Search(failing, partial(_run_expecting, failing.violation.check_name), _size, runs_max)
-    # An explicit schedule reproduces the same run, and allows single faults to be removed.
-    if not search.try_changes(schedule=failing.schedule):
-        return failing
-    search.repeat(_reduce_steps, _reduce_faults, _try_uniform_environment, _reduce_clients)
-    _reduce_steps(search)
+    try:
+        # An explicit schedule reproduces the same run, and allows single faults to be removed.
+        if search.try_changes(schedule=failing.schedule):
+            search.repeat(_reduce_steps, _reduce_faults, _try_uniform_environment, _reduce_clients)
+            _reduce_steps(search)
+    except KeyboardInterrupt:
+        raise ShrinkInterrupted(search.best) from None
     return search.best
 
 

@@ -25,7 +25,7 @@ from cluster.commands.script import ScriptLine
 from cluster.core.errors import EnvironmentFailed
 from cluster.sim.run import Outcome, run_whole_script
 from cluster.sim.setup import Setup
-from cluster.sim.shrink import RUNS_MAX, shrink
+from cluster.sim.shrink import RUNS_MAX, ShrinkInterrupted, shrink
 from cluster.sweep.engines import SEEDS_PER_CHUNK, Engine, serial_engine, split_into_chunks
 from cluster.sweep.totals import BaseTotals, Failure, SweepTotals
 from cluster.telemetry.script.results import LineResult
@@ -124,5 +124,7 @@ def _shrink_first_failures(totals: SweepTotals, runs_max: int) -> None:
             failures_by_check[check] += 1
             if failures_by_check[check] <= SHRUNK_FAILURES_PER_CHECKER:
                 totals.failures[at] = Failure(failure.outcome, shrink(failure.outcome, runs_max))
-    except KeyboardInterrupt:
+    except KeyboardInterrupt as interrupt:
+        if isinstance(interrupt, ShrinkInterrupted):
+            totals.failures[at] = Failure(failure.outcome, interrupt.best)
         totals.interrupted = True

@@ -25,6 +25,8 @@ from __future__ import annotations
 
 import os
 from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -68,6 +70,19 @@ def record_into(recorded: list[Event | HistoryLine]) -> RunListener:
     return append
 
 
+@contextmanager
+def _keep_interrupt() -> Iterator[None]:
+    """Ctrl-C can stop a run anywhere, and its cleanup may then fail. That error must not replace the interrupt."""
+    try:
+        yield
+    except (Exception, BaseExceptionGroup) as error:
+        earlier: BaseException | None = error
+        while earlier and (earlier := earlier.__context__):
+            if isinstance(earlier, KeyboardInterrupt):
+                raise KeyboardInterrupt from None
+        raise
+
+
 def run_program(
     launcher: Launcher,
     setup: ProgramSetup,
@@ -86,7 +101,7 @@ def run_program(
     if listener is not None and "role" in dict(launcher.state_options.watches):
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
-    with TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
+    with _keep_interrupt(), TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
         passwords = launcher.kind.list_passwords()
         redact = Redactor(passwords).redact
         forward = None if listener is None else lambda item: listener(redact(item))

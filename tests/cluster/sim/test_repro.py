@@ -21,6 +21,7 @@ from cluster.sweep.seeds import sweep
 from cluster.telemetry.verdict import Verdict
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
+from tui.cli.debug.sim_repro import replay_repro
 from tui.cli.lab.replay import open_playback
 
 FAILING = Setup(seed=0, injected_bugs=("apply_before_commit",), steps=2_000)
@@ -157,13 +158,14 @@ def test_interrupted_sweep_keeps_its_failures() -> None:
 
 
 def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.MonkeyPatch) -> None:
-    def shrink(_outcome: Outcome, _runs_max: int) -> Outcome:
+    def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("cluster.sweep.seeds.shrink", shrink)
+    monkeypatch.setattr("cluster.sim.shrink._try_uniform_environment", interrupt)
     totals = sweep(FAILING, 0, 3)
     assert totals.interrupted
     assert totals.violating_seeds == len(totals.failures) > 0
+    assert totals.failures[0].minimized.setup.steps < FAILING.steps
 
 
 def test_sweep_report_has_the_documented_fields() -> None:
@@ -218,3 +220,21 @@ def test_engine_failure_before_any_result_is_raised() -> None:
 
     with pytest.raises(EnvironmentFailed, match="nobody answers"):
         sweep(FAILING, 0, 99, engine)
+
+
+@pytest.mark.exhaustive
+def test_interrupt_while_shrinking_a_rediscovered_failure_saves_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    repro = build_repro(sweep(FAILING, 0, 3, stop_after=1, shrink_runs=0).failures[0].outcome)
+    path = tmp_path / "repro.json"
+    path.write_bytes(encode_repro(repro))
+    monkeypatch.setattr("tui.cli.debug.sim_repro.try_replay", lambda _: None)  # as if the simulator had changed
+    monkeypatch.setattr("cluster.sim.shrink._try_uniform_environment", interrupt)
+    assert replay_repro(str(path), range(4), tmp_path, as_json=True) == 130
+    search = json.loads(capsys.readouterr().out)["search"]
+    assert search["violation"]["monitor"] == repro.monitor
+    assert json.loads(Path(search["repro"]).read_text())["setup"]["steps"] < FAILING.steps

@@ -167,7 +167,7 @@ def _run_rows(run: Sequence[FailureGroup]) -> list[Row]:
     rows = [
         *_note_rows(failure),
         ("shrunk" if failure.is_minimized else "run", f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
-        ("", "the budget ran out; raise --effort to shrink further" if failure.is_budget_spent else ""),
+        *_unfinished_rows(failure),
         ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
         ("repro", failure.repro),
         ("page", failure.page),
@@ -181,6 +181,12 @@ def _run_rows(run: Sequence[FailureGroup]) -> list[Row]:
         if Path(other.page).stem != Path(other.repro).stem:  # `--page` named it
             rows.append(("page", other.page))
     return [(label, text) for label, text in rows if text]
+
+
+def _unfinished_rows(failure: FailureGroup) -> list[Row]:
+    if failure.is_partly_shrunk:
+        return [("", "shrinking was interrupted; this is the smallest run so far")]
+    return [("", "the budget ran out; raise --effort to shrink further")] if failure.is_budget_spent else []
 
 
 def _next_step_rows(report: ProgramReport, repro: str, argv: Sequence[str], log_dir: str | None) -> list[Row]:
@@ -258,7 +264,7 @@ def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) 
     ]
     rows += [
         ("  shrunk" if failure.is_minimized else "  run", f"seed {setup.seed}: {', '.join(size)}"),
-        *([("", "the budget ran out; raise --effort to shrink further")] if failure.is_budget_spent else []),
+        *_unfinished_rows(failure),
         ("  setup", ", ".join(settings)),
         *_capped_rows("  faults", format_faults(outcome), _FAULTS_SHOWN_MAX),
         *_fault_time_rows(outcome),

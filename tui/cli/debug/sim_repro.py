@@ -17,10 +17,10 @@ from cluster.sim.repro import SIMULATOR_REVISION, Repro, build_repro, encode_rep
 from cluster.sim.repro_search import search_for_violation
 from cluster.sim.run import Outcome
 from cluster.sim.setup import display_fault_kind
-from cluster.sim.shrink import shrink
+from cluster.sim.shrink import ShrinkInterrupted, shrink
 from cluster.telemetry.base_report import Report
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.verdict import RunVerdict, Verdict
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.output_files import write_atomically
 from cluster.text.plaintext import mask_controls
@@ -102,18 +102,18 @@ def _replay(path: str, seeds: range, out: Path) -> _ReplayReport:
     outcome = try_replay(repro)
     same = is_same_run(repro, outcome)
     replayed = _violation_from_outcome(outcome)
-    search = None
+    search = abort_code = None
     if not same:
         print_error(f"{path}: {describe_divergence(repro)}", GOOD)
     if not same and repro.monitor and not repro.edited and replayed.monitor != repro.monitor:
         print_error(
             f"searching seeds {seeds[0]}..{seeds[-1]} for the stored violation ({display_check(repro.monitor)})", GOOD
         )
-        search = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
+        search, abort_code = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
 
     found = replayed if search is None or search.violation is None else search.violation
     if found.monitor:
-        verdict = RunVerdict(Verdict.VIOLATION, display_check(found.monitor))
+        verdict = RunVerdict(Verdict.VIOLATION, display_check(found.monitor), abort_code)
     elif same:
         verdict = RunVerdict(Verdict.PASS)
     else:
@@ -137,11 +137,15 @@ def _violation_from_repro(repro: Repro) -> _Violation:
     return _Violation(repro.monitor, repro.evidence, repro.witness, repro.at_step)
 
 
-def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
+def _search_and_save(repro: Repro, seeds: range, file: Path) -> tuple[_SearchResult, ExitCode | None]:
     result = search_for_violation(repro, seeds)
     if result.violating_run is None:
-        return _SearchResult(result.run_count)
-    smallest = shrink(result.violating_run)
+        return _SearchResult(result.run_count), None
+    abort_code = None
+    try:
+        smallest = shrink(result.violating_run)
+    except ShrinkInterrupted as interrupt:
+        smallest, abort_code = interrupt.best, ExitCode.INTERRUPTED
     saved = str(file)
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -149,7 +153,7 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> _SearchResult:
     except OSError as error:
         print_error(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
         saved = ""
-    return _SearchResult(result.run_count, smallest.setup.seed, _violation_from_outcome(smallest), saved)
+    return _SearchResult(result.run_count, smallest.setup.seed, _violation_from_outcome(smallest), saved), abort_code
 
 
 def _format_report(report: _ReplayReport, path: str) -> Iterator[str]:

@@ -7,6 +7,7 @@ import signal
 import sys
 import threading
 import time
+import warnings
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 
@@ -136,7 +137,9 @@ def interrupt_on_termination() -> Iterator[None]:
         if unraisable.exc_type is KeyboardInterrupt:
             threading.Timer(_RESEND_DELAY_S, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
         # An interrupt can abandon one of those tasks halfway, and its finalizer then complains.
-        elif not (unraisable.exc_type is RuntimeError and isinstance(unraisable.object, Coroutine)):
+        elif not (
+            unraisable.exc_type in (RuntimeError, BaseExceptionGroup) and isinstance(unraisable.object, Coroutine)
+        ):
             previous_hook(unraisable)
 
     sys.unraisablehook = resend_interrupt
@@ -144,7 +147,9 @@ def interrupt_on_termination() -> Iterator[None]:
     for number in numbers:
         signal.signal(number, interrupt)
     try:
-        yield
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "coroutine .* was never awaited")  # it can also precede a task's start
+            yield
     finally:
         sys.unraisablehook = previous_hook
         for number in numbers:

@@ -112,9 +112,10 @@ def build_program_report(
 ) -> ProgramReport:
     verdict = _derive_sweep_verdict(plan, totals)
     warnings = _list_warnings(plan, totals, verdict)
+    failure = f"{verdict.reason}; " if verdict.kind is Verdict.VIOLATION else ""
     verdict = totals.apply_interrupt(verdict, 0 if plan.exploration else seeds_planned)
     if verdict.code is ExitCode.INTERRUPTED:
-        verdict = replace(verdict, reason=f"{verdict.reason}, while {totals.activity}")
+        verdict = replace(verdict, reason=f"{failure}{verdict.reason}, while {totals.activity}")
     tests_power = totals.faults["power"] or "power" in plan.fault_kinds
     notes = [_describe_remark(seeds) for code, seeds in totals.notes.items() if code != FSYNC_NOTE or not tests_power]
     if verdict.code is ExitCode.PASS and not any(each.code == "leader_unchanged" for each in warnings):

@@ -2,13 +2,14 @@
 
 Invariants:
 - The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
-  processes. After Ctrl-C, a failure of servers is saved without that check.
+  processes. After Ctrl-C, a failure is saved without that check.
 - A vacuous seed never counts as a pass.
 - Each kind of failure has one repro file. It is named after the first seed that failed, and is only ever replaced.
 """
 
 from __future__ import annotations
 
+import gc
 import math
 import os
 from collections.abc import Callable, Container, Iterator, Sequence
@@ -112,7 +113,7 @@ def sweep_program(
     repros = (
         None
         if out is None
-        else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify_failure, effort, jobs)
+        else SweepRepros(program, plan, seeds, totals, out, file_suffix, notify_failure, notify, effort, jobs)
     )
     latest: ProgramOutcome
     is_verified = False
@@ -158,6 +159,8 @@ def sweep_program(
             totals.quote_vacuous(vacuous.smallest)
     except KeyboardInterrupt:
         totals.interrupted = True
+    if totals.interrupted:
+        gc.collect()  # the caller can still hide the complaints of the abandoned tasks
     if totals.hang:
         totals.interrupted = True
         totals.error_message = totals.hang

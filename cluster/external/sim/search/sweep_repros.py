@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import gc
 import re
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
+from cluster.core.errors import EnvironmentFailed
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro
-from cluster.external.sim.run.launcher import CUT_SHORT
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
@@ -39,6 +41,7 @@ class SweepRepros:
         out: Path,
         file_suffix: str,
         notify: Callable[[str], None],
+        advise: Callable[[str], None],
         effort: int,
         jobs: int,
     ) -> None:
@@ -49,6 +52,7 @@ class SweepRepros:
         self._out = out
         self._file_suffix = file_suffix
         self._notify = notify
+        self._advise = advise
         self._effort = effort
         self._jobs = jobs
 
@@ -90,18 +94,24 @@ class SweepRepros:
                 self._save_interrupted(group)
 
     def _save_interrupted(self, group: FailureGroup) -> None:
-        """Recording a run means repeating it. For servers, that can take a minute, which is too long after Ctrl-C."""
-        if self._program.launcher.kind.is_quick:
-            if group.smallest.find((UNKNOWN, CUT_SHORT)):
-                complete = run_program(self._program.launcher, group.smallest.setup)
-                group.smallest = complete if complete.find(group.kind) else group.first
-            if recorded := self._record(group.smallest):
-                self._save(group, recorded, skip_experiments(group.finding))
-        elif group.saved is None:
-            self._save(group, (), skip_experiments(group.finding))
-        else:
-            group.is_minimized &= group.smallest is group.saved[0]
-            group.smallest, group.diagnosis = group.saved
+        """Save the smallest run so far. After a second interrupt, keep the file as it is."""
+        launcher = self._program.launcher._replace(is_fresh=True)
+        with suppress(KeyboardInterrupt, EnvironmentFailed):
+            if group.saved is None and not launcher.kind.is_quick:  # recording a whole seed can take a minute
+                self._save(group, (), skip_experiments(group.finding))
+            elif group.saved is None or group.saved[0] is not group.smallest:
+                self._advise("saving the smallest run so far; to skip that, press Ctrl-C again")
+                gc.collect()  # the finalizers of the interrupted run's tasks must not affect the next run
+                recorded: list[Event | HistoryLine] = []
+                complete = run_program(
+                    launcher, group.smallest.setup, record_into(recorded)
+                )  # shrinking cuts runs short
+                if complete.find(group.kind):
+                    group.smallest = complete
+                    self._save(group, recorded, skip_experiments(group.finding))
+        if group.saved is not None and group.saved[0] is not group.smallest:
+            group.is_minimized = group.is_partly_shrunk = group.is_budget_spent = False
+        group.smallest, group.diagnosis = group.saved or (group.first, None)
 
     def _refine(self, group: FailureGroup, runner: CandidateRunner) -> None:
         totals = self._totals
@@ -114,6 +124,7 @@ class SweepRepros:
             return
 
         def keep(best: ProgramOutcome) -> None:
+            group.is_partly_shrunk |= best is not group.smallest
             group.smallest = best
             setup = best.setup
             totals.detail = (
@@ -128,7 +139,7 @@ class SweepRepros:
             search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, group.seeds)
             group.smallest = search.best
             group.is_budget_spent = search.is_budget_spent()
-            group.is_minimized = True
+            group.is_minimized, group.is_partly_shrunk = True, False
         if not (recorded := self._record(group.smallest)):
             return
         self._save(group, recorded, skip_experiments(group.finding))

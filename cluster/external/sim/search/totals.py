@@ -48,6 +48,7 @@ class FailureGroup(msgspec.Struct):
     seeds: list[int] = []
     count: int = 0
     is_minimized: bool = False
+    is_partly_shrunk: bool = False  # until an interrupt
     is_budget_spent: bool = False  # by shrinking
     diagnosis: Diagnosis | None = None
     repro: str = ""
