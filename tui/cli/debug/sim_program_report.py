@@ -147,7 +147,10 @@ def _qualify_pass(report: ProgramReport) -> str:
 def _pass_rows(report: ProgramReport) -> list[Row]:
     totals = report.totals
     caveat = _qualify_pass(report)
-    rows = [("PASS", f"No check failed on {_describe_system(report)}{caveat and f', but {caveat}'}.")]
+    headline = f"No check failed on {_describe_system(report)}"
+    if report.replay:
+        headline = f"The failure was {_describe_recheck(report.replay, totals)}"
+    rows = [("PASS", f"{headline}{caveat and f', but {caveat}'}.")]
     rows += [row for row in _summary_rows(totals, has_messages=False, is_adaptive=False) if row[1] != totals.trace_hash]
     if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1) and not report.coverage:
         outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
@@ -351,11 +354,15 @@ def _server_command_rows(report: ProgramReport, repro: str, program: str, log_di
     return rows
 
 
+def _describe_recheck(replay: Replay, totals: ProgramTotals) -> str:
+    return f"not seen in the replay or in {format_count(totals.seed_count, 'seed')}; {replay.change}"
+
+
 def _verdict_row(report: ProgramReport) -> Row:
     code = report.verdict.code
     reason = report.name_servers(report.verdict.reason.partition("\n")[0])
     if code == GOOD and report.replay:
-        reason = f"the failure is gone from the stored run and from {format_count(report.totals.seed_count, 'seed')}"
+        reason = f"the failure was {_describe_recheck(report.replay, report.totals)}"
     if code == GOOD:
         reason = "; ".join(filter(None, (reason, _qualify_pass(report))))
     label = "VACUOUS" if code == UNKNOWN and report.verdict.kind is Verdict.VACUOUS else ""

@@ -1,4 +1,4 @@
-"""Decides whether the failure in a repro is gone, for `faultline sim --repro FILE PROGRAM`.
+"""Decides whether a program still has the failure of a repro, for `faultline sim --repro FILE PROGRAM`.
 
 Invariants:
 - A replay that passes is followed by a new sweep. A changed program can miss the stored schedule and still have the
@@ -28,6 +28,7 @@ from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
 
 _SEARCH_SEEDS_MIN = 50
+_MORE_SEEDS = 500  # only a suggestion; it usually finds a bug that one seed in 100 shows
 
 # Sweeps the repro's plan. It takes the default seeds, and a message for the user in which `{}` stands for the seeds.
 Sweep = Callable[[tuple[int, int], str], ProgramReport]
@@ -66,12 +67,13 @@ def recheck(
     is_reproduced = outcome.find(repro.finding.kind) is not None
     is_missed = not is_reproduced and totals.divergence is None
     is_swept = is_missed and outcome.verdict in (Verdict.PASS, Verdict.VACUOUS)
-    replay = Replay(path, repro.finding, difference, is_reproduced, is_swept)
+    change = program.find_change(repro, outcome) if is_missed else ""
+    replay = Replay(path, repro.finding, difference, is_reproduced, is_swept, change)
     report = replace(build_program_report(program.identity, repro.plan, totals, seeds_planned=1), replay=replay)
     report.coverage = None
     if totals.hang:
         return replace(report, verdict=RunVerdict(report.verdict.kind, totals.hang, ExitCode.ENVIRONMENT))
-    if is_missed and not program.find_change(repro, outcome):
+    if is_missed and not change:
         searched = _search_unchanged(repro, sweep)
         if searched.verdict.code is ExitCode.UNKNOWN and totals.violations:  # the replay found another failure
             return report
@@ -79,6 +81,11 @@ def recheck(
     if not is_swept:
         return report
     report = replace(_confirm_fix(program, repro, sweep), replay=replay)
+    if report.verdict.code is ExitCode.PASS:
+        report.notes.append(
+            "any change, even a new log line, can make a run miss a rare bug; "
+            f"to search further, add --seeds {report.totals.next_seed}..{report.totals.next_seed + _MORE_SEEDS - 1}"
+        )
     if missed := outcome.notes.get(MISSED_POINT_NOTE):  # the replay has then tested less than it seems
         report.notes.append(f"in the replay, {missed}")
     return report

@@ -37,6 +37,7 @@ class Replay(msgspec.Struct, frozen=True):
     difference: str  # "" if it is the same run
     is_reproduced: bool
     is_swept: bool  # whether the report is that of a sweep that followed the replay
+    change: str  # see `Program.find_change`
 
     def document(self) -> dict[str, object]:
         return {

@@ -120,7 +120,10 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
 
     code, out, _ = sim("--repro", repro, *NODE)
     assert code == 0
-    assert out.endswith("the failure is gone from the stored run and from 3 seeds\n")
+    claim = "failure was not seen in the replay or in 3 seeds; the program's arguments have changed"
+    assert out.startswith(f"PASS       The {claim}.\n")
+    assert out.endswith(f"the {claim}\n")
+    assert "can make a run miss a rare bug; to search further, add --seeds 3..502" in out
 
     with monkeypatch.context() as patch:  # a run that was stopped does not show that the failure is gone
         patch.setattr("cluster.external.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 0)
