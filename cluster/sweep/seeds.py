@@ -117,14 +117,12 @@ def collect_outcomes(
 def _shrink_first_failures(totals: SweepTotals, runs_max: int) -> None:
     """Shrink the first failures of each checker, in place."""
     failures_by_check = Counter[str]()
-    try:
-        for at, failure in enumerate(totals.failures):
-            assert failure.outcome.violation is not None
-            check = failure.outcome.violation.check_name
-            failures_by_check[check] += 1
-            if failures_by_check[check] <= SHRUNK_FAILURES_PER_CHECKER:
+    for at, failure in enumerate(totals.failures):
+        failures_by_check[failure.violation.check_name] += 1
+        if failures_by_check[failure.violation.check_name] <= SHRUNK_FAILURES_PER_CHECKER:
+            try:
                 totals.failures[at] = Failure(failure.outcome, shrink(failure.outcome, runs_max))
-    except KeyboardInterrupt as interrupt:
-        if isinstance(interrupt, ShrinkInterrupted):
-            totals.failures[at] = Failure(failure.outcome, interrupt.best)
-        totals.interrupted = True
+            except ShrinkInterrupted as interrupt:
+                totals.failures[at] = Failure(failure.outcome, interrupt.best)
+                totals.interrupted = True
+                return

@@ -51,7 +51,6 @@ ALLOWED = {
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
         "cluster/text/stderr_errors.py",
         "cluster/text/dead_threads.py",
-        "cluster/external/servers/exceptions.py",
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/redis_client.py",
         "cluster/external/servers/startup_log.py",

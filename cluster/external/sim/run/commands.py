@@ -257,7 +257,7 @@ class CommandRunner(Generic[_StrikerT]):
             former = tuple(each + 1 if each >= repetition_id else each for each in former)
         if former == ids or not all(each in self.faults.table for each in former):
             return ids
-        faults = [fault for each in former for fault in self.faults.table.find(each)]
+        faults = tuple(fault for each in former for fault in self.faults.table.find(each))
         nodes = ",".join(dict.fromkeys(node for fault in faults for node in fault.targets))
         text = (
             f"{describe_ended(faults)}, because here 'heal ID' does not count 'every' lines, as in version 0.7.0; "
