@@ -48,10 +48,7 @@ def recheck(
         # In a changed program, the loop may end by itself.
         recorded = []
         outcome = run_program(program.launcher, replace(repro.setup, loop_stop="early"), record_into(recorded))
-    if repro.finding.check == NO_CRASHES and repro.setup.is_explored and not outcome.find(repro.finding.kind):
-        # In format 11, the code has the words of any secret in the error.
-        code = name_crash(repro.finding.evidence, program.launcher.kind.list_secrets())
-        repro = replace(repro, finding=replace(repro.finding, code=code))
+    repro = _mask_crash_code(repro, program, outcome)
     if outcome.verdict is Verdict.VACUOUS and outcome.undecided is not None and outcome.find(repro.finding.kind):
         # The run is vacuous only because shrinking left few operations.
         outcome = replace(outcome, verdict=Verdict.UNKNOWN, reason=outcome.undecided.evidence)
@@ -111,6 +108,14 @@ def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> Program
             reason = f"the repro's action {name} never succeeded, so the fix is untested; repair the action"
             report.verdict = RunVerdict(Verdict.UNKNOWN, reason)
     return report
+
+
+def _mask_crash_code(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> ProgramRepro:
+    """In format 11, the code of a crash has the words of any secret in its error, so no replay would match it."""
+    if repro.finding.check != NO_CRASHES or not repro.setup.is_explored or outcome.find(repro.finding.kind):
+        return repro
+    code = name_crash(repro.finding.evidence, program.launcher.kind.list_secrets())
+    return replace(repro, finding=replace(repro.finding, code=code))
 
 
 def _search_unchanged(repro: ProgramRepro, sweep: Sweep) -> ProgramReport:
