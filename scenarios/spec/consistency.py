@@ -35,6 +35,7 @@ from scenarios.spec.model import (
     VerdictRule,
 )
 from scenarios.spec.parts import SLUG_LENGTH_MAX, duplicate_errors, duration_errors, unknown_setting_error
+from scenarios.spec.picture import picture_errors
 from scenarios.spec.processes import expand_process_counts, proc_errors, process_count_errors, with_valid_counts
 from scenarios.spec.view_validation import view_errors
 
@@ -73,6 +74,8 @@ def spec_errors(spec: IncidentSpec) -> Iterator[str]:
     yield from duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.links))
     servers = tuple(server for name, backend in spec.backends.items() for server in server_names(name, backend))
     yield from view_errors(spec.view, spec.window, (*processes, *servers))
+    if spec.view.picture is not None:
+        yield from picture_errors(spec.view.picture, (*processes, *servers), [each.name for each in spec.settings])
     if spec.has_drill:
         yield from drill_errors(spec.drill, (*processes, *servers), spec.assignments)
         yield from cause_errors(spec, (*processes, *servers))

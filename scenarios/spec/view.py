@@ -21,6 +21,8 @@ from __future__ import annotations
 
 import msgspec
 
+from scenarios.spec.picture import PictureSpec
+
 
 class _ViewTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Rejects unknown keys, so that a typo cannot silently select a default."""
@@ -125,6 +127,7 @@ class View(_ViewTable, frozen=True):
             each order to place. If set, the table shows these rows before any of them has a record.
         counter: Single values below the table. Each is computed like a column, but over all rows.
         curve: Charts below the table.
+        picture: What the demo and the run screen open with.
         note: A legend, shown at the bottom if there is room.
         rules: Display names for the rules that a run can violate, such as `old_maps = "seconds with
             stale maps"`.
@@ -154,6 +157,7 @@ class View(_ViewTable, frozen=True):
     column: tuple[Column, ...] = ()
     counter: tuple[Column, ...] = ()
     curve: tuple[Curve, ...] = ()
+    picture: PictureSpec | None = None
 
 
 # An object whose `of` and `where` select records: a stage, or a column that has no stages.

@@ -30,6 +30,7 @@ from scenarios.watch.messages import (
     RunUpdate,
     record_time_ns,
 )
+from scenarios.watch.picture.records import keep_picture_records
 from scenarios.watch.run_view import (
     FAULTS_MAX,
     ROWS_MAX,
@@ -111,7 +112,7 @@ def _apply_batch(run: RunView, batch: RecordLines) -> RunView:
         case "supervisor.jsonl":
             return _apply_runner_records(run, batch, _apply_process_event)
         case "faults.jsonl":
-            return _apply_runner_records(run, batch, _apply_fault)
+            return keep_picture_records(_apply_runner_records(run, batch, _apply_fault), batch)
     return _apply_workload_records(run, batch) if batch.file.partition("/")[0] in KIND_FIELD_BY_FOLDER else run
 
 
@@ -219,7 +220,7 @@ def _update_active_fault(
 
 def _apply_workload_records(run: RunView, batch: RecordLines) -> RunView:
     """Apply records from a ledger, history or trace file."""
-    run = update_curves(update_table(run, batch), batch)
+    run = keep_picture_records(update_curves(update_table(run, batch), batch), batch)
     if batch.file.startswith("trace/"):
         run = _append_trace_events(run, batch)
     return update_window_times(run, batch)

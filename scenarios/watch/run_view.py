@@ -24,6 +24,7 @@ TRACE_EVENTS_MAX = 400
 SPANS_MAX = 200  # the state changes (`Span`) kept per process
 TIMELINE_SLOTS_MAX = 2_000
 FAULTS_MAX = 200
+PICTURE_RECORDS_MAX = 4_000  # the earliest ones; each frame applies the rules to all
 TIMELINE_SLOT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
 COUNTER_ROW = ""  # the `CellRef.row_name` of a counter
 
@@ -129,6 +130,20 @@ class TraceEvent(msgspec.Struct, frozen=True):
     text: str
 
 
+class PictureRecord(msgspec.Struct, frozen=True):
+    """A record, its line number, and the indexes of the picture's rules that it may match."""
+
+    at_ns: int
+    file: str
+    number: int
+    fields: dict[str, Any]
+    rule_indexes: tuple[int, ...]
+
+    @property
+    def where(self) -> str:
+        return f"{self.file}:{self.number}"
+
+
 class PendingFault(msgspec.Struct, frozen=True):
     """A planned fault that is due and awaits the user's approval. The run is frozen until the user answers.
 
@@ -171,6 +186,7 @@ class RunView(msgspec.Struct, frozen=True):
     open_requests: dict[str, dict[int, str]] = {}
     counters: tuple[Cell, ...] = ()
     curves: tuple[tuple[Sample, ...], ...] = ()  # each in time order
+    picture_records: tuple[PictureRecord, ...] = ()  # in time order
 
     # Timeline
     record_counts: dict[RecordKey, int] = {}
@@ -215,6 +231,11 @@ class RunView(msgspec.Struct, frozen=True):
     @property
     def workload_elapsed_s(self) -> float:
         return max(0, (self.ended_ns or self.now_ns) - self.workload_start_ns) / 1e9 if self.workload_start_ns else 0.0
+
+    @property
+    def scale(self) -> float:
+        """The factor by which the run's durations exceed the incident's."""
+        return self.description.scale if self.description is not None else 1.0
 
     @property
     def view_spec(self) -> View:

@@ -10,10 +10,13 @@ Each incident has five steps:
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from tui.modes.incidents.state import BROKEN, FIXED
 from tui.state import ModeState
+
+if TYPE_CHECKING:
+    from scenarios.watch.run_view import RunView
 
 
 class DemoState(ModeState, frozen=True):
@@ -32,6 +35,8 @@ class DemoState(ModeState, frozen=True):
         recorded_only: Whether to replay recordings instead of starting live runs.
         is_frozen: Whether the runs are frozen.
         are_results_hidden: True while runs are being stopped for a restart, so that no partial result is shown.
+        moment: The current run at the earlier time that the presenter has stepped to, or None.
+        moment_label: Its position, such as "3 of 7".
     """
 
     STEPS: ClassVar = ("question", BROKEN, "remedies", FIXED, "lesson")
@@ -48,6 +53,8 @@ class DemoState(ModeState, frozen=True):
     recorded_only: bool = False
     is_frozen: bool = False
     are_results_hidden: bool = False
+    moment: RunView | None = None
+    moment_label: str = ""
 
     @property
     def reached_variants(self) -> list[str]:

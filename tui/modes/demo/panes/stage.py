@@ -6,28 +6,22 @@ All content comes from the incident spec and from real runs. When space is short
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from itertools import chain, zip_longest
 
 from scenarios.spec.questions import Answer, letter_of
 from tui.modes.demo.panes.agenda import render_agenda
-from tui.modes.demo.panes.impact import IMPACT_HEIGHT, render_impact
-from tui.modes.demo.panes.lanes import render_timelines
 from tui.modes.demo.panes.steps import hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.details import IncidentDetails
-from tui.modes.incidents.panes.run_panel import render_diagram
-from tui.modes.incidents.panes.timeline import DEMO_LEGEND_ENTRIES, render_legend
-from tui.modes.incidents.setting_values import differing_values
-from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
+from tui.modes.incidents.panes.picture import render_comparison, render_picture
+from tui.modes.incidents.state import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 MARGIN_WIDTH = 3  # cells
-SMALL_PANE_HEIGHT = 18  # the pane's height in a 24-row terminal
-NO_BREAK_SPACE = "\u00a0"  # keeps a setting and its values on one line
 TEXT_WIDTH_MAX = 90  # longer lines are hard to read from a distance
-RING_WIDTH_MIN = 70  # in a narrower ring, the servers' status texts run into the outline
+_LESSON_LINES_MAX = 6
+_PICTURES_HEIGHT = 22  # enough for the cards and eight spaced steps
 Lines = list[Row]
 
 
@@ -70,17 +64,10 @@ def _render_question_step(view: IncidentView, incident: IncidentDetails, ui: UiS
     )
 
 
-def _render_broken_run_step(
-    view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int
-) -> Lines:
-    """Lay out the broken run: its impact number and its diagram or timeline."""
-    texts = _render_question_texts(incident, width)
-    # A small terminal omits the headline to leave room for the diagram.
-    question = [(), *chain(*texts)] if height > SMALL_PANE_HEIGHT else [*chain(*texts[1:])]
-    above = [*question, (), *(_indent(line) for line in render_impact(view, BROKEN)), ()]
-    drawn, is_timeline = _draw_runs(view, (BROKEN,), ui, width - 2 * MARGIN_WIDTH, height - len(above))
-    lines = [*above, *map(_indent, drawn[BROKEN])]
-    return _with_legend(lines, width, height) if is_timeline else lines
+def _render_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
+    """Draw the picture of the step's run, at the moment that the presenter has stepped to."""
+    state = ui.mode_state(DemoState)
+    return render_picture(view, state.step, ui, width, height, state.moment)
 
 
 def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
@@ -97,43 +84,20 @@ def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiStat
     return _with_blank_lines([cause_lines, question, *_render_answers(incident.questions.fixes, width)], height)
 
 
-def _render_fixed_run_step(
-    view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int
-) -> Lines:
-    """Lay out the fixed run beside the broken run, below the settings that changed."""
-    changed = _render_changed_settings(view, width, "Changed: ")
-    numbers = _render_impact_of_both_variants(view, width)
-    above = [(), *changed, *numbers] if height > SMALL_PANE_HEIGHT else [*changed, *numbers[1:]]
-    drawn, is_timeline = _draw_runs(view, VARIANTS, ui, width // 2 - MARGIN_WIDTH - 1, height - len(above))
-    lines = [*above, *_join_two_columns([drawn[variant] for variant in VARIANTS], width)]
-    return _with_legend(lines, width, height) if is_timeline else lines
-
-
 def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
-    """Lay out the impact of both runs, the fix and the lesson."""
-    fix = [
-        *_render_correct_answers(incident.questions.fixes, width),
-        *_render_changed_settings(view, width, "   Changed: "),
-    ]
-    references = (
-        _render_paragraph("; ".join(incident.references), "dim", width, prefix="See also: ")
-        if incident.references
-        else []
-    )
-    return [
-        *_render_impact_of_both_variants(view, width),
-        *_with_blank_lines(
-            [fix, _render_paragraph(incident.lesson, "title", width, lines_max=6), references],
-            height - IMPACT_HEIGHT - 2,
-        ),
-    ]
+    """Lay out both pictures above the lesson. The references are shown only if the pictures can spare their rows."""
+    lines = wrap_to_rows(incident.lesson, width - 2, "title", " ", lines_max=_LESSON_LINES_MAX)
+    if incident.references and height - len(lines) > _PICTURES_HEIGHT:
+        lines += wrap_to_rows("; ".join(incident.references), width - 2, "dim", " See also: ", lines_max=2)
+    pictures = render_comparison(view, ui, width, height - len(lines))
+    return [*pictures, *[()] * (height - len(lines) - len(pictures)), *lines]
 
 
 _RENDERER_BY_STEP: dict[str, Callable[[IncidentView, IncidentDetails, UiState, int, int], Lines]] = {
     "question": _render_question_step,
-    BROKEN: _render_broken_run_step,
+    BROKEN: _render_run_step,
     "remedies": _render_fixes_step,
-    FIXED: _render_fixed_run_step,
+    FIXED: _render_run_step,
     "lesson": _render_lesson_step,
 }
 assert tuple(_RENDERER_BY_STEP) == DemoState.STEPS, "every step needs a layout"
@@ -149,20 +113,6 @@ def _render_question_texts(incident: IncidentDetails, width: int) -> list[Lines]
         if incident.questions.headline
         else []
     )
-
-
-def _render_changed_settings(view: IncidentView, width: int, label: str) -> Lines:
-    """List every setting that differs between the two runs, including any that the correct fix does not mention."""
-    changes = [
-        f"{name} {before} → {after}".replace(" ", NO_BREAK_SPACE)
-        for name, (before, after) in differing_values(view).items()
-    ]
-    lines = (
-        _render_paragraph(f"{NO_BREAK_SPACE}· ".join(changes), "text", width, prefix=label, lines_max=len(changes) + 1)
-        if changes
-        else []
-    )
-    return [tuple((text.replace(NO_BREAK_SPACE, " "), style) for text, style in row) for row in lines]
 
 
 def _render_correct_cause(incident: IncidentDetails, width: int) -> Lines:
@@ -214,51 +164,4 @@ def _with_blank_lines(parts: Sequence[Lines], height: int) -> Lines:
     for part in parts:
         lines += [()] * max(0, blank_count)
         lines += part
-    return lines
-
-
-# ---- runs ------------------------------------------------------------------------------------------------------------
-
-
-def _draw_runs(
-    view: IncidentView, variants: Sequence[str], ui: UiState, width: int, height: int
-) -> tuple[dict[str, Sequence[Sequence[Span]]], bool]:
-    """Draw each started run as the incident's diagram if it fits, or else as a timeline.
-
-    Return the drawings by variant, and whether they are timelines.
-    """
-    started = {
-        variant: view.runs[variant]
-        for variant in variants
-        if variant in view.runs and view.runs[variant].workload_start_ns
-    }
-    runs = list(started.values())
-    diagrams = [
-        render_diagram(run, runs, ui.with_mode_fields(IncidentState, process=""), width, height)
-        for run in runs
-        if not run.view_spec.ring or width >= RING_WIDTH_MIN
-    ]
-    # A row may use the spare cell to the right of its column.
-    shown = [drawn for drawn in diagrams if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
-    if is_timeline := len(shown) < len(runs):
-        shown = render_timelines(runs, [width] * len(runs), height - 1)  # one row is for the legend
-    return {**dict.fromkeys(variants, ()), **dict(zip(started, shown, strict=True))}, is_timeline
-
-
-def _with_legend(lines: Lines, width: int, height: int) -> Lines:
-    """Append the timeline's legend. A double-spaced timeline gives up its trailing blank row if necessary."""
-    return [*lines[: height - 1], ((" ", ""), *render_legend(width - 1, DEMO_LEGEND_ENTRIES))]
-
-
-def _render_impact_of_both_variants(view: IncidentView, width: int) -> Lines:
-    """Render the impact numbers of both runs side by side."""
-    return [(), *_join_two_columns([render_impact(view, variant) for variant in VARIANTS], width), ()]
-
-
-def _join_two_columns(columns: Sequence[Sequence[Sequence[Span]]], width: int) -> Lines:
-    lines: Lines = []
-    for left, right in zip_longest(*columns, fillvalue=()):
-        spans = list(fit([_indent(left)], width // 2, 1)[0])
-        spans.append((" " * (width // 2 - width_of(spans)), ""))
-        lines.append((*spans, *_indent(right)))
     return lines

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tui.modes.demo.panes.impact import recording_label
+from tui.modes.demo.recordings import recording_label
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView

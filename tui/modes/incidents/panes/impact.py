@@ -1,4 +1,4 @@
-"""Shows a run's customer impact in the demo as one large number, such as "10 customers charged twice".
+"""Measures a run's customer impact as one number, such as "10 customers charged twice".
 
 An incident can define this number in the [demo.counter] section of its spec. Otherwise, a finished run shows its
 violation count, and a run in progress shows a provisional number.
@@ -7,14 +7,11 @@ The provisional number comes from the spec's [view] section, which defines count
 counter or a table column can have a condition such as `bad = "> 10"` that says which values are wrong (see
 `scenarios.spec.view`). The number is never drawn in red while the run is in progress, because a run can have wrong
 values and still pass.
-
-The module also provides the label that marks a replayed run as recorded.
 """
 
 from __future__ import annotations
 
 import re
-from pathlib import PurePath
 
 import msgspec
 
@@ -24,14 +21,9 @@ from scenarios.watch.cells import format_cell
 from scenarios.watch.demo import UNKNOWN_NUMBER, format_headline_number
 from scenarios.watch.ratings import Rating, rate_cell, rate_value
 from scenarios.watch.run_view import RunView
-from tui.modes.demo.panes.numerals import render_digits
-from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES, describe_run_state
-from tui.modes.incidents.view import IncidentView
-from tui.state import Span
+from tui.modes.incidents.panes.run_status import VERDICT_STYLES
 
 _WHOLE_NUMBER = re.compile(r"(?P<number>\d+)(?: (?=%))?(?P<unit>%?)\Z")
-_RUN_TIMESTAMP = re.compile(r"\d{4}(\d\d)(\d\d)-(\d\d)(\d\d)\d\d\.")
-_MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _ALLOWED_PHRASE_BY_OPERATOR = {
     ">": "at most",
     ">=": "below",
@@ -40,7 +32,6 @@ _ALLOWED_PHRASE_BY_OPERATOR = {
     "!=": "expected",
     "==": "not",
 }
-IMPACT_HEIGHT = 7  # heading, five lines of digits, caption
 
 
 class Impact(msgspec.Struct, frozen=True):
@@ -102,29 +93,3 @@ def _impact_from_rows(run: RunView) -> Impact | None:
     return Impact(
         affected, f"of {len(run.rows)} {run.view_spec.title or 'rows'} affected", "warn" if affected else "text"
     )
-
-
-def recording_label(run_dir: str) -> str:
-    """Return a label such as "recorded 23 Dec 09:12" from the timestamp in a run directory's name."""
-    match = _RUN_TIMESTAMP.match(PurePath(run_dir).name)
-    if match is None or not 1 <= int(match[1]) <= len(_MONTHS):
-        return "recorded"
-    return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
-
-
-def render_impact(view: IncidentView, variant: str) -> list[list[Span]]:
-    """Render the state and large impact number of one run, in exactly `IMPACT_HEIGHT` lines."""
-    run = view.runs.get(variant)
-    status, style = describe_run_state(view, variant)
-    if run is not None and run.outcome is not None:
-        status = run.outcome.verdict  # the violation count is shown below
-    elif run is not None and run.phase == "running" and not run.lost_reason:
-        status, style = ("FROZEN", "warn") if run.frozen_ns else ("running", style)  # omit the elapsed time
-    demo_counter = (
-        view.incident.demo.headline_number if view.incident is not None and view.incident.demo is not None else None
-    )
-    impact = measure_impact(run, demo_counter) if run is not None else None
-    heading: list[Span] = [(f"{VARIANT_LABELS[variant]}  ", "heading"), (status, style)]
-    if impact is None:
-        return [heading, *([] for _ in range(IMPACT_HEIGHT - 1))]
-    return [heading, *([(line, impact.style)] for line in render_digits(impact.number)), [(impact.caption, "text")]]

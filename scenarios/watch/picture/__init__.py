@@ -1,0 +1,16 @@
+"""Builds an incident's picture from its records, as `scenarios.spec.picture` declares it.
+
+How a step gets onto the screen, with a second charge as the example:
+
+1. The payment service writes `charged` to its ledger. `records` keeps that line, because a rule has it as its source.
+2. `rules` applies the rules to all kept records in time order. This one matches the rule for a repeated charge, and
+   becomes an `Event` of its order.
+3. `builder` chooses the order to follow, adds the faults of that time (`faults`), and returns a `Sequence`.
+4. `tui.widgets.sequence` draws it.
+
+`default` supplies the rules of an incident that declares none.
+
+Invariants:
+- Every step is a record or a fault, except the expiry of a lease, which follows from its record and its length.
+- A picture depends only on the records and the settings, never on whether the run is the broken or the fixed one.
+"""

@@ -1,0 +1,144 @@
+"""Draws an incident's picture: a row of answers, and below it the sequence, the chart or the diagram of a run.
+
+`scenarios.watch.picture` builds the content. The demo, the run screen and exported pages all draw it here.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Mapping
+from itertools import zip_longest
+from typing import NamedTuple
+
+from scenarios.watch.picture.builder import Picture, build_picture
+from scenarios.watch.run_view import RunView
+from tui.modes.incidents.panes import curves
+from tui.modes.incidents.panes.impact import measure_impact
+from tui.modes.incidents.panes.run_panel import render_diagram
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, describe_run_state, notable_settings
+from tui.modes.incidents.panes.run_table import render_table
+from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
+from tui.modes.incidents.view import IncidentView
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import clip, fit, group_digits, width_of
+from tui.widgets.sequence import render_cards, render_sequence
+
+SIDE_BY_SIDE_WIDTH_MIN = 116  # below this, the labels of two sequences do not fit
+_BODY_HEIGHT_MIN = 8  # cards are omitted if they would leave a chart or a diagram fewer rows
+_VERDICT_MARKS = {"FAIL": ("✖ ", "bad+inverse"), "PASS": ("✓ ", "good+inverse")}
+
+
+class Scene(NamedTuple):
+    """A run to draw. `shown` is the run at the moment on screen, and `whole` all that is known of it."""
+
+    shown: RunView
+    whole: RunView
+    picture: Picture
+
+
+def render_picture(
+    view: IncidentView, variant: str, ui: UiState, width: int, height: int, moment: RunView | None = None
+) -> list[Row]:
+    """Draw one run as it is now, or as it was at an earlier `moment`."""
+    scene = prepare_scene(view, variant, moment)
+    return fit(_render_scene(view, variant, scene, ui, width, height), width, height, ascii=ui.ascii)
+
+
+def render_comparison(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Draw both runs, side by side if they fit. Otherwise each gets half of the rows, for the steps that differ."""
+    scenes = {variant: prepare_scene(view, variant) for variant in VARIANTS}
+    texts = [{step.text for step in each.picture.sequence.steps} for each in scenes.values() if each]
+    common = set.intersection(*texts) if len(texts) > 1 else set()
+    if width < SIDE_BY_SIDE_WIDTH_MIN:
+        rows = _render_both(view, scenes, ui, width, height // 2, common)
+        return fit([*rows[0], *[()] * (height // 2 - len(rows[0])), *rows[1]], width, height, ascii=ui.ascii)
+    half = (width - 2) // 2
+    pairs = zip_longest(*_render_both(view, scenes, ui, half, height, common), fillvalue=())
+    joined = [(*left, (" " * (width - half - width_of(left)), ""), *right) for left, right in pairs]
+    return fit(joined, width, height, ascii=ui.ascii)
+
+
+def prepare_scene(view: IncidentView, variant: str, moment: RunView | None = None) -> Scene | None:
+    """Return None until the run has described itself. The fixed run follows the broken run's victim."""
+    run = view.runs.get(variant)
+    if run is None or run.description is None:
+        return None
+    victim = build_picture(view.runs[BROKEN]).subject if variant == FIXED and BROKEN in view.runs else ""
+    return Scene(moment or run, run, build_picture(run, victim, moment.now_ns if moment else sys.maxsize))
+
+
+def _render_both(
+    view: IncidentView,
+    scenes: Mapping[str, Scene | None],
+    ui: UiState,
+    width: int,
+    height: int,
+    common: Collection[str],
+) -> list[list[Row]]:
+    return [
+        fit(_render_scene(view, variant, scene, ui, width, height, common), width, height)
+        for variant, scene in scenes.items()
+    ]
+
+
+def _render_scene(
+    view: IncidentView,
+    variant: str,
+    scene: Scene | None,
+    ui: UiState,
+    width: int,
+    height: int,
+    minor_texts: Collection[str] = (),
+) -> list[Row]:
+    answers = _render_answers(view, variant, scene, width)
+    if scene is None:
+        return [answers]
+    sequence = scene.picture.sequence
+    if scene.picture.spec.form == "sequence":
+        return [answers, *render_sequence(sequence, width, height - 1, minor_texts=minor_texts)]
+    cards = render_cards(sequence.actors, width)
+    cards = cards if height - 1 - len(cards) >= _BODY_HEIGHT_MIN else []
+    runs = [run for run in view.runs.values() if run.view_spec == scene.whole.view_spec and run.workload_start_ns]
+    render = _render_chart if scene.picture.spec.form == "chart" else _render_diagram
+    return [answers, *cards, *render(scene, runs or [scene.whole], ui, width, height - 1 - len(cards))]
+
+
+def _render_chart(scene: Scene, runs: list[RunView], ui: UiState, width: int, height: int) -> list[Row]:
+    return [tuple(line) for line in curves.render_charts(scene.shown, runs, width, height, ascii=ui.ascii)]
+
+
+def _render_diagram(scene: Scene, runs: list[RunView], ui: UiState, width: int, height: int) -> list[Row]:
+    ui = ui.with_mode_fields(IncidentState, process="")
+    lines = render_diagram(scene.shown, runs, ui, width, height) or render_table(scene.shown, runs, ui, width, height)
+    return [tuple(line) for line in lines]
+
+
+def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width: int) -> Row:
+    """Say how much harm the run has done, with which settings, and whom the picture follows."""
+    text, style = _describe_impact(view, variant, scene.shown if scene else None)
+    headline = f" {VARIANT_LABELS[variant]}   {text} "
+    fix = {each.partition("=")[0] for each in view.incident.minimal_fix} if view.incident else set()
+    settings = sorted(notable_settings(view, variant), key=lambda each: (not each.is_changed, each.name not in fix))
+    chips = [(f" {each.name}={each.value} ", "warn+tinted" if each.is_changed else "text+tinted") for each in settings]
+    if scene and scene.picture.label:
+        chips.insert(1, (f" following {scene.picture.label} ", "dim"))
+    kept: list[Span] = []
+    for chip in chips:
+        if width_of([(headline, ""), *kept, chip]) < width:
+            kept += [(" ", ""), chip]
+    return clip([(headline + " " * (width - width_of([(headline, ""), *kept])), style), *kept], width)
+
+
+def _describe_impact(view: IncidentView, variant: str, run: RunView | None) -> Span:
+    """Only a verdict makes the row red or green, because a run can have wrong values and still pass."""
+    demo = view.incident.demo if view.incident else None
+    impact = measure_impact(run, demo.headline_number if demo else None) if run else None
+    is_inconclusive = run is not None and run.is_over and (not run.outcome or run.outcome.verdict not in _VERDICT_MARKS)
+    if run is None or impact is None or is_inconclusive:
+        status, style = describe_run_state(view, variant)
+        return status, f"{style}+tinted"
+    text = f"{group_digits(str(impact.number))} {impact.caption}"
+    if run.outcome is None:
+        return f"{text}{' (frozen)' if run.frozen_ns else ''}", "title+tinted"
+    mark, style = _VERDICT_MARKS[run.outcome.verdict]
+    return mark + text, style
