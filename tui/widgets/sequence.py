@@ -179,7 +179,7 @@ class _Steps:
                 self._canvas.put(self._times_x, y, line.rjust(_GUTTER_WIDTH - 1), "dim")
 
     def _select(self, height: int, minor_texts: Collection[str]) -> list[int]:
-        """Return the indexes of the steps that fit, in order of importance: the current one, the harm and its faults."""
+        """Return the indexes of the steps that fit. The current one, the harm and its faults matter most."""
         indexes = range(len(self._steps))
         if sum(1 + self._needs_row_above(step) for step in self._steps) <= height:
             return list(indexes)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Collection, Mapping
 from itertools import zip_longest
@@ -25,6 +26,7 @@ from tui.widgets.sequence import render_cards, render_sequence
 
 SIDE_BY_SIDE_WIDTH_MIN = 116  # below this, the labels of two sequences do not fit
 _BODY_HEIGHT_MIN = 8  # cards are omitted if they would leave a chart or a diagram fewer rows
+_NUMBER = re.compile(r"\d+")
 _VERDICT_MARKS = {"FAIL": ("✖ ", "bad+inverse"), "PASS": ("✓ ", "good+inverse")}
 
 
@@ -48,7 +50,8 @@ def render_comparison(view: IncidentView, ui: UiState, width: int, height: int) 
     """Draw both runs, side by side if they fit. Otherwise each gets half of the rows, for the steps that differ."""
     scenes = {variant: prepare_scene(view, variant) for variant in VARIANTS}
     texts = [{step.text for step in each.picture.sequence.steps} for each in scenes.values() if each]
-    common = set.intersection(*texts) if len(texts) > 1 else set()
+    shapes = [{_NUMBER.sub("", text) for text in each} for each in texts]  # an ID or a token differs by chance
+    common = {text for each in texts for text in each if all(_NUMBER.sub("", text) in other for other in shapes)}
     if width < SIDE_BY_SIDE_WIDTH_MIN:
         rows = _render_both(view, scenes, ui, width, height // 2, common)
         return fit([*rows[0], *[()] * (height // 2 - len(rows[0])), *rows[1]], width, height, ascii=ui.ascii)
