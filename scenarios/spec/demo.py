@@ -1,7 +1,7 @@
 """The `[demo]` table of an incident spec, which scripts the presentation that `faultline demo` gives.
 
 The demo asks the audience a question, and then runs the incident's broken and fixed variants. For each run, it shows
-one number in large digits (the *headline number*) and a caption that explains what is happening.
+one number (the *headline number*) above the picture, and a caption that explains what is happening.
 
     [demo]
     headline = "A worker pauses while it holds ten locks."      # a summary, not the headline number
@@ -55,7 +55,7 @@ _COUNTER_PREFIX = "counter "
 
 
 class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
-    """The `[demo.counter]` table: the number that the demo shows in large digits.
+    """The `[demo.counter]` table: the number above the incident's picture.
 
     The number should answer the demo's question. It has exactly one source. A column or counter of the spec's `[view]`
     table is updated during the run. A rule or metric comes from the oracle, so it is unknown until the run ends.
@@ -108,7 +108,7 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
         question: The multiple-choice question that the audience is asked before the run.
         correct_answer (key `correct`): The right choice.
         wrong_answers (key `wrong`): The other choices. All choices are shown shuffled.
-        headline_number (key `counter`): The number to show in large digits.
+        headline_number (key `counter`): The number above the picture.
         captions (key `caption`): The captions, in chronological order.
         scale: The factor by which the run is slowed down, so that the audience can read each caption.
     """

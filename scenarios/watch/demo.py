@@ -41,7 +41,7 @@ def headline_number(run: RunView, definition: HeadlineNumber) -> float | None:
 
 
 def format_headline_number(run: RunView, definition: HeadlineNumber) -> str:
-    """Return the headline number as the large digits and the captions show it: "4 995", "8.7" or "?"."""
+    """Return the headline number as the picture and the captions show it: "4 995", "8.7" or "?"."""
     number = headline_number(run, definition)
     is_inconclusive = run.is_over and (run.outcome is None or run.outcome.verdict not in ("FAIL", "PASS"))
     return UNKNOWN_NUMBER if number is None or is_inconclusive else _format_with_digit_groups(number)
@@ -79,12 +79,12 @@ def _column_total(run: RunView, definition: HeadlineNumber) -> int | None:
     return max(map(int, values), default=0) if definition.aggregate == "max" else sum(map(int, values))
 
 
-def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
-    """Return the current caption, or "" before the first.
+def current_caption(run: RunView, demo: DemoSpec, violation_rule: str, *, is_still: bool = False) -> str:
+    """Return the current caption, or "" before the first. In a still picture, no caption waits for another to be read.
 
     In its text, `{number}` becomes the headline number, and `{bad}` the violation count of `violation_rule`.
     """
-    caption = _select_caption(run, demo)
+    caption = _select_caption(run, demo, is_still=is_still or run.is_over)
     if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(violation_rule, 0) if run.outcome is not None else 0
@@ -94,7 +94,7 @@ def current_caption(run: RunView, demo: DemoSpec, violation_rule: str) -> str:
     return re.sub("|".join(map(re.escape, values)), lambda found: values[found[0]], caption.text)
 
 
-def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
+def _select_caption(run: RunView, demo: DemoSpec, *, is_still: bool) -> Caption | None:
     """Select the caption to show. A caption can be replaced only by one that comes later in the spec."""
     number = headline_number(run, demo.headline_number) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
@@ -103,7 +103,7 @@ def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
         if at_ns is not None:
             previous_ns = due[-1][0] if due else run.workload_start_ns
             due.append((at_ns or previous_ns, index))
-    if not due or run.is_over:
+    if not due or is_still:
         return demo.captions[due[-1][1]] if due else None
     # A run recorded at a smaller scale is replayed at the demo's pace, so reading takes less of the run's own time.
     time_ratio = min(1.0, run.description.scale / demo.scale) if run.description is not None else 1.0

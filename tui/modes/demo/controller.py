@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from tui.modes.demo.runs import DemoRuns, RunSwitcher
 from tui.modes.demo.state import DemoState
+from tui.modes.demo.stepping import RunStepper
 from tui.modes.demo.watchdog import LiveRunWatchdog
 from tui.modes.incidents.reducer import reconcile_selection
 from tui.modes.incidents.state import VARIANTS
@@ -38,6 +39,7 @@ class DemoController(Controller):
         super().__init__(context)
         self._switcher = RunSwitcher(self._store, self._dashboard, runs)
         self._watchdog = LiveRunWatchdog()
+        stepper = RunStepper(self._store, self._dashboard)
         self._handlers: dict[str, Callable[[], None]] = {
             "next-step": self._advance,
             "agenda-select": self._advance,
@@ -45,6 +47,8 @@ class DemoController(Controller):
             "agenda-up": lambda: None,
             "agenda-down": lambda: None,
             "previous-step": partial(self._move_steps, -1),
+            "run-forward": partial(stepper.step, 1),
+            "run-back": partial(stepper.step, -1),
             "freeze-runs": partial(self._set_frozen, frozen=True),
             "next-incident": partial(self._go_to_incident, 1),
             "previous-incident": partial(self._go_to_incident, -1),
@@ -73,7 +77,7 @@ class DemoController(Controller):
             return
         if action.name != "quit-demo" and self._state.quit_pending:
             self._set_state(replace(self._state, quit_pending=False))
-        if self._state.is_frozen:
+        if self._state.is_frozen and action.name not in ("run-forward", "run-back"):
             self._set_frozen(frozen=False)
             if action.name == "freeze-runs":
                 return
@@ -107,7 +111,7 @@ class DemoController(Controller):
     def _move_steps(self, offset: int) -> None:
         index = DemoState.STEPS.index(self._state.step) + offset
         if index >= 0:
-            self._set_state(replace(self._state, step=DemoState.STEPS[index]))
+            self._set_state(replace(self._state, step=DemoState.STEPS[index], moment=None))
             if offset > 0 and self._state.step in VARIANTS:
                 self._switcher.start_variant(self._state.step)
 

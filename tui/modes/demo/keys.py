@@ -15,6 +15,8 @@ FOOTER = Footer(
         {
             "next-step": 0,
             "previous-step": 2,
+            "run-forward": 1,
+            "run-back": 4,
             "freeze-runs": 3,
             "restart-incident": 1,
             "recorded": 3,
@@ -45,6 +47,24 @@ ACTIONS = (
         group="stage",
         label="Freeze",
         description="Freeze the run, including its clocks. To resume, press space again or go to the next step.",
+    ),
+    Action(
+        name="run-back",
+        scope="demo",
+        keys=("comma",),
+        key_label=",",
+        group="stage",
+        label="Earlier",
+        description="Show the run one step earlier. The run itself continues, unless it is frozen.",
+    ),
+    Action(
+        name="run-forward",
+        scope="demo",
+        keys=("full_stop",),
+        key_label=".",
+        group="stage",
+        label="Step",
+        description="Show the run one step later. At the end of a finished run, go to its first step.",
     ),
     Action(
         name="agenda-select",

@@ -149,4 +149,4 @@ class RunSwitcher:
         self._set_results_hidden(hidden=False)
 
     def _set_results_hidden(self, *, hidden: bool) -> None:
-        self._store.dispatch(r.StateChanged(replace(self._state, are_results_hidden=hidden)))
+        self._store.dispatch(r.StateChanged(replace(self._state, are_results_hidden=hidden, moment=None)))

@@ -4,7 +4,7 @@ The screen has these parts, which `DemoMode.panes` maps to the modules that draw
 - "stage_title": the position in the agenda and the time left.
 - "stage_steps": the steps of the current incident, with the current step highlighted.
 - "stage": the main pane, which shows the current step.
-- "stage_sentence": the narrator, up to two lines that describe the run or tell the presenter what to do next.
+- "stage_sentence": the narrator, up to two lines that describe the run or name the fix.
 """
 
 from __future__ import annotations

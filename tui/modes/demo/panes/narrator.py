@@ -1,4 +1,4 @@
-"""The demo's narrator: up to two lines that describe the current run, or tell the presenter what to do next.
+"""The demo's narrator: up to two lines that describe the current run, or name the fix.
 
 The text is based on the run's actual records and verdict, so an inconclusive run is reported as inconclusive.
 """
@@ -8,10 +8,13 @@ from __future__ import annotations
 import re
 
 from scenarios.records.outcome import variant_name
+from scenarios.spec.questions import letter_of
 from scenarios.watch.demo import current_caption
+from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.progress_text import Sentence, describe_progress
+from tui.modes.incidents.setting_values import differing_values
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
@@ -34,7 +37,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _wrap_sentences(sentences: list[str], style: str, width: int, lines_max: int) -> list[Row]:
-    return wrap_to_rows(" ".join(sentences), width - 4, style, "   ", lines_max=lines_max)
+    return wrap_to_rows(" ".join(sentences), width - 1, style, " ", lines_max=lines_max)
 
 
 def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
@@ -44,17 +47,21 @@ def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
     match demo.step:
         case "question":
             run = view.runs.get(BROKEN)
-            return (
-                _describe_run(view, BROKEN)
-                if run is not None and run.lost_reason
-                else ("Ask the audience this question, then press n.", "dim")
-            )
+            return _describe_run(view, BROKEN) if run is not None and run.lost_reason else ("", "")
         case "remedies":
-            return "Ask the audience this question, then press n.", "dim"
+            return "", ""
         case "lesson":
             return _compare_results(view)
+        case _ if demo.moment is not None:
+            return _find_caption(view, demo.moment, is_still=True), "title"
         case variant:
             return _describe_run(view, variant)
+
+
+def _find_caption(view: IncidentView, run: RunView, *, is_still: bool = False) -> str:
+    if view.incident is None or view.incident.demo is None:
+        return ""
+    return current_caption(run, view.incident.demo, view.incident.violation_rule, is_still=is_still)
 
 
 def _describe_run(view: IncidentView, variant: str) -> Sentence:
@@ -68,11 +75,7 @@ def _describe_run(view: IncidentView, variant: str) -> Sentence:
         )
     if run is None:
         return "The run is starting.", "dim"
-    caption = (
-        current_caption(run, view.incident.demo, view.incident.violation_rule)
-        if view.incident is not None and view.incident.demo is not None
-        else ""
-    )
+    caption = _find_caption(view, run)
     if caption and (run.outcome is None or run.outcome.verdict == EXPECTED_VERDICTS[variant]) and not run.lost_reason:
         return caption, "title"
     if not run.is_over:
@@ -99,12 +102,18 @@ def _compare_results(view: IncidentView) -> Sentence:
         "FAIL",
         "PASS",
     ]:
-        same = "faults" if view.runs[BROKEN].faults else "load"
-        # No violation count is given, because it can differ from the large number above.
-        return f"Under the same {same}, the broken run failed and the fixed run passed.", "good"
+        return _describe_fix(view), "good"
     for variant in VARIANTS:
         run = view.runs.get(variant)
         if run is None or not run.is_over:
             return f"The {variant_name(variant)} run has not finished yet.", "dim"
     broken, fixed = (_describe_run(view, variant) for variant in VARIANTS)
     return broken if broken[1] == "warn" else fixed
+
+
+def _describe_fix(view: IncidentView) -> str:
+    """Give the right answer, and every setting that differs, including any that the answer does not mention."""
+    answers = view.incident.questions.fixes if view.incident else ()
+    sentences = [f"The fix is {letter_of(i)}: {each.text.rstrip('.')}." for i, each in enumerate(answers) if each.right]
+    changes = [f"{name} {before} → {after}" for name, (before, after) in differing_values(view).items()]
+    return " ".join([*sentences[:1], f"Changed: {', '.join(changes)}." if changes else ""]).strip()

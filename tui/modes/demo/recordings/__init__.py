@@ -27,6 +27,12 @@ def find_shipped_pair(slug: str) -> tuple[Path, Path] | None:
     return (broken, fixed) if broken is not None and fixed is not None else None
 
 
+def find_run_dir(run_dir: str) -> Path:
+    """Return the path of a run that has been loaded. A shipped one is no longer unpacked."""
+    archive = FOLDER / f"{Path(run_dir).name}.zip"
+    return archive if archive.is_file() else Path(run_dir)
+
+
 @contextmanager
 def open_run_dir(path: Path) -> Iterator[Path]:
     """Yield the directory of a recorded run. A shipped archive is unpacked for the duration of the block."""
