@@ -44,6 +44,10 @@ def differing_values(view: IncidentView) -> dict[str, tuple[str, str]]:
     return {name: (value, fixed[name]) for name, value in broken.items() if fixed.get(name, value) != value}
 
 
+def describe_changes(view: IncidentView) -> list[str]:
+    return [f"{name} {before} → {after}" for name, (before, after) in differing_values(view).items()]
+
+
 def value_cycle(view: IncidentView, setting: SettingInfo, variant: str) -> tuple[str, ...]:
     """Return a setting's values in the order in which the user cycles through them, starting with the next one."""
     last_tried = "" if view.accepts_commands(variant) else displayed_values(view, variant).get(setting.name, "")

@@ -103,6 +103,48 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path, monkeypatch: p
         await pilot.press("n")
         await painted(pilot)
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
-        assert "the broken run failed and the fixed run passed" in text_of(app, "narrator")
+        assert "The fix is" in text_of(app, "narrator")
+        assert not app.errors
+    await app.context.controller_for_class(IncidentsMode).runs.close()
+
+
+async def test_speaker_steps_through_a_recorded_run_in_both_directions(tmp_path):
+    state = DemoState(("stale-lock-holder",), recorded_only=True)
+    options = DashboardOptions(
+        [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller_for_class(DemoMode).enter()
+    )
+    app = FaultlineApp(IdleSession(), EMPTY, ui_state(state, screen="demo", has_lab=False), dashboard_options=options)
+    changed = asyncio.Event()
+    app.store.listen(changed.set)
+
+    async def until(is_met):
+        while not is_met(app.store.mode_view(IncidentView), app.store.ui.mode_state(DemoState)):
+            changed.clear()
+            await changed.wait()
+        await painted(pilot)
+        return " ".join(f"{text_of(app, 'stage')} {text_of(app, 'narrator')}".split())
+
+    async def press(key, label):
+        await pilot.press(key)
+        return await until(lambda _, demo: demo.moment_label == label)
+
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(lambda view, _: view.runs)
+        await pilot.press("n", "n", "V")  # a recording shows a run that the speaker has passed as finished
+        await until(lambda view, _: "broken" in view.runs and view.runs["broken"].outcome)
+        await pilot.press("p")
+        whole = await until(lambda _, demo: demo.step == "broken")
+        assert "✖ charge again" in whole
+
+        first = await press("full_stop", "1 of 7")
+        assert "lock, token 1" in first
+        assert not [text for text in ("PAUSED", "✖", "2 charges") if text in first]
+        paused = await press("full_stop", "2 of 7")
+        assert all(text in paused for text in ("PAUSED", "w1 is paused", "0 customers charged twice"))
+        assert "expires after" in await press("full_stop", "3 of 7")
+        assert await press("comma", "2 of 7") == paused
+        for number in range(3, 7):
+            await press("full_stop", f"{number} of 7")
+        assert await press("full_stop", "7 of 7") == whole
         assert not app.errors
     await app.context.controller_for_class(IncidentsMode).runs.close()

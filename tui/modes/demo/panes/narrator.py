@@ -14,7 +14,7 @@ from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.progress_text import Sentence, describe_progress
-from tui.modes.incidents.setting_values import differing_values
+from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
@@ -115,5 +115,5 @@ def _describe_fix(view: IncidentView) -> str:
     """Give the right answer, and every setting that differs, including any that the answer does not mention."""
     answers = view.incident.questions.fixes if view.incident else ()
     sentences = [f"The fix is {letter_of(i)}: {each.text.rstrip('.')}." for i, each in enumerate(answers) if each.right]
-    changes = [f"{name} {before} → {after}" for name, (before, after) in differing_values(view).items()]
+    changes = describe_changes(view)
     return " ".join([*sentences[:1], f"Changed: {', '.join(changes)}." if changes else ""]).strip()

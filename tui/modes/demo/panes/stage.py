@@ -13,13 +13,15 @@ from tui.modes.demo.panes.steps import hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes.picture import render_comparison, render_picture
+from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, wrap_to_rows
+from tui.widgets.drawing.spans import fit, pack_into_lines, wrap_to_rows
 
 MARGIN_WIDTH = 3  # cells
 TEXT_WIDTH_MAX = 90  # longer lines are hard to read from a distance
+_CHANGED_LABEL = " Changed: "
 _LESSON_LINES_MAX = 6
 _PICTURES_HEIGHT = 22  # enough for the cards and eight spaced steps
 Lines = list[Row]
@@ -67,7 +69,8 @@ def _render_question_step(view: IncidentView, incident: IncidentDetails, ui: UiS
 def _render_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Draw the picture of the step's run, at the moment that the presenter has stepped to."""
     state = ui.mode_state(DemoState)
-    return render_picture(view, state.step, ui, width, height, state.moment)
+    changed = _render_changed_settings(view, width) if state.step == FIXED else []
+    return _put_above(render_picture(view, state.step, ui, width, height - len(changed), state.moment), changed, height)
 
 
 def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
@@ -89,8 +92,11 @@ def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiSta
     lines = wrap_to_rows(incident.lesson, width - 2, "title", " ", lines_max=_LESSON_LINES_MAX)
     if incident.references and height - len(lines) > _PICTURES_HEIGHT:
         lines += wrap_to_rows("; ".join(incident.references), width - 2, "dim", " See also: ", lines_max=2)
-    pictures = render_comparison(view, ui, width, height - len(lines))
-    return [*pictures, *[()] * (height - len(lines) - len(pictures)), *lines]
+    return _put_above(render_comparison(view, ui, width, height - len(lines)), lines, height)
+
+
+def _put_above(picture: Lines, lines: Lines, height: int) -> Lines:
+    return [*picture, *[()] * (height - len(lines) - len(picture)), *lines]
 
 
 _RENDERER_BY_STEP: dict[str, Callable[[IncidentView, IncidentDetails, UiState, int, int], Lines]] = {
@@ -113,6 +119,15 @@ def _render_question_texts(incident: IncidentDetails, width: int) -> list[Lines]
         if incident.questions.headline
         else []
     )
+
+
+def _render_changed_settings(view: IncidentView, width: int) -> Lines:
+    """List every setting that differs between the two runs, including any that the correct fix does not mention."""
+    lines = pack_into_lines(describe_changes(view), width - len(_CHANGED_LABEL), " · ")
+    return [
+        ((_CHANGED_LABEL if not i else " " * len(_CHANGED_LABEL), "dim"), (line, "text"))
+        for i, line in enumerate(lines)
+    ]
 
 
 def _render_correct_cause(incident: IncidentDetails, width: int) -> Lines:

@@ -45,7 +45,6 @@ LEGEND = (
     ("○", "learner", "exited"),
     ("◌", "starting", "not started"),
 )
-DEMO_LEGEND_ENTRIES = 6  # the timeline of `faultline demo` shows only this many entries of `LEGEND`
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:

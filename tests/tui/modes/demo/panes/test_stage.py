@@ -8,21 +8,17 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from scenarios.catalog import find_entry, load_incident, load_specs
+from scenarios.catalog import find_entry, load_specs
 from scenarios.spec.model import IncidentSpec
-from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
-from tests.tui.incident_views import DRAWN, run_of, started, storm
+from tests.tui.incident_views import DRAWN, run_of, started
 from tui.modes.demo.panes.agenda import render_agenda
-from tui.modes.demo.panes.impact import describe_allowed_values, measure_impact
-from tui.modes.demo.panes.lanes import PROCESS_LANES_MAX, render_timelines
-from tui.modes.demo.panes.numerals import DIGIT_HEIGHT, render_digits
 from tui.modes.demo.panes.stage import MARGIN_WIDTH
 from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.timeline import LEGEND
+from tui.modes.incidents.panes.impact import describe_allowed_values, measure_impact
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
@@ -91,16 +87,6 @@ def test_question_is_complete_and_hides_the_answer(size: tuple[int, int]) -> Non
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_impact_uses_the_demo_counter_on_both_sides(size: tuple[int, int]) -> None:
-    before, after = (text_at("canonical", view, size=size) for view in (incidents_at(0.5), MOMENTS["over"]))
-    demo = load_incident(load_recorded_runs().slug).spec.demo
-    assert demo is not None
-    assert before.count(demo.headline_number.title) == after.count(demo.headline_number.title) == 2
-    assert all(line.rstrip() in after for line in render_digits(10))
-    assert not all(line.rstrip() in before for line in render_digits(10))
-
-
-@pytest.mark.parametrize("size", SIZES[:2])
 def test_impact_without_a_demo_counter_uses_records_then_the_verdict(
     size: tuple[int, int],
 ) -> None:
@@ -109,26 +95,32 @@ def test_impact_without_a_demo_counter_uses_records_then_the_verdict(
     outcome = over.runs["broken"].outcome
     assert outcome is not None
     text = text_at("broken", over, size=size)
-    assert all(line.rstrip() in text for line in render_digits(outcome.violations.count))
-    assert "violations found" in text
+    assert f"✖ {outcome.violations.count} violations found" in text
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_lesson_is_complete_and_lists_changed_settings(size: tuple[int, int]) -> None:
+def test_row_of_answers_has_a_mark_only_once_the_run_has_a_verdict(size):
+    def first_row(step, view):
+        return " ".join(text_at(step, view, size=size).splitlines()[0].split())
+
+    assert first_row("broken", incidents_at(0.5)).startswith("BROKEN 0 customers charged twice fencing=off")
+    assert first_row("broken", MOMENTS["over"]).startswith("BROKEN ✖ 10 customers charged twice fencing=off")
+    assert first_row("canonical", MOMENTS["over"]).startswith("FIXED ✓ 0 customers charged twice fencing=on")
+
+
+@pytest.mark.parametrize("size", SIZES[:2])
+def test_lesson_shows_both_outcomes_and_names_the_fix(size):
     view = MOMENTS["over"]
-    assert view.incident is not None
-    assert view.differences is not None
     words = " ".join(text_at("lesson", view, size=size).split())
-    assert view.incident.lesson in words
-    assert all(name in words for name in view.differences.settings)
-    assert "\u00a0" not in text_at("lesson", view, size=size)
-    values = {"broken": "off", "canonical": "on"}
-    runs = {
-        side: replace(run, settings={f"setting_{i}": values[side] for i in range(9)}) for side, run in view.runs.items()
-    }
-    shown = text_at("lesson", replace(view, runs=runs), size=size)
-    assert shown.count("off → on") == 9, "none is torn apart"
-    assert "→\n" not in shown
+    assert " ".join(view.incident.lesson.split()) in words
+    assert all(text in words for text in ("✖ charge again", "✓ charge refused"))
+    [(letter, answer)] = [("ABCDE"[i], each.text) for i, each in enumerate(view.incident.questions.fixes) if each.right]
+    assert f"The fix is {letter}: {answer}" in " ".join(text_at("lesson", view, "stage_sentence", (size[0], 2)).split())
+
+
+@pytest.mark.parametrize("step", ["question", "remedies"])
+def test_audience_sees_no_prompt_for_the_presenter(step):
+    assert not text_at(step, MOMENTS["over"], "stage_sentence").strip()
 
 
 def test_impact_without_a_counter_counts_affected_rows() -> None:
@@ -148,27 +140,6 @@ def test_every_bad_condition_has_a_description() -> None:
     assert {"at most 10", "at least 450", "below 600", "expected 27/27"} <= told
 
 
-def test_repeated_fault_shares_one_lane() -> None:
-    run = incidents_at().runs["broken"]
-    long = ObservedFault(
-        0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.workload_start_ns, run.workload_start_ns + 2_000_000_000
-    )
-    short = replace(long, duration_ms=100.0, ended_ns=run.workload_start_ns + 100_000_000)
-    (alone,), (both,) = (
-        render_timelines([replace(run, faults=faults)], [60], 20) for faults in ((long,), (long, short))
-    )
-    assert both == alone
-    assert both[0][1][0].count("▒") > 20
-
-
-def test_excess_processes_are_counted() -> None:
-    (drawn,) = render_timelines([storm()], [60], 20)
-    text = ["".join(part for part, _ in line) for line in drawn]
-    assert any(line.startswith("n50") for line in text), "the one that was killed"
-    assert [line for line in text if line][-1] == "and 47 more processes"
-    assert len([line for line in text if line]) == PROCESS_LANES_MAX + 1
-
-
 @pytest.mark.parametrize("slug", [card.scenario.slug for card in load_specs()])
 def test_every_incident_fits_a_small_terminal(slug: str) -> None:
     view = IncidentView(incident=build_incident_details(find_entry(slug)))
@@ -182,11 +153,8 @@ def test_every_incident_fits_a_small_terminal(slug: str) -> None:
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-@pytest.mark.parametrize("step", ["canonical", "lesson"])
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
-def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
-    card: IncidentSpec, step: str, size: tuple[int, int]
-) -> None:
+def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(card: IncidentSpec, size: tuple[int, int]) -> None:
     broken, fixed = card.variant_settings("broken"), card.variant_settings("canonical")
     changed = [(name, broken[name], fixed[name]) for name in broken if broken[name] != fixed[name]]
     assert changed
@@ -194,17 +162,8 @@ def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
     run = run_of(card.slug, started([proc.name for proc in card.processes]), 1_000)
     running = replace(not_started, runs={"broken": run, "canonical": replace(run, settings=fixed)})
     for view in (not_started, running):
-        text = text_at(step, view, size=size, slugs=(card.slug,)).partition("Changed:")[2]
+        text = text_at("canonical", view, size=size, slugs=(card.slug,)).partition("Changed:")[2]
         assert re.findall(r"(\S+) (\S+) → (\S+)", text)[: len(changed) + 1] == changed
-
-
-@pytest.mark.parametrize("size", SIZES[:2])
-@pytest.mark.parametrize("step", ["broken", "canonical"])
-def test_timeline_ends_with_a_legend_of_its_symbols(step: str, size: tuple[int, int]) -> None:
-    *above, last = text_at(step, MOMENTS["over"], size=size).splitlines()
-    used = set(re.findall(r"[^\w\s.]", " ".join(line for line in above if "─" in line or "▒" in line)))
-    explained = {symbol for symbol, _, meaning in LEGEND if f"{symbol} {meaning}" in last}
-    assert {"─", "‖", "▒", "•", "┃"} <= used <= explained
 
 
 def test_run_without_scripted_narration_describes_its_fault() -> None:
@@ -279,12 +238,6 @@ def test_status_row_previews_the_next_step() -> None:
     ]
     assert len({*said}) == len(said)
     assert said[-1] == " this is the last incident: press q to quit"
-
-
-def test_large_numerals_render_all_digits() -> None:
-    assert len({tuple(render_digits(digit)) for digit in range(10)}) == 10
-    assert {len(line) for line in render_digits(1234567890)} == {len(render_digits(1234567890)[0])}
-    assert len(render_digits(7)) == DIGIT_HEIGHT
 
 
 def test_agenda_lists_incidents_without_their_names() -> None:
