@@ -33,6 +33,7 @@ from scenarios.watch.run_view import RunView
 from tests.marks import slow_except
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.tampering import rechained, tampered_versions
+from tests.scenarios.watch.pictures import check_picture
 
 QUICK = "idempotency-key-collision"
 VARIANTS = ("broken", "canonical")
@@ -155,9 +156,7 @@ def _served(card: IncidentSpec, run_dir: str) -> float:
 
 @each_pair
 def test_demo_distinguishes_the_two_variants(card: IncidentSpec, real_runs: RealRuns) -> None:
-    """The large number and the last caption differ, and the trigger of every caption occurs."""
-    if card.demo is None:
-        return
+    """The headline number and the last caption differ, and the trigger of every caption occurs."""
     runs = [
         apply_updates(RunView(), load_updates(card, Path(real_runs.outcome(card.slug, variant).run_dir)))
         for variant in VARIANTS
@@ -168,6 +167,13 @@ def test_demo_distinguishes_the_two_variants(card: IncidentSpec, real_runs: Real
     come = [due_captions(run, card.demo) for run in runs]
     assert come[0][-1] != come[1][-1]
     assert {*come[0], *come[1]} == {*card.demo.captions}
+
+
+@each_pair
+def test_picture_agrees_with_the_records_and_the_oracle(card: IncidentSpec, real_runs: RealRuns) -> None:
+    assert card.view.picture is not None
+    for variant in VARIANTS:
+        check_picture(card, Path(real_runs.outcome(card.slug, variant).run_dir))
 
 
 @each_pair

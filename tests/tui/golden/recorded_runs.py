@@ -37,7 +37,10 @@ class RecordedRuns(msgspec.Struct, frozen=True):
 
 @cache
 def load_recorded_runs() -> RecordedRuns:
-    return msgspec.msgpack.decode(FILE.read_bytes(), type=RecordedRuns)
+    pair = msgspec.msgpack.decode(FILE.read_bytes(), type=RecordedRuns)
+    for news in pair.news.values():
+        news[0] = replace(news[0], view_spec=find_entry(pair.slug).spec.view)
+    return pair
 
 
 @cache

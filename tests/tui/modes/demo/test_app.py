@@ -103,7 +103,7 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path, monkeypatch: p
         await pilot.press("n")
         await painted(pilot)
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
-        assert "The fix is" in text_of(app, "narrator")
+        assert "The fix (" in text_of(app, "narrator")
         assert not app.errors
     await app.context.controller_for_class(IncidentsMode).runs.close()
 

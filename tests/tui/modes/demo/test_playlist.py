@@ -11,12 +11,12 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident, load_specs
 from scenarios.verdict.verdicts import verify
 from scenarios.watch.demo import due_captions, format_headline_number, headline_number
+from tests.scenarios.watch.pictures import check_picture
 from tests.tui.builders import ui_state
 from tests.tui.modes.demo.shipped_runs import moments_of, shipped_run, views_of
 from tests.tui.row_text import lines
 from tui.cli.incident.demo import PLAYLIST
 from tui.modes.demo.panes import narrator, stage
-from tui.modes.demo.panes.numerals import render_digits
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import EXPECTED_VERDICTS, VARIANTS
 
@@ -106,7 +106,7 @@ def test_shipped_run_has_the_expected_verdict_under_the_current_oracle(slug, var
 @pytest.mark.exhaustive(keep=1)
 @each_demo
 @each_variant
-def test_large_number_answers_the_question(slug, variant):
+def test_headline_number_answers_the_question(slug, variant):
     measure, lowest, highest = ANSWERS[slug]
     definition = load_incident(slug).spec.demo.headline_number
     run = moments_of(slug, variant)[-1]
@@ -117,13 +117,28 @@ def test_large_number_answers_the_question(slug, variant):
 
 
 @each_demo
-def test_last_caption_of_the_broken_run_states_the_large_number(slug):
+def test_last_caption_of_the_broken_run_states_the_headline_number(slug):
     *_, view = views_of(slug, "broken")
     number = format_headline_number(view.runs["broken"], view.incident.demo.headline_number)
-    screen = "\n".join(render(stage, view, "broken", 120, 30))
-    assert all(line.rstrip() in screen for line in render_digits(number))
+    assert f"✖ {number} " in render(stage, view, "broken", 120, 30)[0]
     assert re.search(rf"\b{number}\b", " ".join(render(narrator, view, "broken", 200, 2)))
-    assert not re.search(r"\d", " ".join(render(narrator, view, "lesson", 200, 2)))
+
+
+@each_demo
+@pytest.mark.parametrize(
+    ("step", "width", "height"), [*((each, 80, 24) for each in (*VARIANTS, "lesson")), ("lesson", 120, 30)]
+)
+def test_final_picture_is_not_clipped(slug, step, width, height):
+    *_, view = views_of(slug, "broken")
+    assert not [line for line in render(stage, view, step, width, height - BARS_HEIGHT) if "…" in line]
+
+
+@pytest.mark.exhaustive(keep=2)
+@each_demo
+@each_variant
+def test_picture_agrees_with_the_shipped_run(slug, variant):
+    with shipped_run(slug, variant) as run_dir:
+        check_picture(load_incident(slug).spec, run_dir)
 
 
 def test_no_built_in_caption_has_a_second_count():
@@ -160,8 +175,7 @@ def test_question_answers_and_labels_are_complete(slug, width, height):
     demo = view.incident.demo
     question = " ".join(" ".join(render(stage, view, "question", width, height - BARS_HEIGHT)).split())
     assert all(text in question for text in (demo.summary, demo.question, demo.correct_answer, *demo.wrong_answers))
-    both = render(stage, view, "canonical", width, height - BARS_HEIGHT)
-    assert [demo.headline_number.title] * 2 in [re.split(r"\s{2,}", line.strip()) for line in both]
+    assert " ".join(render(stage, view, "lesson", width, height - BARS_HEIGHT)).count(demo.headline_number.title) >= 2
 
 
 @pytest.mark.exhaustive(keep=2)

@@ -114,6 +114,6 @@ def _compare_results(view: IncidentView) -> Sentence:
 def _describe_fix(view: IncidentView) -> str:
     """Give the right answer, and every setting that differs, including any that the answer does not mention."""
     answers = view.incident.questions.fixes if view.incident else ()
-    sentences = [f"The fix is {letter_of(i)}: {each.text.rstrip('.')}." for i, each in enumerate(answers) if each.right]
+    sentences = [f"The fix ({letter_of(i)}): {each.text.rstrip('.')}." for i, each in enumerate(answers) if each.right]
     changes = describe_changes(view)
     return " ".join([*sentences[:1], f"Changed: {', '.join(changes)}." if changes else ""]).strip()

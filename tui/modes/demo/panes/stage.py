@@ -89,7 +89,7 @@ def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiStat
 
 def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Lay out both pictures above the lesson. The references are shown only if the pictures can spare their rows."""
-    lines = wrap_to_rows(incident.lesson, width - 2, "title", " ", lines_max=_LESSON_LINES_MAX)
+    lines = wrap_to_rows(incident.lesson, width, "title", " ", lines_max=_LESSON_LINES_MAX)
     if incident.references and height - len(lines) > _PICTURES_HEIGHT:
         lines += wrap_to_rows("; ".join(incident.references), width - 2, "dim", " See also: ", lines_max=2)
     return _put_above(render_comparison(view, ui, width, height - len(lines)), lines, height)

@@ -67,11 +67,8 @@ def _impact_from_counters(run: RunView) -> Impact | None:
         match = _WHOLE_NUMBER.match(format_cell(cell.rated_value))
         if counter.bad and match is not None:
             style = "warn" if rate_value(counter, cell.rated_value) is Rating.BAD else "text"
-            return Impact(
-                int(match["number"]),
-                f"{match['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",
-                style,
-            )
+            allowed = "" if counter.title.endswith(")") else f" ({describe_allowed_values(counter.bad)})"
+            return Impact(int(match["number"]), f"{match['unit'] and '% '}{counter.title}{allowed}", style)
     return None
 
 

@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from itertools import zip_longest
 from typing import NamedTuple
 
+from scenarios.watch.demo import UNKNOWN_NUMBER
 from scenarios.watch.picture.builder import Picture, build_picture
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import curves
@@ -140,6 +141,8 @@ def _describe_impact(view: IncidentView, variant: str, run: RunView | None) -> S
     if run is None or impact is None or is_inconclusive:
         status, style = describe_run_state(view, variant)
         return status, f"{style}+tinted"
+    if impact.number == UNKNOWN_NUMBER:
+        return impact.caption + (": counted at the end" if run.outcome is None else ""), "title+tinted"
     text = f"{group_digits(str(impact.number))} {impact.caption}"
     if run.outcome is None:
         return f"{text}{' (frozen)' if run.frozen_ns else ''}", "title+tinted"

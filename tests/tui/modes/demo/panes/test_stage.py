@@ -91,7 +91,7 @@ def test_impact_without_a_demo_counter_uses_records_then_the_verdict(
     size: tuple[int, int],
 ) -> None:
     going, over = (_without_words(view) for view in (incidents_at(1.6, ("broken",)), MOMENTS["broken is judged"]))
-    assert "charges (at most 10)" in text_at("broken", going, size=size)
+    assert "10 charges (10 expected)  " in text_at("broken", going, size=size)
     outcome = over.runs["broken"].outcome
     assert outcome is not None
     text = text_at("broken", over, size=size)
@@ -114,8 +114,8 @@ def test_lesson_shows_both_outcomes_and_names_the_fix(size):
     words = " ".join(text_at("lesson", view, size=size).split())
     assert " ".join(view.incident.lesson.split()) in words
     assert all(text in words for text in ("✖ charge again", "✓ charge refused"))
-    [(letter, answer)] = [("ABCDE"[i], each.text) for i, each in enumerate(view.incident.questions.fixes) if each.right]
-    assert f"The fix is {letter}: {answer}" in " ".join(text_at("lesson", view, "stage_sentence", (size[0], 2)).split())
+    [(letter, answer)] = [("abcde"[i], each.text) for i, each in enumerate(view.incident.questions.fixes) if each.right]
+    assert f"The fix ({letter}): {answer}" in " ".join(text_at("lesson", view, "stage_sentence", (size[0], 2)).split())
 
 
 @pytest.mark.parametrize("step", ["question", "remedies"])
@@ -149,7 +149,8 @@ def test_every_incident_fits_a_small_terminal(slug: str) -> None:
             ["".join(text for text, _ in row) for row in MODES.load_renderer("stage")(view, ui, 80, high)]
             for high in (200, 18)
         )
-        assert [line for line in small if line.strip()] == [line for line in whole if line.strip()], step
+        references = next((i for i, line in enumerate(whole) if "See also" in line), None)  # they need spare rows
+        assert [line for line in small if line.strip()] == [line for line in whole[:references] if line.strip()], step
 
 
 @pytest.mark.parametrize("size", SIZES[:2])

@@ -1,0 +1,149 @@
+"""A picture says what the records say, also when a run departs from its script."""
+
+import random
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.catalog import load_incident
+from scenarios.spec.parser import parse_spec
+from scenarios.watch.description import load_updates
+from scenarios.watch.messages import RecordLines
+from scenarios.watch.picture.builder import build_picture
+from scenarios.watch.picture.moments import list_moments
+from scenarios.watch.reducer import apply_updates
+from scenarios.watch.run_view import RunView
+from tests.scenarios.spec.test_model import TEXT
+from tests.scenarios.watch.pictures import check_picture
+from tests.tui.incident_views import run_of
+from tests.tui.modes.demo.shipped_runs import shipped_run
+
+SLUG = "stale-lock-holder"
+
+
+def lock(ms, process, token, event="lock.acquired", order="a"):
+    return f"trace/{process}", {"ms": ms, "event": event, "process": process, "order": order, "token": token}
+
+
+def charge(ms, caller, token, order="a"):
+    return "ledger/payd", {"ms": ms, "kind": "charged", "caller": caller, "order": order, "token": token}
+
+
+def fault(ms, kind, target, phase="landed"):
+    return "faults", {"ms": 0, "mono_ns": (10_000 + ms) * 10**6, "do": kind, "target": target, "phase": phase}
+
+
+def process(ms, name, event):
+    return "supervisor", {"ms": ms, "process": name, "event": event}
+
+
+def draw(lines, now_ms, preferred=""):
+    return build_picture(run_of(SLUG, [process(0, "w1", "started"), *lines], now_ms), preferred)
+
+
+def texts(picture):
+    return [step.text for step in picture.sequence.steps]
+
+
+@pytest.mark.parametrize(
+    ("later", "now_ms", "expected"),
+    [
+        ([], 900, []),
+        ([], 1_200, ["w1's lock expires after 1 s"]),
+        ([lock(500, "w1", 1, "lock.released")], 5_000, []),
+        ([lock(1_090, "w2", 2)], 1_500, ["w1's lock expires after 1 s", "lock, token 2"]),
+        ([lock(300, "w2", 2)], 500, ["lock, token 2"]),  # as after a failover of the lock service
+    ],
+)
+def test_lease_expires_only_after_its_time(later, now_ms, expected):
+    assert texts(draw([lock(100, "w1", 1), *later], now_ms))[1:] == expected
+
+
+def test_changed_setting_applies_from_its_time_on():
+    lines = [lock(0, "w1", 1), fault(50, "set", "ttl_ms=500"), lock(2_000, "w2", 2)]
+    assert [text for text in texts(draw(lines, 4_000)) if "lock," not in text] == [
+        "set ttl_ms=500",
+        "w1's lock expires after 1 s",
+        "w2's lock expires after 0.5 s",
+    ]
+
+
+def test_manual_crash_is_drawn_and_a_card_says_so_until_the_restart():
+    lines = [lock(0, "w1", 1), fault(200, "kill", "w1"), process(200, "w1", "exited")]
+    down = draw(lines, 300).sequence
+    assert (down.steps[-1].text, down.actors[0].condition) == ("CRASHES", "down")
+    up = draw([*lines, process(400, "w1", "started")], 500).sequence
+    assert (up.steps[-1].text, up.actors[0].condition) == ("restarts", "")
+
+
+def test_fault_on_a_process_without_a_column_is_a_banner():
+    step = draw([lock(0, "w1", 1), fault(200, "pause", "redis")], 300).sequence.steps[-1]
+    assert (step.text, step.receiver) == ("redis: PAUSED", "")
+
+
+def test_partition_names_its_sides_and_heals_only_during_the_run():
+    lines = [lock(0, "w1", 1), fault(100, "cut", "w1 redis | w2 payd")]
+    ended = fault(600, "cut", "w1 redis | w2 payd", "ended")
+    assert texts(draw([*lines, ended], 700))[1:] == ["PARTITION  w1 ┃ w2 payd", "the partition heals"]
+    assert texts(draw([*lines, ("phases", {"ms": 500, "phase": "ending"}), ended], 700))[-1].startswith("PARTITION")
+
+
+def test_picture_follows_the_harmed_subject_whichever_is_preferred():
+    lines = [charge(100, "w1", 1, "a"), charge(200, "w1", 1, "b"), charge(250, "w1", 1, "c")]
+    assert draw(lines, 300).subject == "a"
+    assert draw(lines, 300, "c").subject == "c"
+    assert draw([*lines, charge(280, "w2", 2, "b")], 300, "c").subject == "b"
+
+
+def test_order_of_the_files_does_not_matter_and_each_moment_adds_a_step():
+    with shipped_run(SLUG, "broken") as run_dir:
+        first, *updates = load_updates(load_incident(SLUG).spec, run_dir)
+    whole = apply_updates(RunView(), [first, *updates])
+    files = sorted({each.file for each in updates if isinstance(each, RecordLines)})
+    random.Random(1).shuffle(files)
+    shuffled = sorted(updates, key=lambda each: files.index(each.file) if isinstance(each, RecordLines) else len(files))
+    assert build_picture(apply_updates(RunView(), [first, *shuffled])) == build_picture(whole)
+    moments = list_moments([first, *updates])
+    assert [build_picture(whole, until_ns=each.now_ns).sequence.happened_count for each in moments] == [*range(1, 8)]
+
+
+def test_default_picture_marks_the_record_that_the_oracle_cites():
+    spec = load_incident(SLUG).spec
+    with shipped_run(SLUG, "broken") as run_dir:
+        picture = check_picture(replace(spec, view=replace(spec.view, picture=None)), run_dir)
+    steps = [(step.sender, step.receiver, step.text, step.tone) for step in picture.sequence.steps]
+    assert steps[-3:] == [("w2", "payd", "charged", ""), ("", "w1", "resumes", ""), ("w1", "payd", "charged", "harm")]
+
+
+@pytest.mark.parametrize(
+    ("variant", "old", "new"),
+    [
+        ("canonical", 'where = { charges = "> 0" }', 'where = { charges = "0" }'),  # harm without a violation
+        ("broken", 'tone = "harm"', 'tone = ""'),
+        ("broken", "charge, token {token}", "charge, token {tokn}"),
+    ],
+)
+def test_check_catches_a_false_picture(variant, old, new):
+    assert old in TEXT
+    with shipped_run(SLUG, variant) as run_dir:
+        check_picture(parse_spec(TEXT, "incident.toml"), run_dir)
+        with pytest.raises(AssertionError):
+            check_picture(parse_spec(TEXT.replace(old, new), "incident.toml"), run_dir)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "error"),
+    [
+        ('to = "payd"', 'to = "pay"', "'pay' is neither a process nor a key of `actors` (did you mean"),
+        ('tone = "harm"', 'tone = "bad"', "tone: expected one of"),
+        ("{setting.ttl_ms:s}", "{setting.ttl:s}", "unknown setting in {setting.ttl}"),
+        ("charge, token {token}", "charge, token {token.real}", "invalid placeholder"),
+        ('source = "trace:lock.released"', 'source = "lock.released"', "invalid record source"),
+        ('from = "locks"\nlease_ms = "0"', 'lease_ms = "0"', "from: required with `lease_ms`"),
+    ],
+)
+def test_mistake_in_a_picture_is_named(old, new, error):
+    with pytest.raises(UsageError) as raised:
+        parse_spec(TEXT.replace(old, new), "incident.toml")
+    assert error in str(raised.value)
