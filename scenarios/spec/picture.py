@@ -22,7 +22,7 @@ A record uses the first rule that it matches. Faults need no rules.
 A *placeholder* names a field of the record, `process` (which wrote it), `subject`, `setting.NAME` or a *variable*. Each
 subject has its own variables, and sees those of the shared rules. `where` tests them before the rule changes them, and
 the texts show them afterwards. `{x:,}` groups digits, `{x:$}` shows cents as dollars, and `{x:s}` milliseconds as
-seconds.
+seconds. `time_ms` is the record's time, divided by the run's time scale; only differences between two are meaningful.
 """
 
 from __future__ import annotations

@@ -58,7 +58,8 @@ def list_events(run: RunView, picture: PictureSpec) -> Iterator[Event]:
             subject = _find_subject(rule, picture, fields)
             if subject is None:
                 continue
-            scope = ChainMap(variables[subject], shared, fields, settings.at(record.at_ns), {"subject": subject})
+            context = {"subject": subject, "time_ms": record.at_ns / 1e6 / run.scale}
+            scope = ChainMap(variables[subject], shared, fields, settings.at(record.at_ns), context)
             if all(meets_condition(test, fill(test, scope), scope.get(name)) for name, test in rule.where.items()):
                 scope.update(_compute_variables(rule, scope))
                 yield _build_event(rule, record, scope)._replace(
