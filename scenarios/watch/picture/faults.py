@@ -27,7 +27,8 @@ def describe_fault(run: RunView, fault: ObservedFault, is_actor: Callable[[str],
     kind, began_ns = fault.fault_type, fault.started_ns
     if kind == "cut":
         sides = tuple(frozenset(side.split()) for side in fault.target.split("|"))
-        yield Event(began_ns, Step(0, "PARTITION", tone="network"), sides=sides if len(sides) > 1 else None)
+        text = f"PARTITION  {fault.target.replace('>', 'cannot reach')}" if ">" in fault.target else "PARTITION"
+        yield Event(began_ns, Step(0, text, tone="network"), sides=sides if len(sides) > 1 else None)
         if _has_ended(run, fault):
             yield Event(fault.ended_ns, Step(0, "the partition heals"), sides=())
     elif kind in _BANNERS:

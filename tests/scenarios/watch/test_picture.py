@@ -89,6 +89,11 @@ def test_partition_names_its_sides_and_heals_only_during_the_run():
     assert texts(draw([*lines, ("phases", {"ms": 500, "phase": "ending"}), ended], 700))[-1].startswith("PARTITION")
 
 
+def test_one_way_partition_names_its_direction():
+    lines = [lock(0, "w1", 1), fault(100, "cut", "w1 > payd")]
+    assert texts(draw(lines, 200))[-1] == "PARTITION  w1 cannot reach payd"
+
+
 def test_picture_follows_the_harmed_subject_whichever_is_preferred():
     lines = [charge(100, "w1", 1, "a"), charge(200, "w1", 1, "b"), charge(250, "w1", 1, "c")]
     assert draw(lines, 300).subject == "a"
