@@ -26,6 +26,7 @@ from tui.widgets.drawing.spans import clip, fit, group_digits, width_of
 from tui.widgets.sequence import render_cards, render_sequence
 
 SIDE_BY_SIDE_WIDTH_MIN = 116  # below this, the labels of two sequences do not fit
+_SIDE_BY_SIDE_WIDTH_PER_ACTOR = 28  # with less, a card cannot hold a word such as "scheduler"
 _BODY_HEIGHT_MIN = 8  # cards are omitted if they would leave a chart or a diagram fewer rows
 _NUMBER = re.compile(r"\d+")
 _VERDICT_MARKS = {"FAIL": ("✖ ", "bad+inverse"), "PASS": ("✓ ", "good+inverse")}
@@ -53,7 +54,9 @@ def render_comparison(view: IncidentView, ui: UiState, width: int, height: int) 
     texts = [{step.text for step in each.picture.sequence.steps} for each in scenes.values() if each]
     shapes = [{_NUMBER.sub("", text) for text in each} for each in texts]  # an ID or a token differs by chance
     common = {text for each in texts for text in each if all(_NUMBER.sub("", text) in other for other in shapes)}
-    if width < SIDE_BY_SIDE_WIDTH_MIN:
+    pictures = [each.picture for each in scenes.values() if each and each.picture.spec.form == "sequence"]
+    actor_count = max((len(each.sequence.actors) for each in pictures), default=0)
+    if width < max(SIDE_BY_SIDE_WIDTH_MIN, actor_count * _SIDE_BY_SIDE_WIDTH_PER_ACTOR):
         rows = _render_both(view, scenes, ui, width, height // 2, common)
         return fit([*rows[0], *[()] * (height // 2 - len(rows[0])), *rows[1]], width, height, ascii=ui.ascii)
     half = (width - 2) // 2
