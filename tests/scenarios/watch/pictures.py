@@ -3,6 +3,7 @@
 import json
 from functools import cache
 
+from scenarios.spec.sources import kind_of
 from scenarios.watch.description import load_updates
 from scenarios.watch.picture.builder import build_picture, list_run_events
 from scenarios.watch.picture.rules import MISSING, SHARED
@@ -33,7 +34,7 @@ def check_steps(picture, run_dir):
             continue
         file, _, number = step.record.rpartition(":")
         raw = read(file)[int(number) - 1]
-        kind = raw.get("do") if file == "faults.jsonl" else raw.get("event") or raw.get("kind") or raw["type"]
+        kind = raw.get("do") if file == "faults.jsonl" else kind_of(file, raw)
         rules = [rule for rule in picture.spec.step if rule.source.partition(":")[2] in (kind, "*")]
         assert rules, step
         raw_ns = raw.get("mono_ns") or raw["time"]
