@@ -38,6 +38,7 @@ from scenarios.spec.sources import source_errors
 
 PLACEHOLDER: Final = re.compile(r"\{((?:setting\.)?\w+)(?::([,$s]))?\}")
 HIT_SOURCES: Final = ("hit:drop_response", "hit:hold_response")  # the field `value` identifies the response
+VERDICT_PREFIX: Final = "verdict:"
 _RULES_MAX = 100
 _TEXT_CHARS_MAX = 200  # far more than a screen has room for
 
@@ -46,7 +47,8 @@ class StepRule(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=
     """A `[[view.picture.step]]` table.
 
     Attributes:
-        source: The records, such as `ledger/payd:charged`, or one of `HIT_SOURCES`.
+        source: The records, such as `ledger/payd:charged`, or one of `HIT_SOURCES`. For harm that leaves no record,
+            such as a refund that is never made, `verdict:RULE` is a violation of that rule, at the end of the run.
         where: A value or a comparison, such as "> {limit}", for each of some placeholders.
         follow: The field that names the subject, if it differs from the picture's.
         is_shared (key `shared`): Whether the record concerns every subject, as an election does.
@@ -117,7 +119,7 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
     known = [*processes, *picture.actors]
     for i, rule in enumerate(picture.step):
         key = f"view.picture.step[{i}]"
-        if rule.source not in HIT_SOURCES:
+        if rule.source not in HIT_SOURCES and not rule.source.startswith(VERDICT_PREFIX):
             yield from source_errors(f"{key}.source", rule.source, processes)
         for actor in (rule.sender, rule.receiver, *rule.cards, *rule.expiry_cards):
             if actor and "{" not in actor and actor not in known:

@@ -11,6 +11,6 @@ How a step gets onto the screen, with a second charge as the example:
 `default` supplies the rules of an incident that declares none.
 
 Invariants:
-- Every step is a record or a fault, except the expiry of a lease, which follows from its record and its length.
-- A picture depends only on the records and the settings, never on whether the run is the broken or the fixed one.
+- Every step is a record, a fault or a violation, except a lease's expiry, which follows from its record and its length.
+- A picture depends only on the records, the verdict and the settings, never on which variant the run is.
 """

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Container
-from typing import Any
+from collections.abc import Container, Iterator
+from typing import Any, Final
 
 from msgspec.structs import replace
 
-from scenarios.spec.picture import StepRule
+from scenarios.spec.picture import VERDICT_PREFIX, PictureSpec, StepRule
 from scenarios.spec.sources import COMPARISON, evaluate_test, format_value, kind_of, parse_source, record_payload
 from scenarios.watch.messages import Record, RecordLines, record_time_ns
 from scenarios.watch.picture.default import ANY_LEDGER_RECORD, find_picture
 from scenarios.watch.run_view import PICTURE_RECORDS_MAX, PictureRecord, RunView
+
+VERDICT_FILE: Final = "verdict.json"
 
 
 def keep_picture_records(run: RunView, batch: RecordLines) -> RunView:
@@ -33,7 +35,17 @@ def keep_picture_records(run: RunView, batch: RecordLines) -> RunView:
     return replace(run, picture_records=tuple(records[:PICTURE_RECORDS_MAX]))
 
 
+def list_verdict_records(run: RunView, picture: PictureSpec) -> Iterator[PictureRecord]:
+    """Yield a record for each subject of each violation that the verdict lists."""
+    for number, violation in enumerate(run.outcome.violations.evidence if run.outcome else (), 1):
+        indexes = tuple(i for i, rule in enumerate(picture.step) if rule.source == VERDICT_PREFIX + violation.rule)
+        for subject in violation.subjects:
+            yield PictureRecord(run.ended_ns or run.now_ns, VERDICT_FILE, number, {picture.follow: subject}, indexes)
+
+
 def _reads_file(rule: StepRule, file: str) -> bool:
+    if rule.source.startswith(VERDICT_PREFIX):
+        return False
     if rule.source.startswith("hit:"):
         return file == "faults.jsonl"
     return (

@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 from cluster.telemetry.sequence import Condition, Step
 from scenarios.spec.picture import PLACEHOLDER, PictureSpec, StepRule
 from scenarios.spec.sources import format_value
-from scenarios.watch.picture.records import meets_condition
+from scenarios.watch.picture.records import list_verdict_records, meets_condition
 from scenarios.watch.run_view import PictureRecord, RunView
 
 MISSING: Final = "?"  # takes the place of a field that a record lacks
@@ -49,7 +49,7 @@ def list_events(run: RunView, picture: PictureSpec) -> Iterator[Event]:
     variables = defaultdict[str, dict[str, Any]](dict, {SHARED: shared})
     settings = _Settings(run)
     requests: dict[tuple[str, str], dict[str, Any]] = {}
-    for record in run.picture_records:
+    for record in (*run.picture_records, *list_verdict_records(run, picture)):
         fields = record.fields
         if record.file.startswith("history/"):
             fields = requests.setdefault((record.file, str(fields.get("index"))), fields) | fields

@@ -6,6 +6,7 @@ from functools import cache
 from scenarios.spec.sources import kind_of
 from scenarios.watch.description import load_updates
 from scenarios.watch.picture.builder import build_picture, list_run_events
+from scenarios.watch.picture.records import VERDICT_FILE
 from scenarios.watch.picture.rules import MISSING, SHARED
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import PICTURE_RECORDS_MAX, RunView
@@ -33,6 +34,10 @@ def check_steps(picture, run_dir):
             assert at_ns in fault_times, step
             continue
         file, _, number = step.record.rpartition(":")
+        if file == VERDICT_FILE:
+            violation = json.loads((run_dir / file).read_text())["outcome"]["violations"]["evidence"][int(number) - 1]
+            assert picture.subject in violation["subjects"], step
+            continue
         raw = read(file)[int(number) - 1]
         kind = raw.get("do") if file == "faults.jsonl" else kind_of(file, raw)
         rules = [rule for rule in picture.spec.step if rule.source.partition(":")[2] in (kind, "*")]
