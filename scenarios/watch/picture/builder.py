@@ -18,8 +18,8 @@ from scenarios.watch.picture.faults import describe_fault, describe_sides, list_
 from scenarios.watch.picture.rules import SHARED, Event, fill, list_events
 from scenarios.watch.run_view import RunView
 
-# A failpoint stops a process just after or before the record of its victim.
-_TOUCH_NS = 100_000_000
+# How far the log of a fault can lag behind the records of the process that it strikes.
+TOUCH_NS = 100_000_000
 
 
 class Picture(NamedTuple):
@@ -74,7 +74,7 @@ def _choose_subject(run: RunView, events: list[Event], preferred: str) -> str:
                 ranks[event.subject] = rank
     fault_ns = run.faults[0].started_ns if run.faults else 0
     earlier = (each for each in reversed(events) if each.subject in ranks and each.at_ns <= fault_ns)
-    touched = next((each.subject for each in earlier if fault_ns - each.at_ns < _TOUCH_NS * run.scale), "")
+    touched = next((each.subject for each in earlier if fault_ns - each.at_ns < TOUCH_NS * run.scale), "")
     return min(ranks, key=lambda name: (ranks[name], name != preferred, name != touched), default=SHARED)
 
 
@@ -91,7 +91,16 @@ def _add_context(run: RunView, spec: PictureSpec, own: list[Event], subject: str
         events = list(describe_fault(run, fault, lambda name: name in involved or bool(_find_name(spec, name))))
         was_over = 0 < fault.ended_ns < began_ns and all(event.at_ns < began_ns for event in events)
         if fault.fault_type not in declared and (not was_over or fault.step < 0):
-            yield from (event for event in events if event.at_ns <= ended_ns)
+            yield from (moved for event in events if (moved := _precede_activity(event, own)).at_ns <= ended_ns)
+
+
+def _precede_activity(event: Event, own: list[Event]) -> Event:
+    """The runner logs that a process has resumed a little after that process can write its next record."""
+    process = event.step.receiver
+    if event.change != ((process, ""),):
+        return event
+    recent = (each for each in own if 0 <= event.at_ns - each.at_ns < TOUCH_NS and each.step.sender == process)
+    return event._replace(at_ns=min((each.at_ns - 1 for each in recent), default=event.at_ns))
 
 
 def _find_name(spec: PictureSpec, actor: str) -> str:

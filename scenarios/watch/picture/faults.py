@@ -20,6 +20,7 @@ _BANNERS = {
 }
 # A holder records its lease a little after the grant, so the next grant can seem to precede the expiry.
 _LEASE_SHARE_MIN = 0.8
+_SHUTDOWN_NS = 100_000_000  # the runner ends every remaining fault just before it records the end of the run
 
 
 def describe_fault(run: RunView, fault: ObservedFault, is_actor: Callable[[str], bool]) -> Iterator[Event]:
@@ -43,8 +44,7 @@ def describe_fault(run: RunView, fault: ObservedFault, is_actor: Callable[[str],
 
 
 def _has_ended(run: RunView, fault: ObservedFault) -> bool:
-    """The log also ends every fault that outlasts the run."""
-    return fault.ended_ns > 0 and (not run.ended_ns or fault.ended_ns < run.ended_ns)
+    return fault.ended_ns > 0 and (not run.ended_ns or fault.ended_ns < run.ended_ns - _SHUTDOWN_NS)
 
 
 def _describe_process_fault(run: RunView, fault: ObservedFault, process: str) -> Iterator[Event]:

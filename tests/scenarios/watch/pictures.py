@@ -5,7 +5,7 @@ from functools import cache
 
 from scenarios.spec.sources import kind_of
 from scenarios.watch.description import load_updates
-from scenarios.watch.picture.builder import build_picture, list_run_events
+from scenarios.watch.picture.builder import TOUCH_NS, build_picture, list_run_events
 from scenarios.watch.picture.records import VERDICT_FILE
 from scenarios.watch.picture.rules import MISSING, SHARED
 from scenarios.watch.reducer import apply_updates
@@ -31,7 +31,8 @@ def check_steps(picture, run_dir):
     for step, at_ns in zip(picture.sequence.steps, picture.times_ns, strict=True):
         assert MISSING not in (step.receiver, *step.text.split()), step
         if not step.record:
-            assert at_ns in fault_times, step
+            is_return = step.text in ("resumes", "restarts")  # drawn before the process's next record
+            assert any(0 <= each - at_ns <= TOUCH_NS * is_return for each in fault_times), step
             continue
         file, _, number = step.record.rpartition(":")
         if file == VERDICT_FILE:

@@ -77,6 +77,12 @@ def test_manual_crash_is_drawn_and_a_card_says_so_until_the_restart():
     assert (up.steps[-1].text, up.actors[0].condition) == ("restarts", "")
 
 
+def test_process_resumes_before_its_next_record_even_if_the_log_lags():
+    pause = [fault(200, "pause", "w1"), process(200, "w1", "stopped"), process(905, "w1", "continued")]
+    lines = [charge(100, "w2", 2), *pause, charge(900, "w1", 1)]
+    assert texts(draw(lines, 1_000))[-2:] == ["resumes", "charge again, token 1: accepted"]
+
+
 def test_fault_on_a_process_without_a_column_is_a_banner():
     step = draw([lock(0, "w1", 1), fault(200, "pause", "redis")], 300).sequence.steps[-1]
     assert (step.text, step.receiver) == ("redis: PAUSED", "")
@@ -86,7 +92,7 @@ def test_partition_names_its_sides_and_heals_only_during_the_run():
     lines = [lock(0, "w1", 1), fault(100, "cut", "w1 redis | w2 payd")]
     ended = fault(600, "cut", "w1 redis | w2 payd", "ended")
     assert texts(draw([*lines, ended], 700))[1:] == ["PARTITION  w1 ┃ w2 payd", "the partition heals"]
-    assert texts(draw([*lines, ("phases", {"ms": 500, "phase": "ending"}), ended], 700))[-1].startswith("PARTITION")
+    assert texts(draw([*lines, ended, ("phases", {"ms": 605, "phase": "ending"})], 700))[-1].startswith("PARTITION")
 
 
 def test_one_way_partition_names_its_direction():
