@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from typing import Literal
 
 from cluster.telemetry.sequence import Step
 from scenarios.records.outcome import fault_name
@@ -60,8 +61,8 @@ def _describe_process_fault(run: RunView, fault: ObservedFault, process: str) ->
     text = _STOPS[fault.fault_type]
     if is_pause and back_ns:
         text += f" {(back_ns - fault.started_ns) / 1e9 / run.scale:.1f} s"
-    step = Step(0, text, receiver=process, tone="paused" if is_pause else "down")
-    yield Event(fault.started_ns, step, change=((process, step.tone),))
+    condition: Literal["paused", "down"] = "paused" if is_pause else "down"
+    yield Event(fault.started_ns, Step(0, text, receiver=process, tone=condition), change=((process, condition),))
     if back_ns:
         yield Event(back_ns, Step(0, "resumes" if is_pause else "restarts", receiver=process), change=((process, ""),))
 
