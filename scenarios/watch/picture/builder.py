@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import sys
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from itertools import takewhile
-from operator import attrgetter
+from operator import attrgetter, is_
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -20,6 +21,7 @@ from scenarios.watch.run_view import RunView
 
 # How far the log of a fault can lag behind the records of the process that it strikes.
 TOUCH_NS = 100_000_000
+_recent_events = deque[tuple[tuple[object, ...], list[Event]]](maxlen=8)  # a finished run outlasts a few live frames
 
 
 class Picture(NamedTuple):
@@ -53,8 +55,17 @@ def build_picture(run: RunView, preferred_subject: str = "", until_ns: int = sys
 
 
 def list_run_events(run: RunView) -> list[Event]:
-    """Return the events of all subjects. Without declared rules, only the oracle can say which are harm."""
-    events = list(list_events(run, find_picture(run.view_spec)))
+    """Return the events of all subjects. Most frames have no new records, so recent results are reused."""
+    inputs = (run.picture_records, run.faults, run.outcome, run.description)
+    events = next((events for known, events in tuple(_recent_events) if all(map(is_, known, inputs))), None)
+    if events is None:
+        events = _mark_harm(run, list(list_events(run, find_picture(run.view_spec))))
+        _recent_events.append((inputs, events))
+    return events
+
+
+def _mark_harm(run: RunView, events: list[Event]) -> list[Event]:
+    """Without declared rules, only the oracle can say which events are harm."""
     if run.view_spec.picture is not None or run.outcome is None:
         return events
     cited = {violation.records[-1] for violation in run.outcome.violations.evidence if violation.records}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import ChainMap, defaultdict
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
@@ -59,9 +59,11 @@ def list_events(run: RunView, picture: PictureSpec) -> Iterator[Event]:
             if subject is None:
                 continue
             context = {"subject": subject, "time_ms": record.at_ns / 1e6 / run.scale}
-            scope = ChainMap(variables[subject], shared, fields, settings.at(record.at_ns), context)
+            scope = {**context, **settings.at(record.at_ns), **fields, **shared, **variables[subject]}
             if all(meets_condition(test, fill(test, scope), scope.get(name)) for name, test in rule.where.items()):
-                scope.update(_compute_variables(rule, scope))
+                changes = _compute_variables(rule, scope)
+                variables[subject].update(changes)
+                scope.update(changes)
                 yield _build_event(rule, record, scope)._replace(
                     subject=subject, fold_key=index if rule.folds else None
                 )
