@@ -205,7 +205,8 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
     """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.verdicts import last_good_pair, last_runs
-    from tui.modes.demo.recordings import find_shipped_pair, recording_label
+    from tui.modes.demo.panes.steps import recording_label
+    from tui.modes.demo.recordings import find_shipped_pair
 
     slugs = tuple(slugs)
     missing = 0

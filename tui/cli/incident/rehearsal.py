@@ -22,7 +22,8 @@ from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.expectations import compare_pair
 from scenarios.verdict.verdicts import last_good_pair
-from tui.modes.demo.recordings import find_shipped_pair, recording_label
+from tui.modes.demo.panes.steps import recording_label
+from tui.modes.demo.recordings import find_shipped_pair
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView

@@ -5,9 +5,11 @@ If the demo replays a recorded run, the indicator also shows a label such as "re
 
 from __future__ import annotations
 
+import re
+from pathlib import PurePath
+
 from msgspec.structs import replace
 
-from tui.modes.demo.recordings import recording_label
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
@@ -22,6 +24,8 @@ STEP_LABELS = {
     "lesson": "lesson",
 }
 MARGIN_WIDTH = 3
+_RUN_TIMESTAMP = re.compile(r"\d{4}(\d\d)(\d\d)-(\d\d)(\d\d)\d\d\.")
+_MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _NEXT_STEP_TEXTS = {
     "question": "the broken run",
     BROKEN: "possible fixes",
@@ -63,6 +67,14 @@ def _replay_label(view: IncidentView) -> str:
         ),
         "",
     )
+
+
+def recording_label(run_dir: str) -> str:
+    """Return a label such as "recorded 23 Dec 09:12" from the timestamp in a run directory's name."""
+    match = _RUN_TIMESTAMP.match(PurePath(run_dir).name)
+    if match is None or not 1 <= int(match[1]) <= len(_MONTHS):
+        return "recorded"
+    return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
 
 
 def render_presenter_status(view: IncidentView, ui: UiState) -> Row:

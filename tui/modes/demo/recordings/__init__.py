@@ -6,7 +6,6 @@ Each ZIP file in this folder holds the directory of one real run, and is named a
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,8 +15,6 @@ from zipfile import ZipFile
 from tui.modes.incidents.state import VARIANTS
 
 FOLDER = Path(__file__).parent
-_RUN_TIMESTAMP = re.compile(r"\d{4}(\d\d)(\d\d)-(\d\d)(\d\d)\d\d\.")
-_MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 
 
 def find_shipped_pair(slug: str) -> tuple[Path, Path] | None:
@@ -43,11 +40,3 @@ def open_run_dir(path: Path) -> Iterator[Path]:
         run_dir = Path(folder, path.stem)
         archive.extractall(run_dir)
         yield run_dir
-
-
-def recording_label(run_dir: str) -> str:
-    """Return a label such as "recorded 23 Dec 09:12" from the timestamp in a run directory's name."""
-    match = _RUN_TIMESTAMP.match(Path(run_dir).name)
-    if match is None or not 1 <= int(match[1]) <= len(_MONTHS):
-        return "recorded"
-    return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
