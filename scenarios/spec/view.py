@@ -106,7 +106,8 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
         full: The top of the y axis.
         depth: How far the y axis extends below zero.
         where: Use only records that have these field values.
-        bad: A test such as "> 200". Values that meet it are red.
+        bad: A test such as "> 200". Values that meet it are red, and a picture draws its number as the limit.
+        by: A field by whose values a picture stacks the count, such as the gateway that served each request.
     """
 
     title: str
@@ -116,6 +117,7 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
     depth: float = 0.0
     where: dict[str, str] = {}
     bad: str = ""
+    by: str = ""
 
 
 class View(_ViewTable, frozen=True):

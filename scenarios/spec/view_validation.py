@@ -63,6 +63,8 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
         yield f"{key}.depth: expected 0 or more, not {curve.depth:g}"
     if curve.bad and not COMPARISON.match(curve.bad):
         yield f"{key}.bad: expected a comparison such as '> 1', not {curve.bad!r}"
+    if curve.by and curve.show != "count":
+        yield f"{key}.by: requires `show` to be 'count', not {curve.show!r}"
 
 
 def _stage_errors(key: str, column: Column) -> Iterator[str]:

@@ -282,7 +282,7 @@ def update_curves(run: RunView, batch: RecordLines) -> RunView:
                 if kind_of(batch.file, record) == source.kind and meets_conditions(curve, record)
             ]
             if curve.show == "count":
-                curves[i] = _add_counts(curves[i], records)
+                curves[i] = _add_counts(curves[i], records, curve.by)
             else:
                 curves[i] = _add_field_values(curves[i], records, curve.show)
     return replace(run, curves=tuple(curves))
@@ -298,13 +298,16 @@ def _add_field_values(samples: tuple[Sample, ...], records: list[Record], field_
     return tuple(sorted((*samples, *added), key=lambda sample: sample.at_ns)[-SAMPLES_MAX:])
 
 
-def _add_counts(samples: tuple[Sample, ...], records: list[Record]) -> tuple[Sample, ...]:
-    """Add records to a curve whose samples count the records in each interval of `TIMELINE_SLOT_NS`."""
-    counts = Counter({sample.at_ns: int(sample.value) for sample in samples})
-    counts.update(record_time_ns(record) // TIMELINE_SLOT_NS * TIMELINE_SLOT_NS for record in records)
-    slots = sorted(counts)
-    dropped = slots[:-SAMPLES_MAX]
-    kept = slots[len(dropped) :]
-    if dropped:  # merge them into the oldest kept sample, so that the total stays correct
-        counts[kept[0]] += sum(counts[slot] for slot in dropped)
-    return tuple(Sample(counts[slot], slot) for slot in kept)
+def _add_counts(samples: tuple[Sample, ...], records: list[Record], group_field: str) -> tuple[Sample, ...]:
+    """Add records to a curve whose samples count the records of each group in each interval of `TIMELINE_SLOT_NS`."""
+    counts = Counter({(sample.at_ns, sample.group): int(sample.value) for sample in samples})
+    for record in records:
+        group = record_field(record, group_field)
+        slot_ns = record_time_ns(record) // TIMELINE_SLOT_NS * TIMELINE_SLOT_NS
+        counts[slot_ns, "" if group is None else format_value(group)] += 1
+    keys = sorted(counts)
+    if dropped := keys[:-SAMPLES_MAX]:  # count them at the oldest kept time, so that the total stays correct
+        oldest_ns, _ = keys[len(dropped)]
+        total = sum(counts.pop(key) for key in dropped)
+        counts[oldest_ns, ""] += total
+    return tuple(Sample(count, *key) for key, count in sorted(counts.items()))

@@ -62,6 +62,7 @@ class CellRef(NamedTuple):
 class Sample(msgspec.Struct, frozen=True):
     value: float
     at_ns: int
+    group: str = ""  # the value of the curve's `by` field, if it is known
 
 
 class ValueSource(NamedTuple):

@@ -60,6 +60,11 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         ),
         (
             "[window]",
+            '[[view.curve]]\ntitle = "c"\nsource = "ledger/payd:charged"\nshow = "cents"\nfull = 1\nby = "x"\n[window]',
+            "view.curve[0].by: requires `show` to be 'count', not 'cents'",
+        ),
+        (
+            "[window]",
             '[[view.curve]]\ntitle = "c"\nsource = "payd"\nshow = "cents"\nfull = 1\n[window]',
             "view.curve[0].source: invalid record source",
         ),

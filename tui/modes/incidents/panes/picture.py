@@ -111,7 +111,7 @@ def _render_scene(
 
 
 def _render_chart(scene: Scene, runs: list[RunView], ui: UiState, width: int, height: int) -> list[Row]:
-    return [tuple(line) for line in curves.render_charts(scene.shown, runs, width, height, ascii=ui.ascii)]
+    return curves.render_large_chart(scene.shown, runs, scene.picture, width, height, ascii=ui.ascii)
 
 
 def _render_diagram(scene: Scene, runs: list[RunView], ui: UiState, width: int, height: int) -> list[Row]:
