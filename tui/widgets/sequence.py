@@ -66,6 +66,13 @@ def render_cards(actors: tuple[Actor, ...], width: int) -> list[Row]:
     return canvas.to_rows()
 
 
+def render_step_line(step: Step) -> Row:
+    """Draw a step as a line of text, for a picture without lifelines. A fault's text does not name its process."""
+    style = _STYLES.get(step.tone, step.tone)
+    name = f" {step.receiver}:" if step.receiver and not step.record else ""
+    return ((mask_controls(name + _label(step)), f"{style}+inverse" if step.tone in ("harm", "good") else style),)
+
+
 def _select_actors(sequence: Sequence, count_max: int) -> tuple[Actor, ...]:
     """Keep the actors of the most important steps. The steps of the others become banners."""
     ranked = sorted(sequence.steps, key=lambda step: not step.tone)
