@@ -35,9 +35,21 @@ def render_editors(run: RunView, ui: UiState, width: int, height: int) -> list[l
     for number, (name, text) in enumerate(texts.items()):
         others = [other for other_name, other in texts.items() if other_name != name]
         text_height = lines_each + (number < spare) - 1
-        lines += [_render_title(run, ui, name, column, width, is_in_sync=all(other == text for other in others))]
+        count = len(ranges[name])
+        is_partial = first < count and (first > 0 or text_height < count)
+        extent = f"  lines {first + 1}–{min(count, first + text_height)} of {count}" if is_partial else ""
+        is_in_sync = all(other == text for other in others)
+        lines += [[*_render_title(run, ui, name, column, width - len(extent), is_in_sync=is_in_sync), (extent, "dim")]]
         lines += _render_text(text, flag_differing_characters(text, others), ranges[name][first:], text_height)
     return lines
+
+
+def render_excerpts(run: RunView, ui: UiState, width: int) -> list[list[Span]]:
+    """Render one line for each editor: its name, and the line at which the texts diverge."""
+    name_width = 1 + max(map(len, run.rows))
+    lines = render_editors(run, ui, width - 1 - name_width, MIN_LINES * len(run.rows))
+    pairs = zip(lines[::MIN_LINES], lines[1::MIN_LINES], strict=False)
+    return [[glyph, (name.ljust(name_width), style), *text] for (glyph, (name, style), *_), text in pairs]
 
 
 def _render_title(
@@ -71,8 +83,6 @@ def _render_text(
     lines: list[list[Span]] = [
         [(" ", ""), *highlight_differences(text, is_different, begin, end)] for begin, end in line_ranges[:text_height]
     ]
-    if lines and text_height < len(line_ranges):
-        lines[-1].append(("…", "dim"))
     return [*lines, *([] for _ in range(text_height - len(lines)))]
 
 

@@ -14,11 +14,9 @@ from typing import NamedTuple
 from scenarios.watch.demo import UNKNOWN_NUMBER
 from scenarios.watch.picture.builder import Picture, build_picture
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes import curves
+from tui.modes.incidents.panes import curves, diagram
 from tui.modes.incidents.panes.impact import measure_impact
-from tui.modes.incidents.panes.run_panel import render_diagram
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, describe_run_state, notable_settings
-from tui.modes.incidents.panes.run_table import render_table
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
@@ -116,8 +114,7 @@ def _render_chart(scene: Scene, runs: list[RunView], ui: UiState, width: int, he
 
 def _render_diagram(scene: Scene, runs: list[RunView], ui: UiState, width: int, height: int) -> list[Row]:
     ui = ui.with_mode_fields(IncidentState, process="")
-    lines = render_diagram(scene.shown, runs, ui, width, height) or render_table(scene.shown, runs, ui, width, height)
-    return [tuple(line) for line in lines]
+    return diagram.render_with_steps(scene.shown, runs, scene.picture.sequence, ui, width, height)
 
 
 def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width: int) -> Row:

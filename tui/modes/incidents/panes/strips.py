@@ -31,18 +31,25 @@ STRIP_WIDTH_MIN = 8
 _DEFAULT_UI = UiState()
 
 
-def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_UI) -> list[list[Span]]:
-    """Render a heading, then each table row: its name, its ordinary columns and its strip."""
+def render_strips(
+    run: RunView, width: int, height: int, ui: UiState = _DEFAULT_UI, *, can_scroll: bool = True
+) -> list[list[Span]]:
+    """Render a heading, then each table row: its name, its ordinary columns and its strip.
+
+    Without `can_scroll`, the heading counts the rows that fit, which leaves one more line for them.
+    """
     all_names = sorted(run.rows, key=lambda name: (len(name), name))
-    hidden = len(all_names) - height + 2 if len(all_names) > height - 1 else 0
+    hidden = len(all_names) - height + 1 + can_scroll if len(all_names) > height - 1 else 0
+    has_footer = hidden > 0 and can_scroll
     names = all_names[scrolling.first_visible_row(ui, hidden) :][: max(0, len(all_names) - hidden)]
     if not names:
         return []
+    title = f"{len(names)} of {len(all_names)}" if hidden and not can_scroll else run.view_spec.title
     column = run.view_spec.column[-1]
     last = len(run.view_spec.column) - 1
     strips = {name: _decode_strip(run, name, last) for name in names}
     texts = {name: [_format_value(run, name, i) for i in range(last)] for name in names}
-    starts = [1 + COLUMN_GAP + max(len(run.view_spec.title), *map(len, names))]
+    starts = [1 + COLUMN_GAP + max(len(title), *map(len, names))]
     for i in range(last):
         starts.append(
             starts[-1]
@@ -51,14 +58,14 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
         )
     cells_per_line = max(STRIP_WIDTH_MIN, width - starts[-1] - 1)
     longest = max([1, *(len(strip.levels) for strip in strips.values())])
-    lines_per_strip = min((height - 1 - (hidden > 0)) // len(names), -(-longest // cells_per_line))
+    lines_per_strip = min((height - 1 - has_footer) // len(names), -(-longest // cells_per_line))
     entries_per_cell = -(-longest // (cells_per_line * lines_per_strip))
     # Spread the longest strip evenly over its lines.
     cells_per_line = -(-longest // (entries_per_cell * lines_per_strip))
     lines = [
         _lay_out_columns(
             starts,
-            [(run.view_spec.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view_spec.column)],
+            [(title, "axis"), *((column_spec.title, "axis") for column_spec in run.view_spec.column)],
         )
     ]
     if entries_per_cell > 1:
@@ -74,7 +81,7 @@ def render_strips(run: RunView, width: int, height: int, ui: UiState = _DEFAULT_
             [(" " * starts[-1], ""), *merge_spans(cells[start : start + cells_per_line])]
             for start in range(cells_per_line, cells_per_line * lines_per_strip, cells_per_line)
         ]
-    return [*lines, [(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if hidden else lines
+    return [*lines, [(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if has_footer else lines
 
 
 def _decode_strip(run: RunView, name: str, column_index: int) -> Strip:

@@ -55,7 +55,7 @@ def test_long_texts_are_aligned_at_the_divergence() -> None:
     first = [shown[i + 1].split()[0] for i, line in enumerate(shown) if "revision" in line]
     assert first == ["word57"] * 3
     assert any("HERE" in line for line in shown)
-    assert sum(line.endswith("…") for line in shown) == 3
+    assert sum("lines 8–10 of 15" in line for line in shown) == 3
 
 
 def test_small_pane_falls_back_to_a_table() -> None:
