@@ -17,6 +17,7 @@ from scenarios.spec.parser import parse_spec
 
 ROOT = Path(scenarios.__file__).parent
 SPEC = (ROOT / "aggregation" / "cms_collateral" / "incident.toml").read_text(encoding="utf-8")
+SPEC = re.sub(r"(?s)\[view\.picture\].*(?=\[demo\])", "", SPEC)  # a picture's keys never had other names
 RELEASED_NAMES = {
     "[[process]]": "[[proc]]",
     "[[setting]]": "[[toggle]]",
