@@ -7,7 +7,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 from zlib import crc32
 
@@ -20,6 +20,7 @@ if TYPE_CHECKING:  # the dashboard imports this module before its first frame, a
 
 HARMFUL_MAX = 2  # harmful actions offered as wrong answers to the question about the fix
 CAUSES_MAX = 4  # root causes offered, including the right one
+FIX_QUESTION = "Which change fixes the failure?"
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -51,10 +52,20 @@ class Questions(msgspec.Struct, frozen=True):
     causes: tuple[Answer, ...] = ()
     fixes: tuple[Answer, ...] = ()
 
+    @property
+    def opening(self) -> tuple[str, tuple[Answer, ...]]:
+        """The question that precedes the broken run, and its answers."""
+        return (self.outcome_question, self.outcomes) if self.headline else ("What is the root cause?", self.causes)
+
 
 def letter_of(index: int) -> str:
     """Return the keyboard key for the answer at `index`: "a" for 0. It is lowercase, as `A` restarts the incident."""
     return "abcdefgh"[index]
+
+
+def describe_right_answer(answers: Sequence[Answer]) -> str:
+    """Return "Answer b: all ten", or "" if no answer is right."""
+    return next((f"Answer {letter_of(i)}: {each.text}" for i, each in enumerate(answers) if each.right), "")
 
 
 def build_questions(spec: IncidentSpec) -> Questions:

@@ -44,7 +44,7 @@ class Slide(NamedTuple):
     """An animation and its text.
 
     Attributes:
-        pictures: At least one frame. They are shown at `FRAMES_PER_S`.
+        pictures: At least one frame.
         caption: If there is a question, this is its answer, which appears with the last frame.
         heading: The title of the part that the slide begins, or "".
         details: Lines that only the transcript has.
@@ -57,6 +57,7 @@ class Slide(NamedTuple):
     heading: str = ""
     details: Sequence[str] = ()
     footnote: str = ""
+    frames_per_s: int = FRAMES_PER_S
 
 
 def build_page(title: str, origin: str, slides: Sequence[Slide], legend: Legend, styles: ThemeStyles) -> str:
@@ -102,7 +103,7 @@ def _render_transcript(slides: Sequence[Slide], styles: ThemeStyles) -> Iterator
     for number, slide in enumerate(slides, 1):
         if slide.heading:
             yield f"<h2>{_escape(slide.heading)}</h2>"
-        yield f'<article data-rate="{FRAMES_PER_S}" data-last="{len(slide.pictures) - 1}"'
+        yield f'<article data-rate="{slide.frames_per_s}" data-last="{len(slide.pictures) - 1}"'
         for layout, size in _SIZES.items():
             yield f' data-{layout}="{_encode_frames(slide.pictures, size, styles)}"'
         # With JavaScript, a link to a step opens the player instead of scrolling to the transcript.

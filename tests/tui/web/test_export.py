@@ -204,6 +204,48 @@ async def test_debugger_exports_the_election_around_its_step(clip_url, browser):
     await expect(page.locator("#transcript").get_by_text("1.1652 s: n3 becomes leader of term 2")).to_be_visible()
 
 
+@pytest.fixture(scope="module")
+def playlist_url(tmp_path_factory):
+    """Two incidents, from their shipped recordings."""
+    file = tmp_path_factory.mktemp("export") / "demo.html"
+    assert run(["demo", "stale-lock-holder,2pc-in-doubt", "--runs", str(file.parent), "--export", str(file)]) == 0
+    return file.as_uri()
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("width", "height", "ratio"), [(390, 664, 3), (1280, 720, 1)])
+async def test_playlist_goes_from_the_question_to_the_lesson(playlist_url, browser, width, height, ratio):
+    page = await browser.open(
+        playlist_url, width=width, height=height, pixel_ratio=ratio, offline=True, reduced_motion="reduce"
+    )
+
+    async def advance_to(text):
+        for _ in range(await page.locator("article").count()):
+            await page.click("#next")
+            if text in await page.text_content("#current"):
+                return
+        pytest.fail(f"no step has {text!r}")
+
+    await wait_for_text(page, "all ten")
+    await advance_to("w1 is paused")
+    await wait_for_text(page, "lock, token 2")
+    await page.keyboard.press(",")
+    picture = await page.text_content("#rows")
+    assert ("lock expires" in picture, "lock, token 2" in picture) == (True, False)  # exactly one step back
+    await advance_to("10 customers were charged twice")
+    await wait_for_text(page, "charge again")
+    await advance_to("Which change fixes the failure?")
+    assert await page.text_content("#caption") == ""
+    await advance_to("Enable fencing tokens")
+    await advance_to("A lock with a TTL can expire")
+    await wait_for_text(page, "charge again")
+    await wait_for_text(page, "charge refused")
+    assert await page.locator("#steps optgroup").count() == 2
+    steps = await page.evaluate(MEASURE_STEPS)
+    assert all(step["caption"]["bottom"] <= step["controls"]["top"] for step in steps)
+    assert max(step["controls"]["bottom"] for step in steps) <= height
+
+
 def test_page_has_a_transcript_and_no_local_path(url, tmp_path):
     page = Path("talk.html").read_text()
     assert ANSWER in html.unescape(page)

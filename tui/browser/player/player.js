@@ -6,14 +6,13 @@
 
 import { Screen } from "../static/screen.js";
 
-const FRAMES_PER_SEEK = 4;
+const SEEKS_PER_S = 5;
 const STOPS_PER_STEP = 20; // of the slider. Steps have equal shares, so that a still picture can be reached too.
 const MENU_WORDS_MAX = 10; // enough to tell steps apart, in two lines of a phone's menu
 const FRAME_GAP_MAX_MS = 250; // after a stall or in a hidden tab, a slide continues where it was
 
 const element = (id) => document.getElementById(id);
 const slides = [...document.querySelectorAll("article")];
-const framesPerS = Number(slides[0].dataset.rate);
 const stopsPerSlide = slides.length > 1 ? STOPS_PER_STEP : Math.max(2, Number(slides[0].dataset.last) + 1);
 const upright = matchMedia("(max-width: 700px), (max-height: 500px)");
 const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
@@ -27,6 +26,8 @@ let animation = null;
 
 const textOf = (slide, name) => slide.querySelector(`.${name}`)?.textContent ?? "";
 const lastFrame = () => Number(slides[index].dataset.last);
+const framesPerS = () => Number(slides[index].dataset.rate);
+const framesPerSeek = () => Math.ceil(framesPerS() / SEEKS_PER_S);
 const isAtEnd = () => position >= lastFrame();
 const hasQuestion = () => textOf(slides[index], "question") !== "";
 const isAsking = () => hasQuestion() && !isAtEnd();
@@ -75,7 +76,7 @@ function show() {
 
 function moveSlider() {
   const slider = element("seek");
-  const seconds = `${(position / framesPerS).toFixed(1)} seconds`;
+  const seconds = `${(position / framesPerS()).toFixed(1)} seconds`;
   slider.setAttribute("aria-valuetext", slides.length > 1 ? `Step ${index + 1}, ${seconds}` : seconds);
   // Any of its stops stands for a still picture. Snapping to one of them would trap the arrow keys.
   if (lastFrame() === 0 && Math.floor(slider.value / stopsPerSlide) === index) return;
@@ -103,7 +104,7 @@ function play() {
   const advance = (nowMs) => {
     const elapsedS = Math.min(nowMs - (previousMs ?? nowMs), FRAME_GAP_MAX_MS) / 1000;
     previousMs = nowMs;
-    position += elapsedS * framesPerS * Number(element("speed").value);
+    position += elapsedS * framesPerS() * Number(element("speed").value);
     animation = requestAnimationFrame(advance);
     if (isAtEnd()) seek(position);
     else show();
@@ -155,7 +156,7 @@ function back() {
 
 const KEYS = {
   ArrowRight: next, PageDown: next, n: next, ArrowLeft: back, PageUp: back, p: back, " ": togglePlay,
-  ",": () => seek(position - FRAMES_PER_SEEK), ".": () => seek(position + FRAMES_PER_SEEK),
+  ",": () => seek(position - framesPerSeek()), ".": () => seek(position + framesPerSeek()),
   Home: () => seek(0), End: () => seek(Infinity),
 };
 

@@ -65,7 +65,9 @@ def _is_talk(name: str) -> bool:
     shell_complete=complete(list_talks, files=True),
     help="Present a talk on a live or simulated cluster: raft, raft-safety, gossip, phi, or a TOML file.",
 )
-@click.option("--list", "list_only", is_flag=True, help="Print the playlist or the talk's steps, and exit.")
+@click.option(
+    "--list", "list_only", is_flag=True, help="Print the playlist with your prompts, or the talk's steps, and exit."
+)
 @click.option(
     "--only",
     default="",
@@ -96,7 +98,7 @@ def _is_talk(name: str) -> bool:
 @click.option(
     "--export",
     metavar="FILE.html",
-    help="Save the talk as a web page that needs no server. A live talk is rehearsed first if it has no recording.",
+    help="Save the incidents or the talk as a web page that needs no server. Rehearse first if a recording is missing.",
 )
 @THEME_OPTION
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
@@ -137,8 +139,8 @@ def command(
         if only or minutes:
             raise UsageError("--only and --minutes choose incidents, and cannot be combined with --talk")
         return run_talk(talk, list_only, start_at, rehearse, recorded, export, theme, ascii_only, runs, share)
-    if export is not None:
-        raise UsageError("--export saves a whole talk: it needs --talk")
+    if export is not None and (list_only or start_at > 1 or share is not None):
+        raise UsageError("--export saves a whole playlist, and cannot be used with --list, --at or --share")
     if list_only or rehearse:
         reject_share(share, "--list or --rehearse")
     slugs, incident_duration_s = build_playlist(only, minutes)
@@ -147,6 +149,9 @@ def command(
     if list_only:
         _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
         return GOOD
+    if export is not None:
+        ui = UiState(screen="demo", ascii=ascii_only, has_lab=False)
+        return _export(slugs, ensure_runs_dir(runs), export, ui, theme, rehearse=rehearse, recorded=recorded)
     if rehearse:
         return _rehearse(slugs, ensure_runs_dir(runs))
     if recorded:
@@ -202,7 +207,7 @@ def _load_spec(slug: str) -> IncidentSpec:
 
 
 def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Path) -> None:
-    """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
+    """Print the playlist with start times and prompts, and whether each incident has been rehearsed here."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.verdicts import last_good_pair, last_runs
     from tui.modes.demo.panes.steps import recording_label
@@ -220,8 +225,45 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
         elif recorded_pair is None:
             missing += 1
         print(f"{format_minutes(index * incident_duration_s):>6}  {slug:<22} {status}\n        {headline}")
+        for line in _list_prompts(slug):
+            print(f"        {line}")
     if missing:
         print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")
+
+
+def _list_prompts(slug: str) -> Iterator[str]:
+    """Yield the presenter's notes, which the audience's screen does not show."""
+    from scenarios.catalog import find_entry
+    from scenarios.spec.questions import FIX_QUESTION, describe_right_answer
+    from tui.modes.incidents.loading import build_incident_details
+
+    incident = build_incident_details(find_entry(slug))
+    question, answers = incident.questions.opening
+    yield f"Ask the audience: {question} {describe_right_answer(answers)}".rstrip()
+    yield f"After the broken run, ask: {FIX_QUESTION} {describe_right_answer(incident.questions.fixes)}"
+    yield from (f"See also: {reference}" for reference in incident.references)
+
+
+def _export(
+    slugs: Sequence[str], runs_dir: Path, file: str, ui: UiState, theme: str, *, rehearse: bool, recorded: bool
+) -> int:
+    """Write the playlist as a web page. First rehearse the incidents without a recording, or all with `rehearse`."""
+    from cluster.text.phrases import format_count
+    from tui.cli.incident.page_file import check_page_file, write_page_file
+    from tui.modes.demo.export import build_demo_page
+    from tui.shell.theming import load_styles
+
+    if rehearse and recorded:
+        raise UsageError("--rehearse makes new recordings, and cannot be combined with --recorded")
+    check_page_file(file)
+    styles = load_styles(theme)
+    _load_headlines(slugs)  # an invalid spec fails before any rehearsal
+    due = [] if recorded else [slug for slug in slugs if rehearse or _find_recording(slug, runs_dir) is None]
+    if due and (code := _rehearse(due, runs_dir)) != GOOD:
+        return print_error("nothing was exported, because a rehearsal failed", code)
+    page = build_demo_page(_require_recorded_pairs(slugs, runs_dir), ui, styles)
+    write_page_file(file, page, format_count(len(slugs), "incident"))
+    return GOOD
 
 
 def _rehearse(slugs: Iterable[str], runs_dir: Path) -> int:
@@ -261,15 +303,22 @@ def _load_headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     )
 
 
-def _require_recorded_pairs(slugs: Iterable[str], runs_dir: Path) -> None:
-    """Raise an error unless every incident has recorded runs of its broken and its fixed variant."""
-    from scenarios.catalog import command_argument
+def _find_recording(slug: str, runs_dir: Path) -> tuple[Path, Path] | None:
     from scenarios.verdict.verdicts import last_good_pair
     from tui.modes.demo.recordings import find_shipped_pair
 
-    if missing := [slug for slug in slugs if not (find_shipped_pair(slug) or last_good_pair(runs_dir, slug))]:
+    return last_good_pair(runs_dir, slug) or find_shipped_pair(slug)
+
+
+def _require_recorded_pairs(slugs: Sequence[str], runs_dir: Path) -> dict[str, tuple[Path, Path]]:
+    """Return the recorded broken and fixed runs of each incident. Raise an error if any has none."""
+    from scenarios.catalog import command_argument
+
+    pairs = {slug: pair for slug in slugs if (pair := _find_recording(slug, runs_dir))}
+    if missing := [slug for slug in slugs if slug not in pairs]:
         only = ",".join(map(command_argument, missing))
         raise UsageError(f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {only}")
+    return pairs
 
 
 async def _run_presentation(ui: UiState, runs_dir: Path, theme: str, share: ShareSettings | None) -> int:

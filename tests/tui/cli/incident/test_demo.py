@@ -25,11 +25,20 @@ from tui.cli.incident.rehearsal import RehearsalResult, format_rehearsal
 def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--list", "--only", "2,election storm", "--minutes", "9", "--runs", str(tmp_path)]) == GOOD
     lines = capsys.readouterr().out.splitlines()
-    assert [line.split()[:2] for line in lines[::2]] == [["0:00", "stale-lock-holder"], ["4:30", "election-storm"]]
-    assert all(line.endswith("not run yet; ships with a recording") for line in lines[::2])
+    entries = [line for line in lines if not line.startswith(8 * " ")]
+    assert [line.split()[:2] for line in entries] == [["0:00", "stale-lock-holder"], ["4:30", "election-storm"]]
+    assert all(line.endswith("not run yet; ships with a recording") for line in entries)
     demo = load_incident("stale-lock-holder").spec.demo
     assert demo is not None
     assert lines[1].strip() == demo.summary
+
+
+def test_playlist_has_the_prompts_and_references(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["demo", "--list", "--only", "stale-lock-holder", "--runs", str(tmp_path)]) == GOOD
+    question, fix, *references = map(str.strip, capsys.readouterr().out.splitlines()[2:])
+    assert question == "Ask the audience: How many customers are charged twice? Answer d: all ten"
+    assert fix == "After the broken run, ask: Which change fixes the failure? Answer c: Enable fencing tokens"
+    assert any(line.startswith("See also: ") and "Kleppmann" in line for line in references)
 
 
 def test_playlist_counts_the_incidents_without_any_recording(
@@ -141,6 +150,42 @@ def test_rehearsal_reports_readiness_and_fallbacks(
     monkeypatch.setattr("tui.cli.incident.rehearsal.last_good_pair", lambda _runs, _slug: (kept, kept))
     assert run(command) == VIOLATION
     assert "recorded 22 Dec 09:12" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("options", "rehearsed"),
+    [([], ["retry-double-charge"]), (["--rehearse"], ["stale-lock-holder", "retry-double-charge"])],
+)
+def test_failed_rehearsal_exports_nothing(options, rehearsed, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
+    monkeypatch.setattr(Acted, "ends", {"retry-double-charge": "VACUOUS"})
+    file = tmp_path / "demo.html"
+    file.write_text("previous")
+    command = ["demo", "stale-lock-holder,retry-double-charge", "--runs", str(tmp_path), "--export", str(file)]
+    assert run([*command, *options]) == VIOLATION
+    out, err = capsys.readouterr()
+    assert [line.split()[0] for line in out.splitlines() if ", fixed " in line] == rehearsed
+    assert "nothing was exported" in err
+    assert file.read_text() == "previous"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (["missing/demo.html"], "cannot write missing/demo.html"),
+        (["demo.txt"], "ends in .html"),
+        (["demo.html", "--theme", "none"], "unknown theme"),
+        (["demo.html", "--list"], "saves a whole playlist"),
+        (["demo.html", "--recorded"], "no recorded runs of retry-double-charge"),
+        (["demo.html", "--recorded", "--rehearse"], "cannot be combined with --recorded"),
+    ],
+)
+def test_bad_export_option_fails_before_the_rehearsal(arguments, error, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
+    monkeypatch.chdir(tmp_path)
+    assert run(["demo", "retry-double-charge", "--runs", "runs", "--export", *arguments]) == USAGE
+    out, err = capsys.readouterr()
+    assert (out, error in err) == ("", True)
 
 
 def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
