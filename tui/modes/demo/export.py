@@ -20,7 +20,7 @@ from tui.modes.demo.recordings import open_run_dir
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.picture import SIDE_BY_SIDE_WIDTH_MIN, render_comparison
+from tui.modes.incidents.panes.picture import SIDE_BY_SIDE_WIDTH_MIN, prepare_scene, render_comparison
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 from tui.state import Row, UiState
@@ -28,7 +28,8 @@ from tui.widgets.sequence import SYMBOLS
 from tui.widgets.themes import ThemeStyles
 
 _STEPS_PER_S = 1  # leaves time to read a step's label
-_STACKED_WIDTH = 80  # a phone scales this down; in its own width, the labels would take the rows of some steps
+_FULL_WIDTH = 80  # every picture fits this width, which a phone scales down
+_PHONE_ACTORS_MAX = 4  # more cards are clipped at a phone's own width
 _DEFAULT_CAPTIONS = {BROKEN: "The broken run.", FIXED: "The same scenario, with the fix applied."}
 
 
@@ -81,9 +82,12 @@ def _list_run_slides(
 def _render_stage(
     view: IncidentView, ui: UiState, step: str, moment: RunView | None, width: int, height: int
 ) -> list[Row]:
+    scene = prepare_scene(view, step) if moment else None
+    if scene and len(scene.picture.sequence.actors) > _PHONE_ACTORS_MAX:
+        width = max(width, _FULL_WIDTH)
     return stage.rows(view, ui.with_mode_state(DemoState((view.slug,), step=step, moment=moment)), width, height)
 
 
 def _render_lesson(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Put the runs side by side in a wide window, and one above the other on a phone."""
-    return render_comparison(view, ui, SIDE_BY_SIDE_WIDTH_MIN if width > _STACKED_WIDTH else _STACKED_WIDTH, height)
+    return render_comparison(view, ui, SIDE_BY_SIDE_WIDTH_MIN if width > _FULL_WIDTH else _FULL_WIDTH, height)
