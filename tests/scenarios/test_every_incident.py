@@ -176,6 +176,25 @@ def test_picture_agrees_with_the_records_and_the_oracle(card: IncidentSpec, real
         check_picture(card, Path(real_runs.outcome(card.slug, variant).run_dir))
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("slug", "useless_setting"),
+    [
+        ("stale-lock-holder", "check_before_write=on"),
+        ("retry-double-charge", "server_idem=on"),
+        ("idempotency-key-collision", "key_ttl_ms=50"),
+        ("outbox-double-publish", "qos=2"),
+        ("double-refund", "idempotency=on"),
+    ],
+)
+def test_picture_holds_for_other_seeds_and_settings(slug: str, useless_setting: str, real_runs: RealRuns) -> None:
+    outcomes = [real_runs.outcome(slug, "broken", seed=seed) for seed in (11, 12, 13)]
+    outcomes.append(real_runs.outcome(slug, "broken", (useless_setting,)))
+    for outcome in outcomes:
+        assert outcome.verdict == "FAIL"
+        check_picture(load_incident(slug).spec, Path(outcome.run_dir))
+
+
 @each_pair
 def test_verdict_is_reproduced_from_the_files(card: IncidentSpec, real_runs: RealRuns) -> None:
     for variant in VARIANTS:

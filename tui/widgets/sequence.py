@@ -235,6 +235,8 @@ class _Steps:
         return ends is None or cell_len(_label(step)) + 3 <= abs(ends[0] - ends[1])
 
     def _needs_row_above(self, step: Step) -> bool:
+        if step.receiver in self._centers and not step.sender:
+            return not self._place_beside(_label(step), self._centers[step.receiver], self._centers[step.receiver])
         ends = self._find_ends(step)
         return not (ends is None or self._fits_inside(step) or self._place_beside(_label(step), *sorted(ends)))
 
@@ -273,7 +275,8 @@ class _Steps:
         elif step.receiver in self._centers and not step.sender:
             center = self._centers[step.receiver]
             canvas.put(center, y, *_mark_note(step, style))
-            x = self._place_beside(label, center, center) or center - cell_len(label) // 2
+            if not (x := self._place_beside(label, center, center)):
+                x, y = center - cell_len(label) // 2, y - 1
         else:
             names = " → ".join(filter(None, (step.sender, step.receiver)))
             label = f" {names}:{label}" if names else label

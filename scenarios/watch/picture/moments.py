@@ -20,7 +20,8 @@ def list_moments(updates: Sequence[RunUpdate], preferred_subject: str = "") -> l
     times_ns = sorted(set(picture.times_ns))[:-1]
     if picture.spec.form != "sequence":
         length_ns = (whole.ended_ns or whole.now_ns) - whole.workload_start_ns
-        times_ns = [whole.workload_start_ns + length_ns * step // _CHART_STEPS for step in range(_CHART_STEPS)]
+        even_ns = (whole.workload_start_ns + length_ns * step // _CHART_STEPS for step in range(_CHART_STEPS))
+        times_ns = sorted({*even_ns, *(at_ns for at_ns in times_ns[:_CHART_STEPS] if at_ns > whole.workload_start_ns)})
     playback = Playback(updates)
     moments = [RunView()]
     for at_ns in times_ns:

@@ -28,6 +28,11 @@ def test_arrow_points_at_its_receiver_and_a_refusal_does_not():
     assert (find_row(rows, "late")[a + 1], find_row(rows, "late")[b - 1]) == ("─", "╳")
 
 
+def test_long_note_leaves_the_mark_on_its_lifeline_visible():
+    rows = draw([Step(0, "a long note " * 3, receiver="b")], (60, 6))
+    assert rows.index(find_row(rows, "●")) == rows.index(find_row(rows, "long note")) + 1
+
+
 def test_wall_stands_between_the_sides_while_the_partition_lasts():
     rows = draw([Step(0, "cut", sides=(frozenset("a"), frozenset("bc"))), Step(1, "healed")])
     a, b, _ = (index for index, glyph in enumerate(find_row(rows, "┬")) if glyph == "┬")

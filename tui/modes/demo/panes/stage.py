@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from scenarios.spec.questions import Answer, letter_of
+from scenarios.spec.questions import FIX_QUESTION, Answer, letter_of
 from tui.modes.demo.panes.agenda import render_agenda
 from tui.modes.demo.panes.steps import hide_runs_during_restart
 from tui.modes.demo.state import DemoState
@@ -59,7 +59,7 @@ def _render_question_step(view: IncidentView, incident: IncidentDetails, ui: UiS
         [
             requirement,
             alerts,
-            [_render_line("What is the root cause?", "title")],
+            [_render_line(question.opening[0], "title")],
             *_render_answers(question.causes, width),
         ],
         height,
@@ -83,7 +83,7 @@ def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiStat
             *_render_correct_answers(incident.questions.outcomes, width),
             *_render_correct_cause(incident, width),
         ]
-    question = [_render_line("Which change fixes the failure?", "title")]
+    question = [_render_line(FIX_QUESTION, "title")]
     return _with_blank_lines([cause_lines, question, *_render_answers(incident.questions.fixes, width)], height)
 
 
