@@ -43,7 +43,9 @@ def test_watched_run_shows_verdict_and_sets_exit_code(
 ) -> None:
     t = terminal(*size)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
-    t.until(r"02 stale-lock-holder", r"FAIL +10 violations", r"2 ✖", r"w1 +○")
+    t.until(r"02 stale-lock-holder", r"✖ 10 customers charged twice")
+    t.press("e")
+    t.until(r"FAIL +10 violations", r"2 ✖", r"w1 +○")
     t.press("Enter")
     t.until("RAW RECORDS", r"ledger/payd\.jsonl:\d+", r'"kind":"charged"')
     t.press("Escape")
@@ -54,10 +56,27 @@ def test_watched_run_shows_verdict_and_sets_exit_code(
     assert "stale-lock-holder · broken · FAIL · 10 violations" in screen
 
 
+def test_picture_opens_the_screen_and_follows_a_changed_setting(terminal: OpenTerminal, runtime: Path) -> None:
+    t = terminal(80, 24)
+    t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
+    t.until(r"‖▸w1", r"PAUSED")
+    t.until(r"BROKEN +✖ 10 customers charged twice", r"━ ✖ ", r"e Evidence +S Settings", gone="TIMELINE")
+    t.press("S")
+    t.until(r"SETTINGS", r"▸ fencing", r"e Picture")
+    t.press("t", "b")
+    t.until(r"BROKEN +✓ 0 customers charged twice +fencing=on", r" ✓ .*╳", gone="━ ✖ ")
+    t.press("e")
+    t.until(r"TIMELINE", r"rejected as stale 10 ✓")
+    t.press("q")
+    assert "over 0" in t.wait_for_exit()
+
+
 @pytest.mark.slow
 def test_enabling_fencing_during_the_pause_fixes_the_run(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
+    t.until(r"e Evidence")
+    t.press("e")
     t.until(r"‖Z")
     t.press("t")
     t.until(r"set fencing=on", r"fencing set to on", r"modified manually")
@@ -76,10 +95,10 @@ def test_broken_and_fixed_run_side_by_side_and_appear_in_the_list(terminal: Open
     t.start("run", "stale-lock-holder", "--watch", "--without", "faults", XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"VACUOUS", r"is inconclusive")
     t.press("v")
-    t.until(r"BROKEN \[[^\]]*‖", r"FIXED \[[^\]]*‖")
+    t.until(r"BROKEN \[[^\]]*‖", r"(?s)PAUSED.*PAUSED")
     t.until(r"FAIL 10 │ (fixed )?PASS", r"the fixed run passed")
     t.press("Escape")
-    t.until(r"▸02 stale-lock-holder +FAIL +PASS", r"24 available")
+    t.until(r"▸02 Stale lock holder writes after TTL expiry +FAIL +PASS", r"24 available")
     t.press("1")
     t.until(r"no lab is running")
     t.press("q")
@@ -90,7 +109,7 @@ def test_broken_and_fixed_run_side_by_side_and_appear_in_the_list(terminal: Open
 def test_quitting_mid_run_leaves_no_processes(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(80, 24)
     t.start(*WATCH, XDG_STATE_HOME=str(runtime / "state"))
-    t.until(r"running +\d", r"‖Z", r"pause w1 +▒")
+    t.until(r"running +\d", r"‖▸w1", r"PAUSED")
     forked = [pid for pid in _descendants(t) if _belongs_to_run(pid)]
     (runner,) = [pid for pid in forked if parent_of(pid) not in forked]
     assert len(forked) > 5
@@ -106,6 +125,8 @@ def test_finished_run_can_be_replayed(terminal: OpenTerminal, runtime: Path) -> 
     t.until(r"fixed · PASS", r"over 0")
     (run_dir,) = (runtime / "runs").iterdir()
     t.start("replay", str(run_dir))
+    t.until(r"FIXED +✓ 0 customers charged twice", r" ✓ .*╳")
+    t.press("e")
     t.until(r"FIXED \[○+\]", r"PASS +0 violations", r"rejected as stale 10 ✓", r"not run yet")
     t.press("q")
     assert "over 0" in t.wait_for_exit()
@@ -117,7 +138,7 @@ def test_incidents_tab_opens_from_a_live_lab(terminal: OpenTerminal, runtime: Pa
     t.start("live", "-n", "3", XDG_STATE_HOME=str(runtime / "state"))
     t.until(r"Healthy: n\d is the leader")
     t.press("5")
-    t.until(r"INCIDENTS │ 24 available", r"02 stale-lock-holder")
+    t.until(r"INCIDENTS │ 24 available", r"02 Stale lock holder")
     t.press("Escape")
     t.until(r"Healthy: n\d is the leader")
     t.press("5", "v")
@@ -132,6 +153,8 @@ def test_incidents_tab_opens_from_a_live_lab(terminal: OpenTerminal, runtime: Pa
 def test_ascii_option_draws_only_ascii(terminal: OpenTerminal, runtime: Path) -> None:
     t = terminal(120, 36)
     t.start(*WATCH, "--ascii", XDG_STATE_HOME=str(runtime / "state"))
+    assert t.until(r"PAUSED").isascii()
+    t.press("e")
     text = t.until(r"=Z", r"pause w1 +%")
     assert text.isascii()
     t.until(r"FAIL +10 violations", r"2 x")

@@ -86,20 +86,24 @@ def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
         ).strip(),
     )
     assert said in shown
-    assert {"m Manual", "? Help", "q Quit"} <= set(shown)
+    assert {"e Evidence", "S Settings", "? Help", "q Quit"} <= set(shown)
 
 
 @pytest.mark.parametrize(
     ("ui", "keys"),
     [
         (UiState(screen="incidents"), "enter Open|b Broken|c Fixed|v Both|m Manual|tab Pane|? Help|q Quit"),
-        (UiState(screen="run"), "b Broken|c Fixed|v Both|m Manual|←→ Side|t Setting|z Zoom|? Help|q Quit"),
+        (UiState(screen="run"), "b Broken|c Fixed|v Both|e Evidence|S Settings|t Setting|? Help|q Quit"),
+        (
+            ui_state(screen="run", has_no_runs=True),
+            "b Broken|c Fixed|v Both|m Manual|S Settings|t Setting|? Help|q Quit",
+        ),
         (
             ui_state(screen="run", is_busy=True),
-            "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit",
+            "s Stop|←→ Side|e Evidence|t Setting|g Pause|x Crash|: Cmd|? Help|q Quit",
         ),
     ],
-    ids=["list", "over", "going"],
+    ids=["list", "over", "untried", "going"],
 )
 def test_small_terminal_shows_only_applicable_keys(ui: UiState, keys: str) -> None:
     assert [key.strip() for key in re.split("  +", text(key_rows(MODES, ui, 80)[0]).strip())] == keys.split("|")

@@ -49,7 +49,7 @@ async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() ->
 
 
 def test_selection_is_valid_before_the_first_frame() -> None:
-    app = FaultlineApp(FakeSession(), EMPTY, ui_state(screen="run", pane=2, process="n1"))
+    app = FaultlineApp(FakeSession(), EMPTY, ui_state(screen="run", pane=3, process="n1"))
     app.context.controller_for_class(IncidentsMode).runs.publish(incidents_at(1.6))
     assert (
         app.store.ui.mode_state(IncidentState).variant,

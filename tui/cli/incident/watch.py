@@ -13,7 +13,7 @@ from cluster.telemetry.view import EMPTY
 from scenarios.watch.request import RunOptions
 from tui.cli.exits import GOOD, INTERRUPTED
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.state import VARIANTS, IncidentState
+from tui.modes.incidents.state import IncidentState
 from tui.state import UiState
 
 if TYPE_CHECKING:
@@ -30,8 +30,7 @@ def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, asc
     from tui.cli.dashboard import require_terminal
 
     require_terminal()
-    pane = 1 + VARIANTS.index(options.variant)
-    ui = UiState(screen="run", pane=pane, ascii=ascii_only, has_lab=False)
+    ui = UiState(screen="run", ascii=ascii_only, has_lab=False)
     ui = ui.with_mode_state(IncidentState(slug=slug, variant=options.variant))
     return asyncio.run(_watch(slug, options, runs_dir, theme, ui))
 

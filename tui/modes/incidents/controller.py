@@ -24,7 +24,17 @@ from tui.modes.incidents.editor_prompt import EDITOR_PROMPT_KIND, EditorPrompt
 from tui.modes.incidents.reducer import SelectionChanged, VariantChosen, apply_view_change, reconcile_selection
 from tui.modes.incidents.search import SEARCH_PROMPT_KIND, IncidentSearch
 from tui.modes.incidents.setting_values import value_cycle
-from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, FIXED, VARIANTS, IncidentState
+from tui.modes.incidents.state import (
+    BROKEN,
+    DIFFERENCES_PANE,
+    FIXED,
+    PANE_BY_VARIANT,
+    PICTURE_PANE,
+    SETTINGS_PANE,
+    VARIANT_BY_PANE,
+    VARIANTS,
+    IncidentState,
+)
 from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
@@ -180,8 +190,7 @@ class IncidentController(Controller):
             await self.runs.load_catalog()
             await self.runs.show_run_dir_with_counterpart(run_dir)
             self._store.dispatch(SelectionChanged("slug", self._view.slug))
-            first = next(iter(self._view.runs))
-            self._store.dispatch(VariantChosen(first if self._view.differences is None else VARIANTS[0]))
+            self._store.dispatch(VariantChosen(next(iter(self._view.runs))))
 
         self._dashboard.run_in_background(open_run(), "visit")
 
@@ -275,9 +284,16 @@ class IncidentController(Controller):
         index = self._store.ui.pane
         for _ in range(count):
             index = (index - 1 + by) % max(1, count) + 1
-            if self._store.ui.screen != "run" or index > len(VARIANTS) or VARIANTS[index - 1] == self._state.variant:
+            if self._store.ui.screen != "run" or VARIANT_BY_PANE.get(index) in (None, self._state.variant):
                 break
-        self._store.dispatch(r.PaneChosen(count, to=index))
+        self._focus(index)
+
+    def _focus(self, pane: int) -> None:
+        self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=pane))
+
+    def _toggle_evidence(self) -> None:
+        evidence = PANE_BY_VARIANT[self._state.variant] if self._view.differences is None else DIFFERENCES_PANE
+        self._focus(evidence if self._store.ui.pane == PICTURE_PANE else PICTURE_PANE)
 
     def _select_incident(self, slug: str) -> None:
         self._store.dispatch(SelectionChanged("slug", slug))
@@ -319,6 +335,8 @@ class IncidentController(Controller):
             "side-broken": partial(self._store.dispatch, VariantChosen(BROKEN)),
             "side-fixed": partial(self._store.dispatch, VariantChosen(FIXED)),
             "change-setting": self._cycle_setting,
+            "toggle-evidence": self._toggle_evidence,
+            "show-settings": partial(self._focus, SETTINGS_PANE),
             "records": self._show_details,
             "inject-fault": partial(self._answer_fault_prompt, AS_PLANNED, "inject fault"),
             "skip-fault": partial(self._answer_fault_prompt, NO_FAULT, "skip fault"),
@@ -333,8 +351,6 @@ class IncidentController(Controller):
     def _open_selected_incident(self) -> None:
         """Show the run screen for the incident that is selected in the catalog."""
         self._show_screen("run")
-        if self._view.differences is not None:
-            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=DIFFERENCES_PANE))
         self._load_selected_incident()
 
     def _show_details(self) -> None:
@@ -344,7 +360,7 @@ class IncidentController(Controller):
         records of the selected violation.
         """
         if self._dashboard.focused_pane() == "differences":
-            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=VARIANTS.index(self._state.variant) + 1))
+            self._focus(PANE_BY_VARIANT[self._state.variant])
         elif records := self._selected_violation_records():
             self._dashboard.open("records", records)
         else:
@@ -358,6 +374,8 @@ class IncidentController(Controller):
         """Show the run screen and start the given variants. A `manual` run asks before each fault."""
         variant = self._state.variant if self._state.variant in variants else variants[0]
         self._show_screen("run")
+        if self._store.ui.pane == SETTINGS_PANE:  # the settings are chosen, so show their effect
+            self._focus(PICTURE_PANE)
         self._store.dispatch(VariantChosen(variant))
         self._store.set_ui_fields(status=StatusText())  # "for the next run" no longer applies
         self._dashboard.run_in_background(self.runs.run(self._state.slug, variants, manual=manual), "run")

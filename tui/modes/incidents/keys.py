@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.state import PICTURE_PANE, IncidentState
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES
 from tui.shell.mode import Footer
@@ -12,11 +12,13 @@ TOPICS = {"incidents": "Incidents"}
 
 # Each group maps action names to priorities. A narrow footer drops the highest numbers first.
 _FOOTER_GROUPS = (
-    {"open": 1, "run-broken": 1, "run-fixed": 2, "run-both": 1, "run-manual": 2, "stop-run": 1},
+    {"open": 1, "run-broken": 1, "run-fixed": 3, "run-both": 1, "run-manual": 3, "stop-run": 1},
     {
         "inject-fault": 0,
         "skip-fault": 0,
         "side-broken": 4,
+        "toggle-evidence": 1,
+        "show-settings": 2,
         "change-setting": 2,
         "records": 5,
         "act-pause": 2,
@@ -29,7 +31,7 @@ _FOOTER_GROUPS = (
     FOOTER_TAIL_PRIORITIES,
 )
 # The footer shows `IDLE_ACTIONS` only while no run is in progress, and `RUNNING_ACTIONS` only during a run.
-IDLE_ACTIONS = frozenset({"run-broken", "run-fixed", "run-both", "run-manual", "records"})
+IDLE_ACTIONS = frozenset({"run-broken", "run-fixed", "run-both", "run-manual", "records", "show-settings"})
 RUNNING_ACTIONS = frozenset({"stop-run", "act-pause", "act-crash", "act-restart", "act-heal", "write", "act-command"})
 
 ACTIONS = (
@@ -135,6 +137,24 @@ ACTIONS = (
         group="incidents",
         label="Fixed side",
         description="Select the fixed run.",
+    ),
+    Action(
+        name="toggle-evidence",
+        scope="run",
+        keys=("e",),
+        key_label="e",
+        group="incidents",
+        label="Evidence",
+        description="Switch between the picture and the evidence: tables, differences, timeline and verdict.",
+    ),
+    Action(
+        name="show-settings",
+        scope="run",
+        keys=("S", "shift+s"),
+        key_label="S",
+        group="incidents",
+        label="Settings",
+        description="Show the settings. Select one with ↑ and ↓.",
     ),
     Action(
         name="change-setting",
@@ -289,4 +309,10 @@ def footer(ui: UiState) -> Footer:
         hidden.add("change-setting")
     if not state.editor:
         hidden.add("write")
-    return Footer(_FOOTER_GROUPS, hidden, labels={"change-setting": state.setting_key_labels})
+    labels = {"change-setting": state.setting_key_labels}
+    if ui.pane != PICTURE_PANE:
+        labels["toggle-evidence"] = ("Picture",)
+        hidden.add("show-settings")
+    elif state.has_no_runs:
+        hidden.add("toggle-evidence")
+    return Footer(_FOOTER_GROUPS, hidden, labels=labels)

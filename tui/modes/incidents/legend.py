@@ -6,6 +6,7 @@ from tui.modes.incidents.panes import timeline
 from tui.modes.incidents.panes.run_status import CHANGED_MARK
 from tui.modes.incidents.panes.strips import HIGHLIGHT_GLYPH, SHADES
 from tui.modes.incidents.panes.values import CAUSED_BY_FAULT_MARK
+from tui.widgets import sequence
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
 PROCESS_LANE_SYMBOLS = [Symbol(*entry) for entry in timeline.LEGEND]
@@ -20,6 +21,7 @@ LEGENDS: dict[str, Legend] = {
         ],
     },
     "run": {
+        "Picture": [Symbol("▶", "text", "request or response"), *sequence.SYMBOLS],
         "Processes and timeline": [
             Symbol("▸", "marked", "selected process, run or setting"),
             node_symbol("follower", "running"),

@@ -25,7 +25,7 @@ class IncidentsMode(Mode["IncidentController"]):
         "run": "tui.modes.incidents.screens.run:RunScreen",
     }
     overlays = {"records": "tui.modes.incidents.screens.records:RecordsScreen"}
-    animated_panes = frozenset({"incident_timeline", BROKEN, FIXED})
+    animated_panes = frozenset({"incident_picture", "incident_timeline", BROKEN, FIXED})
     panes = {
         BROKEN: "tui.modes.incidents.panes.broken",
         "incidents": "tui.modes.incidents.panes.catalog",
@@ -33,6 +33,7 @@ class IncidentsMode(Mode["IncidentController"]):
         "differences": "tui.modes.incidents.panes.differences",
         FIXED: "tui.modes.incidents.panes.fixed",
         "incident_narrator": "tui.modes.incidents.panes.narrator",
+        "incident_picture": "tui.modes.incidents.panes.run_picture",
         "incident_summary": "tui.modes.incidents.panes.summary_bar",
         "incident_settings": "tui.modes.incidents.panes.settings",
         "incident_timeline": "tui.modes.incidents.panes.timeline",

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.setting_values import displayed_values, value_cycle
-from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, VARIANTS, IncidentState
+from tui.modes.incidents.state import BROKEN, DIFFERENCES_PANE, PANE_BY_VARIANT, VARIANT_BY_PANE, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.shell.reducer import ModeChange
 from tui.state import UiState
@@ -35,16 +35,16 @@ class VariantChosen(ModeChange, frozen=True):
 
     def apply(self, ui: UiState) -> UiState:
         ui = ui.with_mode_fields(IncidentState, variant=self.variant)
-        if ui.screen == "run" and ui.pane <= len(VARIANTS):
+        if ui.screen == "run" and ui.pane in VARIANT_BY_PANE:
             # A variant's pane has the focus, so move the focus to the pane of the newly selected variant.
-            return replace(ui, pane=1 + VARIANTS.index(self.variant))
+            return replace(ui, pane=PANE_BY_VARIANT[self.variant])
         return ui
 
 
 def apply_view_change(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
     """Update the focus and the title bar after the view has changed from `old` to `new`."""
     # When the comparison of the two runs becomes available, the focus moves to it from either variant's pane.
-    if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(VARIANTS):
+    if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane in VARIANT_BY_PANE:
         # Fixes are tried on the broken variant, whichever variant ran last.
         ui = replace(ui, pane=DIFFERENCES_PANE).with_mode_fields(IncidentState, variant=BROKEN)
     # While a run waits for the user to choose a fault, the title bar shows the incident's number as a badge.
@@ -63,8 +63,7 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
     Also update the `IncidentState` fields that are derived from `view`, such as whether a run is in progress.
     """
     state = ui.mode_state(IncidentState)
-    # The first panes of the run screen show the variants.
-    variant = VARIANTS[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(VARIANTS) else state.variant
+    variant = VARIANT_BY_PANE.get(ui.pane, state.variant) if ui.screen == "run" else state.variant
     is_running = variant in view.running_variants
     offers = view.runs[variant].pending_faults if is_running and variant in view.runs else ()
     processes = view.process_names(variant)

@@ -9,9 +9,13 @@ FIXED = "canonical"  # the name in incident specs, run directories and JSON
 VARIANTS = (BROKEN, FIXED)
 EXPECTED_VERDICTS = {BROKEN: "FAIL", FIXED: "PASS"}
 
-# Values of `UiState.pane` on the run screen. Panes 1 and 2 show the broken and the fixed run.
-TIMELINE_PANE = 3
-DIFFERENCES_PANE = 6
+# Values of `UiState.pane` on the run screen. All but the picture are the *evidence*, which includes the settings.
+PICTURE_PANE = 1
+PANE_BY_VARIANT = {BROKEN: 2, FIXED: 3}
+VARIANT_BY_PANE = {pane: variant for variant, pane in PANE_BY_VARIANT.items()}
+TIMELINE_PANE = 4
+SETTINGS_PANE = 5
+DIFFERENCES_PANE = 7
 
 
 class IncidentState(ModeState, frozen=True):

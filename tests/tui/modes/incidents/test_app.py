@@ -34,8 +34,10 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
-        while "charged by" not in text_of(app, "incident_verdict"):
+        while "FAIL" not in text_of(app, "title"):
             await pilot.pause()
+        await pilot.press("e")
+        await painted(pilot)
         assert "order-1: charged by w2, and again by w1" in text_of(app, "incident_verdict")
         await pilot.press("enter")
         await painted(pilot)
@@ -46,7 +48,7 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
         await pilot.press("escape", "5")
         await painted(pilot)
         assert app.store.ui.screen == "incidents"
-        assert "stale-lock-holder" in text_of(app, "incidents")
+        assert "Stale lock holder" in text_of(app, "incidents")
 
 
 @pytest.mark.parametrize(("key", "screen"), [("6", "faults"), ("tab", "run")])
@@ -66,8 +68,10 @@ async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str,
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
-        while "charged by" not in text_of(app, "incident_verdict"):
+        while "FAIL" not in text_of(app, "title"):
             await pilot.pause()
+        await pilot.press("e")
+        await painted(pilot)
         await pilot.press("enter")
         await painted(pilot)
         assert isinstance(app.screen, RecordsScreen)

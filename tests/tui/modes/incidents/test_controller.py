@@ -18,6 +18,7 @@ from scenarios.watch.run_view import ObservedProcess, PendingFault
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
+from tui.modes.drill.mode import DrillMode
 from tui.modes.incidents import commands
 from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.mode import IncidentsMode
@@ -179,7 +180,7 @@ def test_pause_prompts_for_a_duration_and_can_be_cancelled() -> None:
 def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
     bench = Bench()
     assert bench.press("down").ui.mode_state(IncidentState).process == "w2"
-    assert bench.press("tab", "down").ui.mode_state(IncidentState).process == "fraud"  # the course has the same cursor
+    assert bench.press("tab", "tab", "down").ui.mode_state(IncidentState).process == "fraud"  # in the timeline
     assert bench.press("tab", "down").ui.mode_state(IncidentState).setting == "lock"
     bench = Bench(incidents_at()).press("shift+tab", "shift+tab", "down", "down")
     assert bench.focused_pane() == "incident_verdict"
@@ -188,30 +189,67 @@ def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
 
 
 def test_comparison_gets_the_focus_and_enter_shows_all_rows() -> None:
-    bench = Bench()
+    bench = Bench().press("e")
     bench.incident_keys.publish(incidents_at())
     assert bench.focused_pane() == "differences"
     assert bench.press("enter").focused_pane() == "broken"
 
 
 def test_comparison_changes_settings_on_the_broken_side() -> None:
-    bench = Bench(incidents_at(sides=("broken",))).press("right")
+    bench = Bench(incidents_at(sides=("broken",))).press("e", "right")
     assert bench.ui.mode_state(IncidentState).variant == "canonical"
     bench.incident_keys.publish(incidents_at())
     assert bench.ui.mode_state(IncidentState).variant == "broken"
 
 
+def test_picture_keeps_the_focus_and_the_side_when_the_runs_finish() -> None:
+    bench = Bench().press("right")
+    bench.incident_keys.publish(incidents_at())
+    assert (bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == ("canonical", "incident_picture")
+
+
+def test_one_key_switches_between_the_picture_and_the_evidence() -> None:
+    finished = Bench(incidents_at(), screen="incidents")
+    assert [finished.press(key).focused_pane() for key in ("enter", "e", "e")] == [
+        "incident_picture",
+        "differences",
+        "incident_picture",
+    ]
+    assert Bench().press("right", "e").focused_pane() == "canonical"
+
+
+@pytest.mark.parametrize("screen", DrillMode.screens)
+def test_drill_has_no_picture_and_no_key_that_leads_to_one(screen: str) -> None:
+    assert not any("picture" in module for module in DrillMode.panes.values())
+    ui = ui_state(screen=screen)
+    offered = {action.name for action in MODES.actions if action.is_offered(ui, MODES.current(ui).scopes(ui))}
+    assert "help" in offered
+    assert offered.isdisjoint({"menu", *(action.name for action in IncidentsMode.actions)})
+
+
+def test_run_returns_to_the_picture_from_the_settings_but_not_from_the_evidence() -> None:
+    bench = Bench(incidents_at())
+    assert [bench.press(key).focused_pane() for key in "Sbeb"] == [
+        "incident_settings",
+        "incident_picture",
+        "differences",
+        "differences",
+    ]
+
+
 def test_tab_skips_the_unselected_run_panel() -> None:
-    bench = Bench()
-    assert [bench.press("tab").focused_pane() for _ in range(4)] == [
+    bench = Bench().press("e")
+    assert [bench.press("tab").focused_pane() for _ in range(5)] == [
         "incident_timeline",
         "incident_settings",
         "incident_verdict",
+        "incident_picture",
         "broken",
     ]
     bench.press("right")
     assert (bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == ("canonical", "canonical")
-    assert [bench.press("shift+tab").focused_pane() for _ in range(4)] == [
+    assert [bench.press("shift+tab").focused_pane() for _ in range(5)] == [
+        "incident_picture",
         "incident_verdict",
         "incident_settings",
         "incident_timeline",
@@ -341,7 +379,7 @@ def test_running_one_side_from_the_catalog_selects_it() -> None:
     assert (bench.ui.screen, bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == (
         "run",
         "canonical",
-        "canonical",
+        "incident_picture",
     )
 
 
@@ -372,10 +410,10 @@ def test_disarmed_keys_inject_no_faults() -> None:
 
 
 def test_opening_a_finished_run_selects_its_side() -> None:
-    bench = Bench(replace(incidents_at(), runs={"canonical": incidents_at().runs["canonical"]}, differences=None))
+    bench = Bench(replace(incidents_at(), runs=dict(reversed(incidents_at().runs.items()))))
     bench.incident_keys.show_stored_run(Path("/runs/one"))
     assert bench.incident_runs.asked == [("load",), ("open", "one")]
-    assert (bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == ("canonical", "canonical")
+    assert (bench.ui.mode_state(IncidentState).variant, bench.focused_pane()) == ("canonical", "incident_picture")
 
 
 def test_selections_stay_valid() -> None:

@@ -12,10 +12,10 @@ from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES
 from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import clip, fit, pad, window_around
+from tui.widgets.drawing.spans import clip, fit, pad, width_of, window_around
 
-NAME_WIDTH = 30
-VERDICT_WIDTH = 15  # fits "VACUOUS, ERROR"
+TITLE_WIDTH_MIN = 30  # a narrower pane omits the verdicts
+VERDICT_WIDTH = 8  # fits "VACUOUS"; a longer text takes its room from the title
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -29,12 +29,17 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_heading(width: int) -> list[Span]:
-    spans: list[Span] = [("    incident", "axis")]
-    if width >= NAME_WIDTH + 2 * VERDICT_WIDTH:
-        for i, variant in enumerate(VARIANTS):
-            pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
-            spans.append((VARIANT_LABELS[variant].lower(), "axis"))
-    return spans
+    headings = [(VARIANT_LABELS[variant].lower().ljust(VERDICT_WIDTH), "axis") for variant in VARIANTS]
+    return _join_columns([("    incident", "axis")], headings, width)
+
+
+def _join_columns(title: list[Span], verdicts: list[Span], width: int) -> list[Span]:
+    title_width = width - width_of(verdicts)
+    if title_width < TITLE_WIDTH_MIN:
+        return title
+    spans = list(clip(title, title_width - 1))
+    pad(spans, title_width)
+    return [*spans, *verdicts]
 
 
 def _render_list(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]], int]:
@@ -77,20 +82,18 @@ def _render_entry(
     highlight = "+cursor" if is_selected else ""
     mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running_state_by_variant else (" ", "")
     spans: list[Span] = [mark, (f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
-    spans.append((entry.slug, f"{'title' if entry.implemented else 'dim'}{highlight}"))
-    if width < NAME_WIDTH + 2 * VERDICT_WIDTH:
-        return spans
-    spans = list(clip(spans, NAME_WIDTH - 1))
+    spans.append((entry.title, f"{'text' if entry.implemented else 'dim'}{highlight}"))
     if not entry.implemented:
-        pad(spans, NAME_WIDTH)
-        return [*spans, ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")]
-    for i, variant in enumerate(VARIANTS):
-        pad(spans, NAME_WIDTH + i * VERDICT_WIDTH)
-        if variant in running_state_by_variant:
-            spans.append((running_state_by_variant[variant], "accent"))
-            continue
+        text, style = ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")
+        return _join_columns(spans, [(text.ljust(2 * VERDICT_WIDTH), style)], width)
+    verdicts: list[Span] = []
+    for i, variant in enumerate(VARIANTS, 1):
         verdict = entry.last_verdicts.get(variant, "")
-        spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
-        if variant in entry.errors and verdict != "ERROR":
-            spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
-    return spans
+        if variant in running_state_by_variant:
+            verdicts.append((running_state_by_variant[variant], "accent"))
+        else:
+            verdicts.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
+            if variant in entry.errors and verdict != "ERROR":
+                verdicts.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
+        pad(verdicts, max(i * VERDICT_WIDTH, width_of(verdicts) + 1))
+    return _join_columns(spans, verdicts, width)

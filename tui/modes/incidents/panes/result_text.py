@@ -90,7 +90,7 @@ def _describe_single_run(
         next_keys = (
             f"Press t to change {selected_setting}, then b to rerun."
             if is_part_of_fix
-            else "Press tab and ↓ to select a setting. Press v to run both."
+            else "Press S and ↓ to select a setting. Press v to run both."
         )
         return f"{_describe_changed_run(view, incident, outcome, modified)} {next_keys}", "text"
     rules = join_names(_violated_rules(view.runs[outcome.variant], outcome), 3)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.panes.run_status import describe_proxy_ends
-from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.state import BROKEN, PICTURE_PANE, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.shell.footer import LAST_COMMAND_LABEL
 from tui.state import Row, Span, UiState
@@ -34,6 +34,9 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
                 (", ", "dim"),
             ]
         spans.append((f"{variant_name(state.variant)} run", "dim"))
+        if ui.pane == PICTURE_PANE and not ui.status:  # a narrow footer has no room for the key to the other picture
+            key, other = ("→", "fixed") if state.variant == BROKEN else ("←", "broken")
+            spans += [(" (", "dim"), (key, "key"), (f" {other})", "dim")]
         short = ui.status.shortest
         setting_spans: list[Span] = [("   setting ", "dim"), (state.setting or "–", "text")]
         # Omit the setting if the last action needs the space. The footer's label for the t key also names it.

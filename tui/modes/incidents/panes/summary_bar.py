@@ -1,7 +1,7 @@
 """Draws the one-line summary below the title of the incident screens.
 
-In the catalog of incidents, the line lists the main keys. During a run, it shows one state glyph per process.
-Afterward, it explains the result where possible.
+In the catalog of incidents, the line lists the main keys. During a run, it shows one state glyph per process,
+with its name above the picture. Afterward, it explains the result where possible.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ from tui.modes.incidents.panes.fault_text import describe_faults, join_texts_tha
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.setting_values import find_late_fix
-from tui.modes.incidents.state import BROKEN, VARIANTS, IncidentState
+from tui.modes.incidents.state import BROKEN, PICTURE_PANE, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, fit, format_number, width_of
+from tui.widgets.drawing.spans import count, fit, format_number, width_of, window_around
 
 # The bar warns if a run's record files have this much unread data. A smaller backlog is normal between two polls.
 BACKLOG_WARNING_BYTES = 64 * 1024
@@ -60,15 +60,22 @@ def _render_process_states(view: IncidentView, ui: UiState, width: int) -> list[
         for variant in VARIANTS
         if variant in view.runs and view.runs[variant].description is not None
     }
-    for variant, run in shown.items():
-        is_selected = variant == ui.mode_state(IncidentState).variant
+    selected = ui.mode_state(IncidentState).variant
+    # The picture may omit the process that the fault keys act on, so the bar names the processes.
+    has_names = ui.pane == PICTURE_PANE and selected in shown and view.accepts_commands(selected)
+    for variant, run in ({selected: shown[selected]} if has_names else shown).items():
+        is_selected = variant == selected
         spans += [
             ("▸" if is_selected else " ", "cursor" if is_selected else ""),
             (f"{VARIANT_LABELS[variant]} ", "title" if is_selected else "dim"),
             ("[", "faint"),
         ]
-        spans += _render_process_glyphs(run, ui, width // len(shown) - LABEL_WIDTH)
-        spans += [("]", "faint"), (f" {count(sum(run.record_counts.values()), 'record')} ", "dim")]
+        if has_names:
+            spans += [*_render_process_names(run, ui, width - LABEL_WIDTH), ("] ", "faint"), ("↑↓ target ", "dim")]
+        else:
+            spans += _render_process_glyphs(run, ui, width // len(shown) - LABEL_WIDTH)
+            records = (f"{count(sum(run.record_counts.values()), 'record')} ", "dim")
+            spans += [("] ", "faint"), ("earlier run ", "warn") if view.is_from_earlier_session(variant) else records]
         if run.unsent_bytes >= BACKLOG_WARNING_BYTES:
             spans.append((f"{run.unsent_bytes // 1024} kB behind ", "warn"))
     if view.is_busy:
@@ -78,6 +85,23 @@ def _render_process_states(view: IncidentView, ui: UiState, width: int) -> list[
     else:
         placeholder = " no runs yet"
     return spans or [(placeholder, "dim")]
+
+
+def _render_process_names(run: RunView, ui: UiState, max_width: int) -> list[Span]:
+    """Render the glyphs and names of the processes around the selected one."""
+    target = ui.mode_state(IncidentState).process
+    processes = ordered_processes(run)
+    entries: list[list[Span]] = [
+        [
+            process_glyph(each, run, ascii=ui.ascii),
+            (f"▸{target}", "cursor") if each.name == target else (f" {each.name}", "dim"),
+            (" ", ""),
+        ]
+        for each in processes
+    ]
+    index = next((i for i, each in enumerate(processes) if each.name == target), 0)
+    shown = window_around(len(entries), index, max_width // max(map(width_of, entries), default=1))
+    return [span for i in shown for span in entries[i]][:-1]
 
 
 def _describe_faults(run: RunView, max_width: int) -> str:

@@ -1,6 +1,6 @@
 """The layout of the run screen, on which the user watches and compares the broken and fixed runs of one incident.
 
-From top to bottom, the screen shows:
+The screen opens with the picture alone. While any other pane has the focus, it shows the evidence, from top to bottom:
 - One pane for each run. Once the runs can be compared, the differences pane can replace them.
 - The timeline, with one lane per process and up to three for faults.
 - The settings pane beside the verdict pane.
@@ -10,6 +10,7 @@ A small terminal shows only the focused pane or, in the *stacked* layout, that p
 
 from __future__ import annotations
 
+from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
@@ -19,7 +20,7 @@ from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
 from tui.modes.incidents.panes.settings import preferred_width
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.panes.timeline import render_legend
-from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
+from tui.modes.incidents.state import BROKEN, FIXED, PICTURE_PANE, TIMELINE_PANE, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -42,6 +43,7 @@ OMITTED_COUNT_WIDTH = 4  # in columns: the width of a count of omitted parts, su
 
 class RunScreen(ModeScreen):
     PANES = (
+        Pane("incident_picture", "PICTURE"),
         Pane(BROKEN, "BROKEN"),
         Pane(FIXED, "FIXED"),
         Pane("incident_timeline", "TIMELINE"),
@@ -59,6 +61,7 @@ class RunScreen(ModeScreen):
     _differences_height = 0  # preferred height including the border; 0 if the differences pane is hidden
 
     def body(self) -> ComposeResult:
+        yield self.framed("incident_picture", has_border=False)
         with Horizontal(id="above"):
             yield self.framed(BROKEN)
             yield self.framed(FIXED)
@@ -82,7 +85,7 @@ class RunScreen(ModeScreen):
         if self._settings_width != (wanted := preferred_width(view) + 2):  # plus the border
             self._settings_width = wanted
             self._layout_key = ()
-        shows_differences = self._has_differences and ui.pane > len(VARIANTS)
+        shows_differences = self._has_differences and ui.pane >= TIMELINE_PANE
         if self._differences_height != (
             wanted := preferred_height(view, self.size.width - 2) + 2 if shows_differences else 0
         ):
@@ -90,6 +93,9 @@ class RunScreen(ModeScreen):
             self._layout_key = ()
         self.set_class(shows_differences, "-compares")
         return super().repaint(view, ui, position)
+
+    def update_layout(self, ui: UiState, item_count: int) -> None:
+        super().update_layout(replace(ui, zoom=True) if ui.pane == PICTURE_PANE else ui, item_count)
 
     def item_count(self, view: View) -> int:
         """Return the number of timeline lanes, on which the pane heights depend."""

@@ -23,16 +23,16 @@ def test_catalog_shows_availability_and_latest_verdicts() -> None:
     *others, last = OVER.catalog
     view = replace(OVER, catalog=(*others, replace(last, implemented=False)))
     text = "\n".join(text_of("incidents", view, UIS["list"]))
-    assert "▸02 stale-lock-holder" in text
+    assert "▸02 Stale lock holder writes after TTL expiry" in text
     assert re.search("FAIL +PASS", text)
-    assert "01 split-brain-scheduler" in text
-    assert re.search(f"{last.slug} +not implemented", text)
+    assert "01 Split-brain / dual leader" in text
+    assert re.search(f"{last.title} +not implemented", text)
 
 
 @pytest.mark.parametrize("width", [60, 80, 120])
 def test_error_is_shown_beside_the_previous_verdict(width: int) -> None:
     lines = text_of("incidents", VIEWS["hard list"], UIS["list"], width)
-    (line,) = [line for line in lines if "stale-lock-holder" in line]
+    (line,) = [line for line in lines if "02 Stale lock" in line]
     assert re.search("VACUOUS, ERROR +PASS, ERROR", line)
     assert current_sentence(VIEWS["hard list"], UIS["list"]) == (
         f"{LISTED[1].title}: the latest broken run ended without a verdict. {NO_RUN}",
@@ -42,8 +42,8 @@ def test_error_is_shown_beside_the_previous_verdict(width: int) -> None:
 
 def test_invalid_spec_shows_its_error() -> None:
     ui = ui_state(screen="incidents", slug=LISTED[0].slug)
-    (line,) = [line for line in text_of("incidents", VIEWS["hard list"], ui) if LISTED[0].slug in line]
-    assert line.endswith("invalid spec")
+    (line,) = [line for line in text_of("incidents", VIEWS["hard list"], ui) if LISTED[0].title in line]
+    assert line.rstrip().endswith("invalid spec")
     assert LISTED[0].spec_error in current_sentence(VIEWS["hard list"], ui)[0]
     wrong = replace(
         OVER, incident=replace(OVER.incident, implemented=False, settings=(), spec_error=LISTED[0].spec_error), runs={}
@@ -57,7 +57,9 @@ def test_running_incident_is_marked_when_not_selected() -> None:
     background_view = ui_state(screen="incidents", slug="lock-leak-crash")
     other = replace(OVER, incident=None, runs={}, background_view=running)
     lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, background_view, 70, 40)]
-    assert [line for line in lines if "▶" in line] == ["▶02 stale-lock-holder         running        queued"]
+    assert [line for line in lines if "▶" in line] == [
+        "▶02 Stale lock holder writes after TTL expiry         running queued"
+    ]
     asking = replace(
         running, runs={"broken": replace(running.runs["broken"], pending_faults=(PendingFault("pause", "w1"),))}
     )

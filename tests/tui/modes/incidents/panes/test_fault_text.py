@@ -15,6 +15,7 @@ from tui.modes.incidents.panes.fault_text import (
     format_as_command,
     join_texts_that_fit,
 )
+from tui.modes.incidents.state import TIMELINE_PANE
 from tui.state import UiState
 
 OVER = incidents_at()
@@ -108,7 +109,7 @@ def test_descriptions_that_do_not_fit_are_counted() -> None:
 
 def test_finished_pair_lists_its_common_faults() -> None:
     def row(view: object) -> str:
-        return lines(summary_bar.rows(view, UiState(screen="run"), 80, 1))[0]  # type: ignore[arg-type]
+        return lines(summary_bar.rows(view, UiState(screen="run", pane=TIMELINE_PANE), 80, 1))[0]  # type: ignore[arg-type]
 
     assert row(OVER) == " ▒ in both runs: paused w1 for 2.5 s, inside the window"
     struck = (

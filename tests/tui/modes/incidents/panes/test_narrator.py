@@ -396,7 +396,7 @@ def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, 
     shown = " ".join(
         " ".join(lines(rows(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"], 80, 2))).split()
     )
-    assert "tab and ↓ to select a setting" in shown, "also on a small terminal"
+    assert "S and ↓ to select a setting" in shown, "also on a small terminal"
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,7 @@ from tests.tui.modes.incidents.panes.test_strips import sketch
 from tests.tui.modes.incidents.panes.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
 from tui.modes.incidents.panes import broken, differences, scrolling
-from tui.modes.incidents.state import DIFFERENCES_PANE, VARIANTS, IncidentState
+from tui.modes.incidents.state import DIFFERENCES_PANE, PANE_BY_VARIANT, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState
 
@@ -29,8 +29,12 @@ def zoomed(kind: str) -> Bench:
         view = replace(OVER, differences=Differences("units", ("paid",), changed, ROWS, {}, {}))
         return Bench(view, pane=DIFFERENCES_PANE).press("z")
     if kind == "strips":
-        return Bench(replace(OVER, runs={"broken": sketch(*[{"levels": "11"}] * ROWS)})).press("z")
-    return Bench(pair(ROWS, {"broken": set(range(ROWS)) - {37}, "canonical": set(range(ROWS))})).press("z")
+        return Bench(replace(OVER, runs={"broken": sketch(*[{"levels": "11"}] * ROWS)}, differences=None)).press(
+            "e", "z"
+        )
+    return Bench(
+        pair(ROWS, {"broken": set(range(ROWS)) - {37}, "canonical": set(range(ROWS))}), pane=PANE_BY_VARIANT["broken"]
+    ).press("z")
 
 
 def visible_rows(bench: Bench) -> set[str]:

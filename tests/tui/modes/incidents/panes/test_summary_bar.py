@@ -11,12 +11,13 @@ from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import run_of, started, view_of, with_late_setting
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes import summary_bar
+from tui.modes.incidents.state import TIMELINE_PANE
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
 
 def told(view: IncidentView) -> str:
-    return lines(summary_bar.rows(view, UiState(screen="run"), 80, 1))[0]
+    return lines(summary_bar.rows(view, UiState(screen="run", pane=TIMELINE_PANE), 80, 1))[0]
 
 
 def test_many_processes_are_counted_by_glyph() -> None:
@@ -24,7 +25,7 @@ def test_many_processes_are_counted_by_glyph() -> None:
     run = run_of("split-brain-scheduler", [*started([f"p{i}" for i in range(60)]), died], 2_000)
     assert (
         told(view_of("split-brain-scheduler", replace(run, record_counts={"a": 1}))).strip()
-        == "▸BROKEN [◌9 ●59 ✖1] 1 record"
+        == "▸BROKEN [◌9 ●59 ✖1] earlier run"
     )
 
 
