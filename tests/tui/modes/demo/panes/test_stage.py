@@ -190,8 +190,10 @@ def test_inconclusive_run_is_reported_as_inconclusive() -> None:
         ("three texts", "nistopped ght"),
     ],
 )
-def test_incident_diagram_replaces_the_timeline(scene: str, sign: str) -> None:
-    view = DRAWN[scene]
+def test_incident_without_a_picture_shows_its_diagram(scene: str, sign: str) -> None:
+    run = DRAWN[scene].runs["broken"]
+    description = replace(run.description, view_spec=replace(run.view_spec, picture=None))
+    view = replace(DRAWN[scene], runs={"broken": replace(run, description=description, picture_records=())})
     assert view.incident is not None
     for width, height in SIZES[:2]:
         rows = MODES.load_renderer("stage")(
