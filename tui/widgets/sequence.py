@@ -219,6 +219,7 @@ class _Steps:
         if 2 * len(shown) <= height:
             return dict.fromkeys(shown, 2)
         long = [index for index in shown if heights[index] == 1 and not self._fits_inside(self._steps[index])]
+        long.sort(key=lambda index: bool(self._place_by_sender(self._steps[index])))
         return heights | dict.fromkeys(long[: max(0, height - sum(heights.values()))], 2)
 
     def _format_time(self, at_s: float) -> str:
@@ -238,7 +239,17 @@ class _Steps:
         if step.receiver in self._centers and not step.sender:
             return not self._place_beside(_label(step), self._centers[step.receiver], self._centers[step.receiver])
         ends = self._find_ends(step)
-        return not (ends is None or self._fits_inside(step) or self._place_beside(_label(step), *sorted(ends)))
+        if ends is None or self._fits_inside(step) or self._place_by_sender(step):
+            return False
+        return not self._place_beside(_label(step, names_sender=True), *sorted(ends))
+
+    def _place_by_sender(self, step: Step) -> int:
+        """Return where an arrow's label fits before its start, or 0. Past its tip, it must name the sender."""
+        start, end = self._centers[step.sender], self._centers[step.receiver]
+        label = _label(step)
+        return (
+            self._place_beside(label, 0, start) if start > end else self._place_beside(label, start, self._canvas.width)
+        )
 
     def _place_beside(self, label: str, low: int, high: int) -> int:
         """Return where a label fits to the right or the left of these columns, or 0."""
@@ -270,7 +281,8 @@ class _Steps:
                 x = max(low + 1 + (start > end), min(x, high - cell_len(label) - (start < end)))
             elif has_row_above:
                 y -= 1
-            else:
+            elif not (x := self._place_by_sender(step)):
+                label = _label(step, names_sender=True)
                 x = self._place_beside(label, low, high)
         elif step.receiver in self._centers and not step.sender:
             center = self._centers[step.receiver]
@@ -291,6 +303,7 @@ def _mark_note(step: Step, style: str) -> Span:
     return _LIFELINES["paused"] if step.tone == "paused" else ("✖" if step.tone == "down" else "●", style)
 
 
-def _label(step: Step) -> str:
+def _label(step: Step, *, names_sender: bool = False) -> str:
+    sender = f"{step.sender}: " if names_sender else ""
     times = f" ×{format_number(step.count)}" if step.count > 1 else ""
-    return f" {_MARKS.get(step.tone, '')}{step.text}{times} "
+    return f" {_MARKS.get(step.tone, '')}{sender}{step.text}{times} "

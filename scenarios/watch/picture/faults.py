@@ -101,4 +101,4 @@ def describe_sides(sides: Iterable[frozenset[str]], actors: Iterable[str]) -> st
     names = list(actors)
     groups = [group for side in sides if (group := [name for name in names if name in side])]
     groups.sort(key=lambda group: names.index(group[0]))
-    return " ┃ ".join(" ".join(group) for group in groups) if len(groups) > 1 else ""
+    return " ╳ ".join(", ".join(group) for group in groups) if len(groups) > 1 else ""

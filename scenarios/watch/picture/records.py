@@ -39,7 +39,7 @@ def list_verdict_records(run: RunView, picture: PictureSpec) -> Iterator[Picture
     """Yield a record for each subject of each violation that the verdict lists."""
     for number, violation in enumerate(run.outcome.violations.evidence if run.outcome else (), 1):
         indexes = tuple(i for i, rule in enumerate(picture.step) if rule.source == VERDICT_PREFIX + violation.rule)
-        for subject in violation.subjects:
+        for subject in violation.subjects or ():
             yield PictureRecord(run.ended_ns or run.now_ns, VERDICT_FILE, number, {picture.follow: subject}, indexes)
 
 

@@ -91,7 +91,7 @@ def test_fault_on_a_process_without_a_column_is_a_banner():
 def test_partition_names_its_sides_and_heals_only_during_the_run():
     lines = [lock(0, "w1", 1), fault(100, "cut", "w1 redis | w2 payd")]
     ended = fault(600, "cut", "w1 redis | w2 payd", "ended")
-    assert texts(draw([*lines, ended], 700))[1:] == ["PARTITION  w1 ┃ w2 payd", "the partition heals"]
+    assert texts(draw([*lines, ended], 700))[1:] == ["PARTITION  w1 ╳ w2, payd", "the partition heals"]
     assert texts(draw([*lines, ended, ("phases", {"ms": 605, "phase": "ending"})], 700))[-1].startswith("PARTITION")
 
 

@@ -28,6 +28,12 @@ def test_arrow_points_at_its_receiver_and_a_refusal_does_not():
     assert (find_row(rows, "late")[a + 1], find_row(rows, "late")[b - 1]) == ("─", "╳")
 
 
+def test_label_beside_an_arrow_is_at_its_sender_or_names_it():
+    rows = draw([Step(0, "a rather long one", "b", "a"), Step(1, "another long label", "a", "b")], (60, 3))
+    assert "─│ a rather long one" in rows[1]
+    assert "▶│ a: another long label" in rows[2]
+
+
 def test_long_note_leaves_the_mark_on_its_lifeline_visible():
     rows = draw([Step(0, "a long note " * 3, receiver="b")], (60, 6))
     assert rows.index(find_row(rows, "●")) == rows.index(find_row(rows, "long note")) + 1

@@ -201,7 +201,7 @@ def test_only_a_double_charge_is_marked_bad() -> None:
 def test_fixed_run_shows_rejected_requests() -> None:
     lines = text_of("canonical", OVER)
     assert lines[0].startswith(" PASS")
-    assert "refused as stale 10 ✓" in lines[0]
+    assert "rejected as stale 10 ✓" in lines[0]
     assert sum("1 ✓" in line for line in lines[1:]) == 10
 
 
