@@ -134,7 +134,7 @@ TERMINAL_SHOTS = (
     TerminalShot("drill", "drill stale-lock-holder --seed 7", (Cue("PAGE", 1),)),
     TerminalShot("server-drill", "drill postgres --cause bad_release --seed 1", (Cue("PAGE", 3),)),
     TerminalShot("server-failure", "sim redis", (Cue("verdict +VIOLATION", 1),), size=(100, 17)),
-    TerminalShot("demo", "demo --only stale-lock-holder", (Cue("Next", 1, "n"), Cue("BROKEN  FAIL", 1))),
+    TerminalShot("demo", "demo --only stale-lock-holder", (Cue("Next", 1, "n"), Cue("✖ 10 customers", 1))),
     TerminalShot(
         "talk",
         "talk raft-safety --at 3",
