@@ -130,6 +130,8 @@ def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width
     for chip in chips:
         if width_of([(headline, ""), *kept, chip]) < width:
             kept += [(" ", ""), chip]
+        elif chip[1] != "dim":  # a later setting in its place would seem to be the fix
+            break
     return clip([(headline + " " * (width - width_of([(headline, ""), *kept])), style), *kept], width)
 
 
