@@ -30,7 +30,7 @@ _TEXT_FIELDS = {
     *("answer", "command", "description", "detail", "log_tail", "message", "reason", "stopped_by", "text"),
     *("entries", "evidence", "examples", "key", "unknown", "vacuous_reason", "value", "values", "witness"),
     *("condition", "crash_details", "event", "point", "notes", "state_gaps", "state_notes", "warnings"),
-    *("incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
+    *("emptied", "incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
 }
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
 _JSON_STRING = re.compile(r'"((?>[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
