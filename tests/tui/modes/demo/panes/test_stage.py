@@ -118,11 +118,6 @@ def test_lesson_shows_both_outcomes_and_names_the_fix(size):
     assert f"The fix ({letter}): {answer}" in " ".join(text_at("lesson", view, "stage_sentence", (size[0], 2)).split())
 
 
-@pytest.mark.parametrize("step", ["question", "remedies"])
-def test_audience_sees_no_prompt_for_the_presenter(step):
-    assert not text_at(step, MOMENTS["over"], "stage_sentence").strip()
-
-
 def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
     assert run.description is not None

@@ -1,0 +1,22 @@
+"""The demo's narrator speaks to the audience."""
+
+import pytest
+
+from tests.tui.builders import ui_state
+from tests.tui.golden.recorded_runs import incidents_at
+from tests.tui.row_text import lines
+from tui.modes.demo.panes import narrator
+from tui.modes.demo.state import DemoState
+
+
+@pytest.mark.parametrize(
+    ("step", "sentence"),
+    [
+        ("question", ""),
+        ("remedies", ""),
+        ("lesson", "The fix (c): Enable fencing tokens. Changed: fencing off → on, lock redis → raft."),
+    ],
+)
+def test_narrator_has_no_prompts_and_names_the_fix_only_in_the_lesson(step, sentence):
+    ui = ui_state(DemoState(("stale-lock-holder",), step=step), screen="demo")
+    assert "".join(lines(narrator.rows(incidents_at(), ui, 120, 2))).strip() == sentence
