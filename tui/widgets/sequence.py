@@ -20,6 +20,8 @@ from tui.widgets.drawing.spans import clip, format_number
 from tui.widgets.legend import Symbol
 
 SYMBOLS: Final = [
+    Symbol("━▶", "text", "request or response; the heavy ones decide the outcome"),
+    Symbol("●", "text", "event within one actor"),
     Symbol("✖", "bad", "the step that does the harm; a card in this color is wrong"),
     Symbol("✓", "good", "the step that prevents it"),
     Symbol("╳", "text", "refused or lost"),

@@ -21,7 +21,7 @@ LEGENDS: dict[str, Legend] = {
         ],
     },
     "run": {
-        "Picture": [Symbol("▶", "text", "request or response"), *sequence.SYMBOLS],
+        "Picture": sequence.SYMBOLS,
         "Processes and timeline": [
             Symbol("▸", "marked", "selected process, run or setting"),
             node_symbol("follower", "running"),
