@@ -39,6 +39,8 @@ from scenarios.spec.sources import source_errors
 PLACEHOLDER: Final = re.compile(r"\{((?:setting\.)?\w+)(?::([,$s]))?\}")
 HIT_SOURCES: Final = ("hit:drop_response", "hit:hold_response")  # the field `value` identifies the response
 VERDICT_PREFIX: Final = "verdict:"
+_MISTYPED_COMPARISON = re.compile(r"=[<>]|=[^=]|<>| +[<>=!]")  # would be taken as a value, and never match
+_AMOUNT = re.compile(r"[-+]?\d+(\.\d+)?")
 _RULES_MAX = 100
 _TEXT_CHARS_MAX = 200  # far more than a screen has room for
 
@@ -126,6 +128,12 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
                 yield f"{key}: {actor!r} is neither a process nor a key of `actors`{did_you_mean(actor, known)}"
         if (rule.lease_ms or rule.is_blocked) and not rule.sender:
             yield f"{key}.from: required with `lease_ms` or `blocked`"
+        for name, test in rule.where.items():
+            if _MISTYPED_COMPARISON.match(test):
+                yield f"{key}.where.{name}: invalid comparison {test!r}; it must begin with >, >=, <, <=, == or !="
+        for name, amount in rule.adds.items():
+            if "{" not in amount and not _AMOUNT.fullmatch(amount):
+                yield f"{key}.add.{name}: expected a number or a placeholder, not {amount!r}"
         yield from _template_errors(key, rule, settings)
 
 

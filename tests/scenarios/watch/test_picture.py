@@ -150,6 +150,8 @@ def test_check_catches_a_false_picture(variant, old, new):
         ('tone = "harm"', 'tone = "bad"', "tone: expected one of"),
         ("{setting.ttl_ms:s}", "{setting.ttl:s}", "unknown setting in {setting.ttl}"),
         ("charge, token {token}", "charge, token {token.real}", "invalid placeholder"),
+        ('charges = "> 0"', 'charges = "=> 0"', "where.charges: invalid comparison '=> 0'"),
+        ('add = { charges = "1" }', 'add = { charges = "l" }', "add.charges: expected a number"),
         ('source = "trace:lock.released"', 'source = "lock.released"', "invalid record source"),
         ('from = "locks"\nlease_ms = "0"', 'lease_ms = "0"', "from: required with `lease_ms`"),
     ],
