@@ -17,7 +17,7 @@ from scenarios.spec.picture import PictureSpec
 from scenarios.watch.picture.default import find_picture
 from scenarios.watch.picture.faults import describe_fault, describe_sides, list_expiries
 from scenarios.watch.picture.rules import SHARED, Event, fill, list_events
-from scenarios.watch.run_view import RunView
+from scenarios.watch.run_view import PICTURE_RECORDS_MAX, RunView
 
 # How far the log of a fault can lag behind the records of the process that it strikes.
 TOUCH_NS = 100_000_000
@@ -46,6 +46,7 @@ def build_picture(run: RunView, preferred_subject: str = "", until_ns: int = sys
     events = sorted(_add_context(run, spec, own, subject), key=attrgetter("at_ns"))
     ids = _list_actors(spec, events)
     timed = _fold(_list_steps(events, ids))
+    timed += _list_caveats(run, spec, timed)
     began_ns = timed[0][0] if timed else 0
     steps = tuple(replace(step, at_s=(at_ns - began_ns) / 1e9 / run.scale) for at_ns, step in timed)
     actors = tuple(_describe_actors(spec, ids, events, until_ns))
@@ -176,6 +177,19 @@ def _fold(steps: Iterable[tuple[Event, Step]]) -> list[tuple[int, Step]]:
             folded.append((event.at_ns, step))
         previous = key
     return folded
+
+
+def _list_caveats(run: RunView, spec: PictureSpec, timed: list[tuple[int, Step]]) -> list[tuple[int, Step]]:
+    """Return a last step if the others would mislead, as when no rule matches the harm that the oracle found."""
+    last_ns, last = timed[-1] if timed else (0, Step(0, "", "", ""))
+    caveat = Step(0, "", "", "", conditions=last.conditions, sides=last.sides)
+    has_failed = run.outcome is not None and run.outcome.violations.count > 0
+    if spec.form == "sequence" and has_failed and all(step.tone != "harm" for _, step in timed):
+        return [(max(last_ns, run.ended_ns), replace(caveat, text="the run's violations are not drawn", tone="harm"))]
+    if len(run.picture_records) >= PICTURE_RECORDS_MAX:
+        at_ns = max(last_ns, run.picture_records[-1].at_ns)
+        return [(at_ns, replace(caveat, text=f"only the first {PICTURE_RECORDS_MAX:,} records are drawn"))]
+    return []
 
 
 def _describe_actors(spec: PictureSpec, ids: list[str], events: list[Event], until_ns: int) -> Iterator[Actor]:

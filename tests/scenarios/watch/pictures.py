@@ -63,7 +63,7 @@ def check_harm(run, picture, violation_rule):
         assert not harmed
     if not violations.count or picture.spec.form != "sequence":
         return
-    assert any(step.tone == "harm" for step in picture.sequence.steps)
+    assert any(step.tone == "harm" and step.record for step in picture.sequence.steps)
     if harmed == {SHARED}:
         return
     owners = {event.step.record: event.subject for event in events}

@@ -160,3 +160,19 @@ def test_mistake_in_a_picture_is_named(old, new, error):
     with pytest.raises(UsageError) as raised:
         parse_spec(TEXT.replace(old, new), "incident.toml")
     assert error in str(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"), [('follow = "order"', 'follow = "odrer"'), ('charges = "> 0"', 'chrges = "> 0"')]
+)
+def test_picture_admits_that_its_rules_miss_the_harm(old, new):
+    spec = parse_spec(TEXT.replace(old, new), "incident.toml")
+    for variant, is_expected in (("broken", True), ("canonical", False)):
+        with shipped_run(SLUG, variant) as run_dir:
+            picture = build_picture(apply_updates(RunView(), load_updates(spec, run_dir)))
+        assert (texts(picture)[-1] == "the run's violations are not drawn") == is_expected
+
+
+def test_picture_admits_that_it_omits_later_records():
+    lines = [charge(ms, "w1", 1, f"order-{ms}") for ms in range(4_001)]
+    assert texts(draw(lines, 5_000))[-1] == "only the first 4,000 records are drawn"
