@@ -23,7 +23,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     late_charges = records.sent_after_pause(OLD_HOLDER)
     fix_checks: dict[str, bool] = {}
     coverage = {
-        "w2 acquired every order's lock after w1": bool(orders) and set(orders) == _orders_with_two_holders(records),
+        "w1 noticed that w2 took every order's lock": bool(orders) and set(orders) == _orders_with_two_holders(records),
         "w1 sent a charge for every order after its pause": bool(orders)
         and set(orders) == {line["value"]["order"] for line in late_charges},
     }

@@ -176,3 +176,10 @@ def test_picture_admits_that_its_rules_miss_the_harm(old, new):
 def test_picture_admits_that_it_omits_later_records():
     lines = [charge(ms, "w1", 1, f"order-{ms}") for ms in range(4_001)]
     assert texts(draw(lines, 5_000))[-1] == "only the first 4,000 records are drawn"
+
+
+def test_lock_that_passes_on_after_the_only_charge_is_drawn():
+    lines = [lock(0, "w1", 1), charge(2_500, "w1", 1), lock(2_510, "w1", 1, "lock.lost"), lock(3_200, "w2", 2)]
+    picture = draw(lines, 3_300)
+    assert texts(picture)[-1] == "lock, token 2"
+    assert picture.sequence.actors[0].belief == "lost the lock"
