@@ -31,12 +31,13 @@ class RunStepper:
             before = self._store.ui.mode_state(DemoState)
             run = self._store.mode_view(IncidentView).runs.get(before.step)
             if run is None or not run.workload_start_ns:
-                self._dashboard.show_toast("there is no run to step through here")
+                self._dashboard.show_toast("only the broken run and the fixed run can be stepped through")
                 return
             moments = await self._list_moments(run, before.step, is_stepping=before.moment is not None)
             state = self._store.ui.mode_state(DemoState)
-            if (state.agenda_index, state.step) != (before.agenda_index, before.step):
-                return
+            current = self._store.mode_view(IncidentView).runs.get(state.step)
+            if current is None or current.description != run.description or state.step != before.step:
+                return  # the speaker has moved on, or restarted the run
             shown_ns = (state.moment or moments[-1]).now_ns
             index = next(i for i, each in enumerate(moments) if each.now_ns >= shown_ns or each is moments[-1]) + offset
             index = 0 if index < 0 or (index == len(moments) and run.is_over) else index
