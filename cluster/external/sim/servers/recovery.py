@@ -32,7 +32,7 @@ _INTERVAL_S: Final = 2
 _INIT_S: Final = 0.1  # enough for most adapters, whose first read then precedes any idle timeout
 _SECOND_ATTEMPT_MIN_US: Final[Micros] = 10 * SECOND  # for a few requests, each of which may time out
 _DRAWS_MAX: Final = 1_000  # of operations, to find a write; every workload has far more than one in a hundred
-# A correct cluster accepts writes again by itself after these faults.
+# A correct cluster accepts writes again by itself after these faults, except for `Stop`, a kind of `Crash`.
 _TRANSIENT_FAULTS: Final = (
     model.Crash
     | model.Pause

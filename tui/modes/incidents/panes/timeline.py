@@ -76,10 +76,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def render_legend(width: int, entry_count: int = len(LEGEND), *, ascii: bool = False) -> Row:
+def render_legend(width: int, *, ascii: bool = False) -> Row:
     """Explain the timeline's symbols in one row, with as many whole entries as fit."""
     spans: list[Span] = []
-    for symbol, style, meaning in LEGEND[:entry_count]:
+    for symbol, style, meaning in LEGEND:
         entry = [(f"  {symbol}", style), (f" {meaning}", "dim")]
         if width_of([*spans, *entry]) > width:
             break
