@@ -181,8 +181,8 @@ def _fold(steps: Iterable[tuple[Event, Step]]) -> list[tuple[int, Step]]:
 
 def _list_caveats(run: RunView, spec: PictureSpec, timed: list[tuple[int, Step]]) -> list[tuple[int, Step]]:
     """Return a last step if the others would mislead, as when no rule matches the harm that the oracle found."""
-    last_ns, last = timed[-1] if timed else (0, Step(0, "", "", ""))
-    caveat = Step(0, "", "", "", conditions=last.conditions, sides=last.sides)
+    last_ns, last = timed[-1] if timed else (0, Step(0, ""))
+    caveat = Step(0, "", conditions=last.conditions, sides=last.sides)
     has_failed = run.outcome is not None and run.outcome.violations.count > 0
     if spec.form == "sequence" and has_failed and all(step.tone != "harm" for _, step in timed):
         return [(max(last_ns, run.ended_ns), replace(caveat, text="the run's violations are not drawn", tone="harm"))]

@@ -259,9 +259,7 @@ def test_agenda_lists_incidents_without_their_names() -> None:
 @pytest.mark.parametrize("card", [card for card in load_specs() if card.demo is not None], ids=lambda card: card.slug)
 def test_headline_and_impact_fit_a_small_terminal(card: IncidentSpec) -> None:
     assert card.demo is not None
-    assert len(card.demo.headline_number.title) <= 80 // 2 - MARGIN_WIDTH - 1, (
-        "one of two beside each other in a small terminal"
-    )
+    assert len(card.demo.headline_number.title) <= 80 // 2 - MARGIN_WIDTH - 1, "too long for a small terminal"
     (row,) = render_agenda(DemoState((card.slug,), headlines=(card.demo.summary,)), 80, 18)[3:]
     assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.summary.partition(". ")[0].rstrip("."))
 
