@@ -196,6 +196,14 @@ class Process:
         self._trace.write({"mono_ns": now_ns(), "process": self.name, "event": event, **fields})
         self.send_to_runner(Traced(self.name, event))
 
+    def record_for_picture(self, event: str, **fields: Any) -> None:
+        """Record an event that only the incident's picture reads, as `picture:EVENT`. Drills and oracles never do."""
+        self._picture.write({"mono_ns": now_ns(), "process": self.name, "event": event, **fields})
+
+    @cached_property
+    def _picture(self) -> LineFile:
+        return LineFile(self._records / "picture" / f"{self.name}.jsonl")
+
     async def failpoint(self, name: str, **fields: Any) -> None:
         """Trace `name` and `fields`, then inject the fault that the runner has requested for this failpoint, if any."""
         self.trace(name, **fields)

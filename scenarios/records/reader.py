@@ -15,6 +15,7 @@ The directory contains these files. Each line of a `.jsonl` file is one record, 
     ledger/NAME.jsonl   the side effects that a service performed; each record has the hash of the previous one
     history/NAME.jsonl  a client's requests and responses
     trace/NAME.jsonl    events that a process reports about itself; never used as proof of a violation
+    picture/NAME.jsonl  events that only the incident's picture shows; not read here
     log/NAME.log        a process's standard output and error
 
 Invariants:

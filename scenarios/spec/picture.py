@@ -39,8 +39,10 @@ from scenarios.spec.sources import source_errors
 PLACEHOLDER: Final = re.compile(r"\{((?:setting\.)?\w+)(?::([,$s]))?\}")
 HIT_SOURCES: Final = ("hit:drop_response", "hit:hold_response")  # the field `value` identifies the response
 VERDICT_PREFIX: Final = "verdict:"
+PICTURE_PREFIX: Final = "picture:"  # the events of `Process.record_for_picture`
 _MISTYPED_COMPARISON = re.compile(r"=[<>]|=[^=]|<>| +[<>=!]")  # would be taken as a value, and never match
 _AMOUNT = re.compile(r"[-+]?\d+(\.\d+)?")
+_PLACEHOLDER_FORMS = "{FIELD} or {setting.NAME}, optionally with a format: {x:,}, {x:$} or {x:s}"
 _RULES_MAX = 100
 _TEXT_CHARS_MAX = 200  # far more than a screen has room for
 
@@ -49,8 +51,9 @@ class StepRule(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=
     """A `[[view.picture.step]]` table.
 
     Attributes:
-        source: The records, such as `ledger/payd:charged`, or one of `HIT_SOURCES`. For harm that leaves no record,
-            such as a refund that is never made, `verdict:RULE` is a violation of that rule, at the end of the run.
+        source: The records, such as `ledger/payd:charged`, `picture:EVENT` or one of `HIT_SOURCES`. For harm that
+            leaves no record, such as a refund that is never made, `verdict:RULE` is a violation of that rule, at the
+            end of the run.
         where: A value or a comparison, such as "> {limit}", for each of some placeholders.
         follow: The field that names the subject, if it differs from the picture's.
         is_shared (key `shared`): Whether the record concerns every subject, as an election does.
@@ -121,7 +124,7 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
     known = [*processes, *picture.actors]
     for i, rule in enumerate(picture.step):
         key = f"view.picture.step[{i}]"
-        if rule.source not in HIT_SOURCES and not rule.source.startswith(VERDICT_PREFIX):
+        if rule.source not in HIT_SOURCES and not rule.source.startswith((VERDICT_PREFIX, PICTURE_PREFIX)):
             yield from source_errors(f"{key}.source", rule.source, processes)
         for actor in (rule.sender, rule.receiver, *rule.cards, *rule.expiry_cards):
             if actor and "{" not in actor and actor not in known:
@@ -142,7 +145,7 @@ def _template_errors(key: str, rule: StepRule, settings: Container[str]) -> Iter
         if len(template) > _TEXT_CHARS_MAX:
             yield f"{key}: expected texts of at most {_TEXT_CHARS_MAX} characters"
         elif "{" in PLACEHOLDER.sub("", template):
-            yield f"{key}: invalid placeholder in {template!r}; expected {{FIELD}} or {{setting.NAME}}"
+            yield f"{key}: invalid placeholder in {template!r}; expected {_PLACEHOLDER_FORMS}"
         for name, _ in PLACEHOLDER.findall(template[:_TEXT_CHARS_MAX]):
             if name.startswith("setting.") and name.removeprefix("setting.") not in settings:
                 yield f"{key}: unknown setting in {{{name}}}"

@@ -113,6 +113,8 @@ def _apply_batch(run: RunView, batch: RecordLines) -> RunView:
             return _apply_runner_records(run, batch, _apply_process_event)
         case "faults.jsonl":
             return keep_picture_records(_apply_runner_records(run, batch, _apply_fault), batch)
+    if batch.file.startswith("picture/"):
+        return keep_picture_records(run, batch)
     return _apply_workload_records(run, batch) if batch.file.partition("/")[0] in KIND_FIELD_BY_FOLDER else run
 
 

@@ -22,7 +22,7 @@ from scenarios.watch.messages import LINES_MAX, RecordLines
 
 # Read first, so that a fault precedes the records of its effects.
 _TOP_LEVEL_FILES = ("phases.jsonl", "supervisor.jsonl", "faults.jsonl")
-_FOLDERS = ("trace", "history", "ledger")
+_FOLDERS = ("trace", "history", "ledger", "picture")
 CHUNK_BYTES = LINE_BYTES_MAX  # a longer line would never fit in one read
 _decoder = msgspec.json.Decoder(dict[str, Any])
 

@@ -135,8 +135,10 @@ class CheckoutWorker:
         while True:
             await asyncio.sleep(self._process.args["ttl_ms"] / 3_000)
             ttl_ms = self._ttl_ms()
-            if ttl_ms is not None and self._process.setting("heartbeat") == "on":
-                await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
+            if ttl_ms is None or self._process.setting("heartbeat") != "on":
+                continue
+            if await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner)):
+                self._process.record_for_picture("hold.renewed", unit=unit)
 
     def install_sigterm_handler(self) -> None:
         """Install a SIGTERM handler that releases this worker's holds. It cannot help after SIGKILL."""

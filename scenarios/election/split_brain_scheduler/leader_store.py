@@ -77,4 +77,10 @@ async def open_leader_store(process: Process, lock: str, *, replicated: bool) ->
     # Imported lazily: the Redis client takes about 250 ms to load.
     from scenarios.election.split_brain_scheduler.redis_leader_store import RedisLeaderStore
 
-    return RedisLeaderStore(process.backends["redis"], process.key_prefix, LOCK_NAME, replicated=replicated)
+    return RedisLeaderStore(
+        process.backends["redis"],
+        process.key_prefix,
+        LOCK_NAME,
+        replicated=replicated,
+        on_grant=lambda position: process.record_for_picture("lock.granted", server=f"redis{position + 1}"),
+    )

@@ -43,10 +43,21 @@ class RedisLeaderStore:
         prefix: The run's key prefix.
         name: The name of the lock.
         replicated: Whether each write waits up to `WAIT_MS` for the replica to acknowledge it.
+        on_grant: Called with the position in `urls` of each server that grants the lock.
     """
 
-    def __init__(self, urls: Iterable[str], prefix: str, name: str, *, replicated: bool) -> None:
+    def __init__(
+        self,
+        urls: Iterable[str],
+        prefix: str,
+        name: str,
+        *,
+        replicated: bool,
+        on_grant: Callable[[int], None] = lambda _position: None,
+    ) -> None:
         self._servers = [RedisClient(url) for url in urls]  # the most recent primary comes first
+        self._original_order = tuple(self._servers)
+        self._on_grant = on_grant
         self._keys = (f"{prefix}lock:{name}", f"{prefix}lock:{name}:token")
         self._log_key = f"{prefix}done"
         self._replicated = replicated
@@ -56,6 +67,8 @@ class RedisLeaderStore:
         if token and not is_replicated:
             await self.release(owner)
             return None
+        if token:
+            self._on_grant(self._original_order.index(self._servers[0]))
         return cast(int, token) or None
 
     async def extend(self, owner: str, ttl_ms: int) -> bool:

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from scenarios.spec.picture import VERDICT_PREFIX, PictureSpec, StepRule
+from scenarios.spec.picture import PICTURE_PREFIX, VERDICT_PREFIX, PictureSpec, StepRule
 from scenarios.spec.sources import COMPARISON, evaluate_test, format_value, kind_of, parse_source, record_payload
 from scenarios.watch.messages import Record, RecordLines, record_time_ns
 from scenarios.watch.picture.default import ANY_LEDGER_RECORD, find_picture
@@ -22,7 +22,7 @@ def keep_picture_records(run: RunView, batch: RecordLines) -> RunView:
     variables = picture.variables
     added = []
     for number, record in enumerate(batch.lines if rules else (), batch.first):
-        kind = record.get("do") if record.get("phase") == "hit" else kind_of(batch.file, record)
+        kind = read_kind(batch.file, record)
         fields = _list_fields(batch.file, record)
         possible = [(index, rule) for index, rule in rules if _may_match(rule, fields, variables)]
         indexes = tuple(index for index, rule in possible if rule.source.partition(":")[2] in (kind, "*"))
@@ -33,6 +33,13 @@ def keep_picture_records(run: RunView, batch: RecordLines) -> RunView:
         return run
     records = sorted((*run.picture_records, *added), key=lambda each: (each.at_ns, each.file, each.number))
     return replace(run, picture_records=tuple(records[:PICTURE_RECORDS_MAX]))
+
+
+def read_kind(file: str, record: Record) -> str:
+    """Return the KIND by which a rule's source names a record."""
+    if file == "faults.jsonl":
+        return str(record.get("do")) if record.get("phase") == "hit" else ""
+    return str(record.get("event")) if file.startswith("picture/") else kind_of(file, record)
 
 
 def list_verdict_records(run: RunView, picture: PictureSpec) -> Iterator[PictureRecord]:
@@ -46,6 +53,8 @@ def list_verdict_records(run: RunView, picture: PictureSpec) -> Iterator[Picture
 def _reads_file(rule: StepRule, file: str) -> bool:
     if rule.source.startswith(VERDICT_PREFIX):
         return False
+    if rule.source.startswith(PICTURE_PREFIX):
+        return file.startswith("picture/")
     if rule.source.startswith("hit:"):
         return file == "faults.jsonl"
     return (
