@@ -24,6 +24,7 @@ from scenarios.packs.locations import display_path
 from scenarios.spec.messages import format_choices
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import Problem, SpecCheck, check_spec
+from scenarios.spec.picture import VERDICT_PREFIX
 from scenarios.spec.positions import line_by_key
 
 _QUOTED_TEXT = re.compile(r"""["']([^"'\n]+)(?=["'])""")
@@ -61,7 +62,7 @@ def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Vali
     spec = checked.spec
     if spec is not None:  # otherwise the text may exceed the limits of the TOML parser
         checked = msgspec.structs.replace(checked, line_numbers=line_by_key(text))
-    problems = [*checked.problems, *_timing_rule_problems(directory, checked)]
+    problems = [*checked.problems, *_rule_name_problems(directory, checked)]
     if spec is not None and spec.slug in paths_by_slug:
         problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {paths_by_slug[spec.slug]}"))
     if (builtin := builtin_slug(directory)) is None:
@@ -80,22 +81,26 @@ def _parse_problem(file: str, error: str) -> Problem:
     return Problem(file, int(line) if line.isdigit() else 0, "", message or error)
 
 
-def _timing_rule_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
-    """Yield an error for each unknown name in `timing_rules`.
+def _rule_name_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Problem]:
+    """Yield an error for each unknown name in `timing_rules`, or in a picture's `verdict:RULE`.
 
     An oracle does not declare its rules, and a run reveals only the violated ones, so this searches the source code.
     """
     spec = spec_check.spec
-    if spec is None or not spec.verdict.timing_rules:
+    if spec is None:
         return
+    named = [("verdict.timing_rules", rule) for rule in spec.verdict.timing_rules]
+    for i, step in enumerate(spec.view.picture.step if spec.view.picture else ()):
+        if step.source.startswith(VERDICT_PREFIX):
+            named.append((f"view.picture.step[{i}].source", step.source.removeprefix(VERDICT_PREFIX)))
     known = set(spec.view.rules)
     for file in filter(Path.is_file, directory.glob("*.py")):
         with suppress(OSError):  # if the incident needs this module, its import reports the error
             known.update(_QUOTED_TEXT.findall(file.read_text(encoding="utf-8", errors="replace")))
-    for rule in spec.verdict.timing_rules:
+    for key, rule in named:
         if rule not in known:
             yield spec_check.locate(
-                f"verdict.timing_rules: no module of the incident names {rule!r}{did_you_mean(rule, sorted(known))}; "
+                f"{key}: no module of the incident names {rule!r}{did_you_mean(rule, sorted(known))}; "
                 "if the oracle computes or imports this name, give it a label in [view.rules]"
             )
 

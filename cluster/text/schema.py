@@ -207,7 +207,8 @@ def _describe_type(schema_type: types.Type, aliases: Aliases) -> str:
         case types.TupleType():
             return f"an array of {len(schema_type.item_types)} values"
         case types.LiteralType():
-            return f"one of {', '.join(sorted(aliases.documented_value(str(value)) for value in schema_type.values))}"
+            values = sorted(aliases.documented_value(str(value)) or '""' for value in schema_type.values)
+            return f"one of {', '.join(values)}"
         case _:
             return _SCALARS[type(schema_type)][1]
 

@@ -4,7 +4,7 @@ How a step gets onto the screen, with a second charge as the example:
 
 1. The payment service writes `charged` to its ledger. `records` keeps that line, because a rule has it as its source.
 2. `rules` applies the rules to all kept records in time order. This one matches the rule for a repeated charge, and
-   becomes an `Event` of its order.
+   becomes an `Event` of its order. When the run is over, `verdict` adds any harm that the rules missed.
 3. `builder` chooses the order to follow, adds the faults of that time (`faults`), and returns a `Sequence`.
 4. `tui.widgets.sequence` draws it.
 

@@ -17,6 +17,7 @@ from scenarios.spec.picture import PictureSpec
 from scenarios.watch.picture.default import find_picture
 from scenarios.watch.picture.faults import describe_fault, describe_sides, list_expiries
 from scenarios.watch.picture.rules import SHARED, Event, fill, list_events
+from scenarios.watch.picture.verdict import apply_verdict
 from scenarios.watch.run_view import PICTURE_RECORDS_MAX, RunView
 
 # How far the log of a fault can lag behind the records of the process that it strikes.
@@ -46,7 +47,7 @@ def build_picture(run: RunView, preferred_subject: str = "", until_ns: int = sys
     events = sorted(_add_context(run, spec, own, subject), key=attrgetter("at_ns"))
     ids = _list_actors(spec, events)
     timed = _fold(_list_steps(events, ids))
-    timed += _list_caveats(run, spec, timed)
+    timed += _list_caveats(run, timed)
     began_ns = timed[0][0] if timed else 0
     steps = tuple(replace(step, at_s=(at_ns - began_ns) / 1e9 / run.scale) for at_ns, step in timed)
     actors = tuple(_describe_actors(spec, ids, events, until_ns))
@@ -60,19 +61,9 @@ def list_run_events(run: RunView) -> list[Event]:
     inputs = (run.picture_records, run.faults, run.outcome, run.description)
     events = next((events for known, events in tuple(_recent_events) if all(map(is_, known, inputs))), None)
     if events is None:
-        events = _mark_harm(run, list(list_events(run, find_picture(run.view_spec))))
+        events = apply_verdict(run, list(list_events(run, find_picture(run.view_spec))))
         _recent_events.append((inputs, events))
     return events
-
-
-def _mark_harm(run: RunView, events: list[Event]) -> list[Event]:
-    """Without declared rules, only the oracle can say which events are harm."""
-    if run.view_spec.picture is not None or run.outcome is None:
-        return events
-    cited = {violation.records[-1] for violation in run.outcome.violations.evidence if violation.records}
-    return [
-        each._replace(step=replace(each.step, tone="harm")) if each.step.record in cited else each for each in events
-    ]
 
 
 def _choose_subject(run: RunView, events: list[Event], preferred: str) -> str:
@@ -91,7 +82,7 @@ def _choose_subject(run: RunView, events: list[Event], preferred: str) -> str:
 
 
 def _add_context(run: RunView, spec: PictureSpec, own: list[Event], subject: str) -> Iterable[Event]:
-    """Add the faults and expiries of the subject's time, and hide the shared steps that follow its end."""
+    """Add the faults and expiries of the subject's time, and hide what follows its end, except the user's faults."""
     drawn = [event for event in own if event.step.text and event.subject == subject]
     began_ns = min((event.at_ns for event in own if event.step.text), default=0)
     is_concluded = subject != SHARED and any(event.step.tone in ("harm", "good") for event in drawn)
@@ -102,8 +93,11 @@ def _add_context(run: RunView, spec: PictureSpec, own: list[Event], subject: str
     for fault in run.faults:
         events = list(describe_fault(run, fault, lambda name: name in involved or bool(_find_name(spec, name))))
         was_over = 0 < fault.ended_ns < began_ns and all(event.at_ns < began_ns for event in events)
-        if fault.fault_type not in declared and (not was_over or fault.step < 0):
-            yield from (moved for event in events if (moved := _precede_activity(event, own)).at_ns <= ended_ns)
+        moved = (_precede_activity(event, own) for event in events)
+        if fault.step < 0:  # the user has injected it, and expects to see it
+            yield from moved
+        elif fault.fault_type not in declared and not was_over:
+            yield from (event for event in moved if event.at_ns <= ended_ns)
 
 
 def _precede_activity(event: Event, own: list[Event]) -> Event:
@@ -179,17 +173,13 @@ def _fold(steps: Iterable[tuple[Event, Step]]) -> list[tuple[int, Step]]:
     return folded
 
 
-def _list_caveats(run: RunView, spec: PictureSpec, timed: list[tuple[int, Step]]) -> list[tuple[int, Step]]:
-    """Return a last step if the others would mislead, as when no rule matches the harm that the oracle found."""
+def _list_caveats(run: RunView, timed: list[tuple[int, Step]]) -> list[tuple[int, Step]]:
+    """Return a last step if the picture ends before the run does."""
+    if len(run.picture_records) < PICTURE_RECORDS_MAX:
+        return []
     last_ns, last = timed[-1] if timed else (0, Step(0, ""))
-    caveat = Step(0, "", conditions=last.conditions, sides=last.sides)
-    has_failed = run.outcome is not None and run.outcome.violations.count > 0
-    if spec.form == "sequence" and has_failed and all(step.tone != "harm" for _, step in timed):
-        return [(max(last_ns, run.ended_ns), replace(caveat, text="the run's violations are not drawn", tone="harm"))]
-    if len(run.picture_records) >= PICTURE_RECORDS_MAX:
-        at_ns = max(last_ns, run.picture_records[-1].at_ns)
-        return [(at_ns, replace(caveat, text=f"only the first {PICTURE_RECORDS_MAX:,} records are drawn"))]
-    return []
+    text = f"only the first {PICTURE_RECORDS_MAX:,} records are drawn"
+    return [(max(last_ns, run.picture_records[-1].at_ns), Step(0, text, conditions=last.conditions, sides=last.sides))]
 
 
 def _describe_actors(spec: PictureSpec, ids: list[str], events: list[Event], until_ns: int) -> Iterator[Actor]:

@@ -58,6 +58,8 @@ def _describe_process_fault(run: RunView, fault: ObservedFault, process: str) ->
         back_ns = fault.ended_ns
     back_ns = 0 if run.ended_ns and back_ns >= run.ended_ns else back_ns
     is_pause = fault.fault_type == "pause"
+    if is_pause and any(span.state == "gone" and fault.started_ns < span.from_ns < back_ns for span in spans):
+        back_ns = 0  # it crashed during the pause, and that fault has the restart
     text = _STOPS[fault.fault_type]
     if is_pause and back_ns:
         text += f" {(back_ns - fault.started_ns) / 1e9 / run.scale:.1f} s"

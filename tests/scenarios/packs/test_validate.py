@@ -81,6 +81,14 @@ def test_misspelled_timing_rule_is_reported(capsys):
     assert run(["show", "./a"]) == 0
 
 
+def test_misspelled_rule_in_a_picture_is_reported(capsys):
+    with (write_minimal("a") / "incident.toml").open("a") as spec:
+        spec.write('[[view.picture.step]]\nsource = "verdict:bugg"\nto = "app"\ntext = "fails"\n')
+    (error,) = errors_of("a", capsys)
+    assert error["key"] == "view.picture.step[0].source"
+    assert "'bugg' (did you mean 'bug'?)" in error["message"]
+
+
 def test_computed_timing_rule_is_valid_with_a_label(capsys):
     pack = write_minimal("a")
     edit(pack / "oracle.py", 'Violation("bug"', 'Violation("slow_" + "read"')

@@ -26,6 +26,10 @@ when = "> 0"
 [[drill.evidence]]
 source = "trace/app:tiny.rna"
 shows = "the bug"
+
+[[view.picture.step]]
+source = "trace/app:tiny.rna"
+text = "runs"
 """
 
 
@@ -40,7 +44,8 @@ def test_pair_warns_about_an_unmatched_source_and_too_little_served_work():
     write_with_mistaken_drill()
     result = faultline("pair", "./a", "--scale", "1")
     assert result.returncode == 0, result.stderr
-    source, served = (line for line in result.stderr.splitlines() if "warning" in line)
+    picture, source, served = (line for line in result.stderr.splitlines() if "warning" in line)
+    assert "view.picture: no step matches a record" in picture
     assert "drill.evidence[0]" in source
     assert "did you mean 'trace/app:tiny.ran'" in source
     assert "measured 1, less than 90% of `fixed` (2)" in served

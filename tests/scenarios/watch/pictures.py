@@ -7,7 +7,7 @@ from scenarios.spec.sources import kind_of
 from scenarios.watch.description import load_updates
 from scenarios.watch.picture.builder import TOUCH_NS, build_picture, list_run_events
 from scenarios.watch.picture.records import VERDICT_FILE
-from scenarios.watch.picture.rules import MISSING, SHARED
+from scenarios.watch.picture.rules import MISSING, SHARED, list_events
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import PICTURE_RECORDS_MAX, RunView
 
@@ -34,13 +34,15 @@ def check_steps(picture, run_dir):
             is_return = step.text in ("resumes", "restarts")  # drawn before the process's next record
             assert any(0 <= each - at_ns <= TOUCH_NS * is_return for each in fault_times), step
             continue
+        if step.record == VERDICT_FILE:  # `check_harm` decides whether the rules may miss a violation
+            continue
         file, _, number = step.record.rpartition(":")
         if file == VERDICT_FILE:
             violation = json.loads((run_dir / file).read_text())["outcome"]["violations"]["evidence"][int(number) - 1]
             assert picture.subject in violation["subjects"], step
             continue
         raw = read(file)[int(number) - 1]
-        kind = raw.get("do") if file == "faults.jsonl" else kind_of(file, raw)
+        kind = raw.get("do") if file == "faults.jsonl" else kind_of(file, raw) or raw["event"]
         rules = [rule for rule in picture.spec.step if rule.source.partition(":")[2] in (kind, "*")]
         assert rules, step
         raw_ns = raw.get("mono_ns") or raw["time"]
@@ -56,14 +58,15 @@ def check_steps(picture, run_dir):
 
 
 def check_harm(run, picture, violation_rule):
-    events = list_run_events(run)
+    # Declared rules must be right by themselves. The verdict's corrections would make this check pass by construction.
+    events = list(list_events(run, picture.spec)) if run.view_spec.picture else list_run_events(run)
     harmed = {event.subject for event in events if event.step.tone == "harm"}
     violations = run.outcome.violations
     if not violations.count:
         assert not harmed
     if not violations.count or picture.spec.form != "sequence":
         return
-    assert any(step.tone == "harm" and step.record for step in picture.sequence.steps)
+    assert any(step.tone == "harm" and step.record != VERDICT_FILE for step in picture.sequence.steps)
     if harmed == {SHARED}:
         return
     owners = {event.step.record: event.subject for event in events}

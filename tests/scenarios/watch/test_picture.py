@@ -1,6 +1,7 @@
 """A picture says what the records say, also when a run departs from its script."""
 
 import random
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
@@ -12,8 +13,12 @@ from scenarios.watch.description import load_updates
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.picture.builder import build_picture
 from scenarios.watch.picture.moments import list_moments
+from scenarios.watch.picture.warnings import list_picture_warnings
 from scenarios.watch.reducer import apply_updates
+from scenarios.watch.request import RunOptions
 from scenarios.watch.run_view import RunView
+from tests.scenarios.manual_runs import run_with_answer
+from tests.scenarios.real_runs import SEED
 from tests.scenarios.spec.test_model import TEXT
 from tests.scenarios.watch.pictures import check_picture
 from tests.tui.incident_views import run_of
@@ -162,15 +167,78 @@ def test_mistake_in_a_picture_is_named(old, new, error):
     assert error in str(raised.value)
 
 
+def load_shipped(variant, old, new):
+    assert old in TEXT
+    with shipped_run(SLUG, variant) as run_dir:
+        return apply_updates(RunView(), load_updates(parse_spec(TEXT.replace(old, new), "incident.toml"), run_dir))
+
+
 @pytest.mark.parametrize(
-    ("old", "new"), [('follow = "order"', 'follow = "odrer"'), ('charges = "> 0"', 'chrges = "> 0"')]
+    ("old", "new", "warning"),
+    [
+        ('follow = "order"', 'follow = "odrer"', "no step matches a record"),
+        ('charges = "> 0"', 'chrges = "> 0"', 'no step with tone = "harm" matches'),
+    ],
 )
-def test_picture_admits_that_its_rules_miss_the_harm(old, new):
-    spec = parse_spec(TEXT.replace(old, new), "incident.toml")
-    for variant, is_expected in (("broken", True), ("canonical", False)):
-        with shipped_run(SLUG, variant) as run_dir:
-            picture = build_picture(apply_updates(RunView(), load_updates(spec, run_dir)))
-        assert (texts(picture)[-1] == "the run's violations are not drawn") == is_expected
+def test_picture_names_the_violation_that_its_rules_miss(old, new, warning):
+    broken = load_shipped("broken", old, new)
+    last = build_picture(broken).sequence.steps[-1]
+    assert (last.text, last.tone) == ("duplicate charge", "harm")
+    assert warning in next(list_picture_warnings(broken))
+    assert "harm" not in {step.tone for step in build_picture(load_shipped("canonical", old, new)).sequence.steps}
+
+
+def test_missed_violation_is_shown_on_the_subject_that_it_blames():
+    run = load_shipped("broken", 'tone = "harm"', 'tone = ""')
+    assert build_picture(run).subject in run.outcome.violations.evidence[0].subjects
+
+
+def test_passing_run_has_no_mark_of_harm_whatever_its_rules_say():
+    run = load_shipped("canonical", 'where = { charges = "> 0" }', 'where = { charges = "0" }')
+    assert "harm" in {step.tone for step in build_picture(replace(run, outcome=None)).sequence.steps}
+    assert "harm" not in {step.tone for step in build_picture(run).sequence.steps}
+
+
+def test_misspelled_field_gives_a_warning_with_its_record():
+    (warning,) = list_picture_warnings(load_shipped("broken", "charge, token {token}", "charge, token {tokn}"))
+    assert "ledger/payd.jsonl:" in warning
+    assert "'charge, token ?'" in warning
+    assert not list(list_picture_warnings(load_shipped("broken", "", "")))
+
+
+def test_renewed_lock_expires_after_its_last_renewal():
+    taken = {"event": "hold.taken", "process": "w1", "unit": "u", "owner": "o"}
+    renewed = {"event": "hold.renewed", "process": "w1", "unit": "u"}
+    lines = [
+        fault(0, "set", "ttl=2s"),
+        ("trace/w1", {"ms": 10, **taken}),
+        *(("picture/w1", {"ms": ms, **renewed}) for ms in (700, 1_400)),
+    ]
+    assert texts(build_picture(run_of("lock-leak-crash", lines, 3_300)))[-1] == "renewed for 2 s"
+    last = build_picture(run_of("lock-leak-crash", lines, 3_500)).sequence.steps[-1]
+    assert (last.text, last.at_s) == ("not renewed for 2 s: lock expires", pytest.approx(3.4))
+
+
+def test_process_that_crashes_during_a_pause_does_not_resume():
+    pause = [fault(200, "pause", "w1"), process(200, "w1", "stopped")]
+    crash = [fault(300, "kill", "w1"), process(300, "w1", "exited"), process(400, "w1", "started")]
+    assert texts(draw([lock(0, "w1", 1), *pause, *crash], 500))[1:] == ["PAUSED", "CRASHES", "restarts"]
+
+
+def test_manual_fault_is_drawn_after_the_harm():
+    lines = [charge(100, "w1", 1), charge(200, "w2", 2), fault(900, "kill", "w2")]
+    assert texts(draw(lines, 1_000))[-1] == "CRASHES"
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+async def test_real_run_shows_the_fault_that_the_user_chose_instead(real_runs):
+    run = await run_with_answer(real_runs, RunOptions(seed=SEED, is_manual=True), "kill w1")
+    picture = build_picture(run)
+    assert [(step.receiver, step.text) for step in picture.sequence.steps if step.tone in ("paused", "down")] == [
+        ("w1", "CRASHES")
+    ]
+    check_picture(load_incident(SLUG).spec, Path(run.outcome.run_dir))
 
 
 def test_picture_admits_that_it_omits_later_records():

@@ -61,7 +61,7 @@ def command(
         outcomes.append(run_incident(incident, options, runs_path, is_first=not outcomes))
         scale = max(scale, outcomes[-1].scale)
     pair = compare_pair(incident.spec, *outcomes)
-    differing = _compare_records(incident.spec, outcomes)
+    differing = _compare_records(incident.spec, outcomes, is_pack=incident.pack is not None)
 
     def format_text() -> str:
         compared = (
@@ -110,11 +110,15 @@ def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> No
         print_progress(f"{spec.slug}: warning: {warning}")
 
 
-def _compare_records(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
-    """Compare what the broken and fixed runs recorded. Return None if either ended in ERROR or cannot be read."""
+def _compare_records(spec: IncidentSpec, outcomes: list[Outcome], *, is_pack: bool) -> Differences | None:
+    """Compare what the broken and fixed runs recorded. Return None if either ended in ERROR or cannot be read.
+
+    For a pack, also warn if its picture does not fit these records.
+    """
     from scenarios.drill.effects import load_minimal_fix
     from scenarios.watch.description import load_updates
     from scenarios.watch.differences import compare_runs
+    from scenarios.watch.picture.warnings import list_picture_warnings
     from scenarios.watch.reducer import apply_updates
     from scenarios.watch.run_view import RunView
 
@@ -126,4 +130,6 @@ def _compare_records(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences
         )
     except FaultlineError:  # a run directory has been removed
         return None
+    for warning in dict.fromkeys((*list_picture_warnings(broken), *list_picture_warnings(fixed))) if is_pack else ():
+        print_progress(f"{spec.slug}: warning: {warning}")
     return compare_runs(broken, fixed, load_minimal_fix(spec.scenario.slug, print_progress))
