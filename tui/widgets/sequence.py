@@ -183,7 +183,7 @@ class _Steps:
         for row in range(y, bottom):
             self._draw_lifelines(row, self._steps[self._happened_count - 1] if self._happened_count else latest)
         if len(shown) < len(self._steps):
-            lines = [f"{len(shown)}/{len(self._steps)}", "steps"][:top]
+            lines = [f"{len(self._steps) - len(shown)} more", "hidden"][:top]
             for y, line in enumerate(lines, top - len(lines)):
                 self._canvas.put(self._times_x, y, line.rjust(_GUTTER_WIDTH - 1), "dim")
 

@@ -36,7 +36,7 @@ ACTIONS = (
         key_label="n",
         group="stage",
         label="Next",
-        description="Go to the next step, or from the last step to the next incident. "
+        description="Go to the next stage, or from the lesson to the next incident. "
         "You can also press →, enter or pgdn.",
     ),
     Action(
@@ -46,7 +46,7 @@ ACTIONS = (
         key_label="space",
         group="stage",
         label="Freeze",
-        description="Freeze the run, including its clocks. To resume, press space again or go to the next step.",
+        description="Freeze the run, including its clocks. To resume, press space again or go to the next stage.",
     ),
     Action(
         name="run-back",
@@ -73,7 +73,7 @@ ACTIONS = (
         key_label="enter",
         group="stage",
         label="Select",
-        description="Go to the next step. If the incident list is open, go to the selected incident.",
+        description="Go to the next stage. If the incident list is open, go to the selected incident.",
     ),
     Action(
         name="agenda",
@@ -109,7 +109,7 @@ ACTIONS = (
         key_label="p",
         group="stage",
         label="Back",
-        description="Show the previous step without stopping the run. You can also press ← or pgup.",
+        description="Show the previous stage without stopping the run. You can also press ← or pgup.",
     ),
     Action(
         name="restart-incident",
@@ -118,7 +118,7 @@ ACTIONS = (
         key_label="A",
         group="stage",
         label="Again",
-        description="Restart this incident from the first step and run both variants again.",
+        description="Restart this incident from its question and run both variants again.",
     ),
     Action(
         name="recorded",

@@ -91,6 +91,8 @@ def _describe_run(view: IncidentView, variant: str) -> Sentence:
     violations = run.outcome.violations
     if verdict == "FAIL" and violations.evidence:
         return f"The run had {count(violations.count, 'violation')}. Example: {violations.evidence[0].text}", "bad"
+    if verdict == "PASS" and variant == BROKEN:
+        return f"The broken run passed: the bug did not occur this time. {RETRY_HINT}", "warn"
     if verdict == "PASS":
         return "The run passed the same test with no violations.", "good"
     return f"The {variant_name(variant)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"

@@ -88,7 +88,8 @@ def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
     if demo.agenda_cursor >= 0:
         return ((" select an incident with ↑ ↓ and press enter, or press esc to close the list", "dim"),)
     if demo.moment is not None:
-        return ((f" step {demo.moment_label}: press . for the next step, or , for the previous one", "warn"),)
+        frozen = " (frozen)" if demo.is_frozen else ""
+        return ((f" step {demo.moment_label}{frozen}: press . for the next step, or , for the previous one", "warn"),)
     if demo.is_frozen:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
     if demo.step == DemoState.STEPS[-1] and demo.agenda_index + 1 == len(demo.slugs):

@@ -37,6 +37,7 @@ _TICK_WIDTH_MIN = 8  # a time, and enough of the axis to separate it from the ne
 _LIMIT = re.compile(r"[<>]=? ?(\d+(?:\.\d+)?)\Z")
 # The ASCII glyph and the style of each layer of a stack. The last is for all other groups.
 _LAYERS = (("#", "term.0"), ("%", "term.1"), ("o", "term.4"), ("=", "term.2"), ("+", "term.3"), (":", "term.5"))
+_MIXED_LAYER = ("@", "text")
 _STEP_MARKS = {"harm": ("✖ ", "bad"), "good": ("✓ ", "good+bold")}
 
 
@@ -239,6 +240,8 @@ class _LargeChart:
         for y, line in zip(rows[1:], bars, strict=True):
             self._put_row(self._left - 1, y, line)
         legend = self._draw_layers(curve, samples, groups, positive, limit)
+        if limit and limit * len(positive) < curve.full / 2:  # its line has moved up to the first row's edge
+            legend.append(("  (not to scale below the limit)", "dim"))
         self._put_row(1, rows[0], [(curve.title.removesuffix(":"), "title"), *legend])
         for y, value in ((rows[-1], -curve.depth), (positive[0], 0), (positive[-1], curve.full)):
             self.canvas.put(0, y, f"{_format_value(value):>{self._left - 1}}", "axis")
@@ -263,9 +266,9 @@ class _LargeChart:
             for bottom, y in zip(range(0, top, 8), rows, strict=False):
                 middle = (bottom + min(top, bottom + 8)) / 2
                 # A bar with less than half a row for each group would seem to belong to only one or two of them.
-                glyph, style = _LAYERS[bisect_left(edges, middle)] if top >= 4 * len(names) else ("@", "dim")
+                glyph, style = _LAYERS[bisect_left(edges, middle)] if top >= 4 * len(names) else _MIXED_LAYER
                 self.canvas.put(x, y, glyph if self._ascii else self.canvas.character_at(x, y), style)
-        layers = zip(names, _LAYERS, strict=False)
+        layers = [*zip(names, _LAYERS, strict=False), ("mixed", _MIXED_LAYER)] if names else []
         return [(f"  {glyph if self._ascii else '■'} {name}", style) for name, (glyph, style) in layers]
 
     def _draw_limit(self, curve: Curve, limit: float, y: int) -> None:

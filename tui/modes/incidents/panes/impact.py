@@ -54,11 +54,12 @@ def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> 
 
 def _impact_from_spec(run: RunView, definition: HeadlineNumber) -> Impact:
     number = format_headline_number(run, definition)
+    title = definition.title.replace("(s)", "" if number == "1" else "s")
     if run.outcome is None:
-        return Impact(number, definition.title, "dim" if number == UNKNOWN_NUMBER else "text")
+        return Impact(number, title, "dim" if number == UNKNOWN_NUMBER else "text")
     if definition.metric and run.outcome.metrics and definition.metric not in run.outcome.metrics:
         return Impact(number, f"no metric named {definition.metric}", "warn")
-    return Impact(number, definition.title, VERDICT_STYLES[run.outcome.verdict])
+    return Impact(number, title, VERDICT_STYLES[run.outcome.verdict])
 
 
 def _impact_from_counters(run: RunView) -> Impact | None:

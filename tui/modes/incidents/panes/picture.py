@@ -126,6 +126,8 @@ def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width
     chips = [(f" {each.name}={each.value} ", "warn+tinted" if each.is_changed else "text+tinted") for each in settings]
     if scene and scene.picture.label:
         chips.insert(1, (f" following {scene.picture.label} ", "dim"))
+    if scene and scene.whole.scale > 1:  # the picture's times are those of a run at normal speed
+        chips.append((f" slowed {scene.whole.scale:g}× ", "dim"))
     kept: list[Span] = []
     for chip in chips:
         if width_of([(headline, ""), *kept, chip]) < width:
