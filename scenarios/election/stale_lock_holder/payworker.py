@@ -137,3 +137,4 @@ class PaymentWorker:
             if not await self._lock.extend(order_id, owner, self._ttl_ms):
                 self._process.trace("watchdog.too_late", order=order_id)
                 return
+            self._process.record_for_picture("lock.renewed", order=order_id)

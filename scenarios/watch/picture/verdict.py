@@ -37,8 +37,7 @@ def _describe_violation(run: RunView, violations: ViolationSummary, events: list
     owners = {each.step.record: each.subject for each in events if each.step.text and each.subject != SHARED}
     cited = [owners[record] for record in reversed(first.records) if record in owners]
     subject = next((name for name in (*(first.subjects or ()), *cited) if name in owners.values()), SHARED)
-    label = rule_display_name(run.view_spec, first.rule)
     shows_another = subject == SHARED and (owners or any(each.step.tone == "good" for each in events))
-    text = f"elsewhere in the run: {label}" if shows_another else label
+    text = f"violation{' elsewhere' if shows_another else ''}: {rule_display_name(run.view_spec, first.rule)}"
     step = Step(0, text, tone="harm", record=VERDICT_FILE)
     return Event(max([run.ended_ns, *(each.at_ns for each in events[-1:])]), step, subject)

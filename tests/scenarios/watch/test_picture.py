@@ -183,7 +183,7 @@ def load_shipped(variant, old, new):
 def test_picture_names_the_violation_that_its_rules_miss(old, new, warning):
     broken = load_shipped("broken", old, new)
     last = build_picture(broken).sequence.steps[-1]
-    assert (last.text, last.tone) == ("duplicate charge", "harm")
+    assert (last.text, last.tone) == ("violation: duplicate charge", "harm")
     assert warning in next(list_picture_warnings(broken))
     assert "harm" not in {step.tone for step in build_picture(load_shipped("canonical", old, new)).sequence.steps}
 
