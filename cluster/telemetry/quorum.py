@@ -1,14 +1,17 @@
-"""Determines whether the cluster can commit writes, separately for each side of a network partition.
+"""Determines who leads and whether the cluster can commit writes, for each side of a network partition.
 
 A *side* is a group of nodes that a partition separates from the others; a healthy network has one side. For example, if
 five voters are split three to two, the larger side has the status `QUORUM` once it has a leader, and the smaller side
-has `NO_QUORUM`. All screens use this result.
+has `NO_QUORUM`. Every screen takes the leader and the quorum from here, so that its parts cannot disagree.
 
 The input is the view. Injected faults are known exactly, whereas the leader and any stalls are taken from the nodes'
 reports.
 """
 
 from __future__ import annotations
+
+from collections.abc import Collection
+from typing import NamedTuple
 
 import msgspec
 
@@ -23,8 +26,8 @@ from cluster.text.phrases import format_count
 
 # The values of `QuorumStatus.status`.
 QUORUM = "QUORUM"  # a majority of all voters reaches the leader, has working disks, and is not stalled
-NO_WRITES = "NO WRITES"  # a majority reaches the leader, but too few disks work or commits have stalled
-NO_LEADER = "NO LEADER"  # a majority is connected, but no leader reaches a majority
+NO_WRITES = "NO WRITES"  # the side has the leader and a connected majority, but the leader cannot commit
+NO_LEADER = "NO LEADER"  # a majority is connected, but the side has no running leader
 NO_QUORUM = "NO QUORUM"  # the side has no connected majority of running voters
 # A disk that has not completed a write for this long counts as hung, even without an injected fault.
 _DISK_STUCK_US: Micros = 1_000 * MS
@@ -32,18 +35,37 @@ _DISK_STUCK_US: Micros = 1_000 * MS
 _COMMIT_STALLED_US: Micros = 1_000 * MS
 
 
+class Tally(NamedTuple):
+    """A number of voters, out of `total`."""
+
+    found: int
+    total: int
+
+    @property
+    def needed(self) -> int:
+        return self.total // 2 + 1
+
+    @property
+    def is_majority(self) -> bool:
+        return self.found >= self.needed
+
+    def __str__(self) -> str:
+        return f"{self.found} of {self.total}"
+
+
 class QuorumStatus(msgspec.Struct, frozen=True):
     """The write availability of one side.
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        usable_voter_count: The number of the side's voters that can contribute to a majority. Each must be running and
-            connected (to the leader, if `leader` is set). Except with `NO_QUORUM`, each also needs a working disk.
-        reason: A short reason for `NO_WRITES`; otherwise "".
+        voters: The side's voters that can contribute to a majority. Each is running and connected. With `QUORUM` and
+            `NO_WRITES`, that means connected to the leader. If a majority is, each also has a working disk.
+        leader: The current leader if it is running on this side, even if it cannot commit.
+        reason: Why a connected majority cannot commit or elect a leader, in a few words, or "".
     """
 
     status: str
-    usable_voter_count: int
+    voters: Tally
     leader: NodeId = ""
     reason: str = ""
 
@@ -55,48 +77,56 @@ def quorum_statuses(view: ClusterView) -> tuple[QuorumStatus, ...]:
     return tuple(_quorum_of_side(view, blocked, frozenset(side)) for side in view.sides or (tuple(view.nodes),))
 
 
+@memoize_last
+def cluster_status(view: ClusterView) -> QuorumStatus:
+    """Return the status of the side that is closest to a quorum, with the running leader of any side."""
+    sides = quorum_statuses(view)
+    best = max(sides, key=lambda side: (side.status != NO_QUORUM, side.voters.found - side.voters.needed))
+    return msgspec.structs.replace(best, leader=max(side.leader for side in sides))
+
+
 def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset[NodeId]) -> QuorumStatus:
     """Return the status of one side, checking connectivity, the leader, disks and commit progress in that order."""
-    needed = quorum_size(view)
-    running_voters = [voter for voter in voters_of(view) if voter in side and is_running(view.nodes[voter])]
-    connected = _largest_group_among(running_voters, blocked)
-    if len(connected) < needed:
-        return QuorumStatus(NO_QUORUM, len(connected))
-    leader = _find_leader_among(view, side)
-    reachable = reachable_both_ways(leader.node, running_voters, blocked) if leader is not None else []
-    if leader is None or len(reachable) < needed:
-        # A vote counts once it is on disk.
-        return QuorumStatus(NO_LEADER, sum(has_working_disk(view, voter) for voter in connected))
-    writable = [voter for voter in reachable if has_working_disk(view, voter)]
-    if len(writable) < needed:
-        stuck = len(reachable) - len(writable)
-        return QuorumStatus(
-            NO_WRITES,
-            len(writable),
-            leader.node,
-            f"{format_count(stuck, 'disk')} {_describe_disk_failure(view, reachable)}",
-        )
+    state = current_leader(view)
+    leader = state.node if state and state.node in side and is_running(view.nodes[state.node]) else ""
+    connected = _largest_group_among(view, [voter for voter in running_voters(view) if voter in side], blocked)
+    if not (voters := count_voters(view, connected)).is_majority:
+        return QuorumStatus(NO_QUORUM, voters, leader)
+    if state and leader:
+        connected = reachable_voters(view, blocked, leader)
+        if not has_quorum_contact(view, state):
+            return QuorumStatus(NO_WRITES, count_voters(view, connected), leader, f"no majority responds to {leader}")
+    # A vote, like an entry, counts once it is on disk.
+    writable = [voter for voter in connected if has_working_disk(view, voter)]
+    if not (voters := count_voters(view, writable)).is_majority:
+        reason = _describe_disk_failure(view, [voter for voter in connected if voter not in writable])
+        return QuorumStatus(NO_WRITES if leader else NO_LEADER, voters, leader, reason)
+    if not leader:
+        return QuorumStatus(NO_LEADER, voters)
     since_us = view.commit_progress.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
     if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
-        return QuorumStatus(NO_WRITES, len(writable), leader.node, f"nothing committed for {waited_us // SECOND} s")
-    return QuorumStatus(QUORUM, len(writable), leader.node)
+        return QuorumStatus(NO_WRITES, voters, leader, f"nothing committed for {waited_us // SECOND} s")
+    return QuorumStatus(QUORUM, voters, leader)
 
 
-def _largest_group_among(voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
+def _largest_group_among(view: ClusterView, voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
     """Compute `largest_voter_group` for a subset of the voters."""
     if not blocked:
         return voters
-    return max((reachable_both_ways(voter, voters, blocked) for voter in voters), key=len, default=[])
+    groups = (reachable_both_ways(voter, voters, blocked) for voter in voters)
+    return max(groups, key=lambda group: (count_voters(view, group).is_majority, len(group)), default=[])
 
 
-def _find_leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | None:
-    leading = [
-        state
-        for name in side
-        if is_running(node := view.nodes[name]) and (state := node.state) is not None and state.role == "leader"
-    ]
-    return max(leading, key=lambda state: state.term, default=None)
+def has_quorum_contact(view: ClusterView, leader: NodeState) -> bool:
+    """Return whether the leader is running and connected to a majority, which has responded recently."""
+    # Check-quorum allows the longest election timeout, which is twice the shortest.
+    limit_us = 2 * view.lab.election_min_us if view.lab else 0
+    return (
+        is_running(view.nodes[leader.node])
+        and 0 <= leader.quorum_age_us <= limit_us
+        and count_reachable_voters(view, leader.node).is_majority
+    )
 
 
 def has_working_disk(view: ClusterView, node: NodeId) -> bool:
@@ -110,12 +140,10 @@ def faulty_disks(view: ClusterView) -> dict[NodeId, str]:
 
 
 def _describe_disk_failure(view: ClusterView, nodes: list[NodeId]) -> str:
-    """Return the verb for a reason such as "2 disks fail" or "2 disks hang".
-
-    The verb is "fail" if `nodes` have injected disk faults and all of them cause errors. Otherwise it is "hang".
-    """
+    """Return a reason such as "2 disks hang". The disks "fail" if all of their injected faults cause errors."""
     modes = {mode for node, mode in faulty_disks(view).items() if node in nodes}
-    return "fail" if modes == {"fail"} else "hang"
+    verb = "fail" if modes == {"fail"} else "hang"
+    return f"{format_count(len(nodes), 'disk')} {verb}{'s' if len(nodes) == 1 else ''}"
 
 
 def voters_of(view: ClusterView) -> tuple[NodeId, ...]:
@@ -127,19 +155,42 @@ def quorum_size(view: ClusterView) -> int:
     return len(voters_of(view)) // 2 + 1
 
 
+def _voter_sets(view: ClusterView) -> tuple[tuple[NodeId, ...], ...]:
+    outgoing = view.group.membership.outgoing if view.group else ()
+    return (voters_of(view), outgoing) if outgoing else (voters_of(view),)
+
+
+def count_voters(view: ClusterView, nodes: Collection[NodeId]) -> Tally:
+    """Count the voters among `nodes`. Joint consensus needs two majorities, so count the one that is harder to get."""
+    tallies = (Tally(len({*voters}.intersection(nodes)), len(voters)) for voters in _voter_sets(view))
+    return min(tallies, key=lambda tally: tally.found - tally.needed)
+
+
+def running_voters(view: ClusterView) -> list[NodeId]:
+    voters = dict.fromkeys(voter for voters in _voter_sets(view) for voter in voters)
+    return [voter for voter in voters if voter in view.nodes and is_running(view.nodes[voter])]
+
+
 def is_running(node: NodeView) -> bool:
     return node.process == "up"
 
 
 @memoize_last
 def current_leader(view: ClusterView) -> NodeState | None:
-    """Return the last reported state of the highest-term leader that is running or paused."""
+    """Return the last reported state of the highest-term leader that is running or paused.
+
+    Once a majority has moved to a later term, a leader is stale, even if its successor has crashed.
+    """
     leading = [
         node.state
         for node in view.nodes.values()
         if node.state is not None and node.state.role == "leader" and node.process in ("up", "paused")
     ]
-    return max(leading, key=lambda state: state.term, default=None)
+    leader = max(leading, key=lambda state: state.term, default=None)
+    if leader is None:
+        return None
+    ahead = [name for name, node in view.nodes.items() if node.state is not None and node.state.term > leader.term]
+    return None if count_voters(view, ahead).is_majority else leader
 
 
 def leader_of_side(view: ClusterView, side_index: int) -> NodeState | None:
@@ -152,6 +203,7 @@ def leader_of_side(view: ClusterView, side_index: int) -> NodeState | None:
     return max(leading, key=lambda state: state.term, default=None)
 
 
+@memoize_last
 def blocked_links(view: ClusterView) -> dict[Pair, int]:
     """Map each blocked `(source, target)` link to the ID of its fault."""
     return {(link.source, link.target): link.fault_id for link in view.plan.links if link.cut}
@@ -159,7 +211,11 @@ def blocked_links(view: ClusterView) -> dict[Pair, int]:
 
 def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) -> list[NodeId]:
     """Return the running voters that `node` reaches in both directions, including itself if it is one."""
-    return reachable_both_ways(node, [voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)
+    return reachable_both_ways(node, running_voters(view), blocked)
+
+
+def count_reachable_voters(view: ClusterView, node: NodeId) -> Tally:
+    return count_voters(view, reachable_voters(view, blocked_links(view), node))
 
 
 def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[NodeId]:
@@ -167,4 +223,4 @@ def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[Nod
 
     The other members need not reach each other, just as a leader's followers need not.
     """
-    return _largest_group_among([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)
+    return _largest_group_among(view, running_voters(view), blocked)

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, quorum_statuses
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, Tally, quorum_statuses
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 
@@ -32,34 +32,34 @@ def _leads(view: ClusterView, seconds: float, last: int, commit: int) -> Cluster
 
 def test_healthy_majority_has_a_quorum() -> None:
     view = sample.healthy()
-    assert quorum_statuses(view) == (QuorumStatus(QUORUM, 5, "n3"),)
-    assert quorum_statuses(_ended(view, "n1", "n2")) == (QuorumStatus(QUORUM, 3, "n3"),)
-    assert quorum_statuses(_disks(view, "slow", "n1", "n2", "n4")) == (QuorumStatus(QUORUM, 5, "n3"),)
+    assert quorum_statuses(view) == (QuorumStatus(QUORUM, Tally(5, 5), "n3"),)
+    assert quorum_statuses(_ended(view, "n1", "n2")) == (QuorumStatus(QUORUM, Tally(3, 5), "n3"),)
+    assert quorum_statuses(_disks(view, "slow", "n1", "n2", "n4")) == (QuorumStatus(QUORUM, Tally(5, 5), "n3"),)
 
 
 def test_third_hung_disk_stops_writes() -> None:
     view = sample.healthy()
-    assert quorum_statuses(_disks(view, "hang", "n1", "n2")) == (QuorumStatus(QUORUM, 3, "n3"),)
+    assert quorum_statuses(_disks(view, "hang", "n1", "n2")) == (QuorumStatus(QUORUM, Tally(3, 5), "n3"),)
     assert quorum_statuses(_disks(view, "hang", "n1", "n2", "n4")) == (
-        QuorumStatus(NO_WRITES, 2, "n3", "3 disks hang"),
+        QuorumStatus(NO_WRITES, Tally(2, 5), "n3", "3 disks hang"),
     )
     assert quorum_statuses(_disks(_ended(view, "n5"), "fail", "n1", "n2")) == (
-        QuorumStatus(NO_WRITES, 2, "n3", "2 disks fail"),
+        QuorumStatus(NO_WRITES, Tally(2, 5), "n3", "2 disks fail"),
     )
 
 
 def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:
     view = sample.healthy()
-    assert quorum_statuses(_ended(view, "n3")) == (QuorumStatus(NO_LEADER, 4),)
-    assert quorum_statuses(_ended(view, "n3", "n1", "n2")) == (QuorumStatus(NO_QUORUM, 2),)
-    assert quorum_statuses(_disks(_ended(view, "n3"), "hang", "n1")) == (QuorumStatus(NO_LEADER, 3),), (
+    assert quorum_statuses(_ended(view, "n3")) == (QuorumStatus(NO_LEADER, Tally(4, 5)),)
+    assert quorum_statuses(_ended(view, "n3", "n1", "n2")) == (QuorumStatus(NO_QUORUM, Tally(2, 5)),)
+    assert quorum_statuses(_disks(_ended(view, "n3"), "hang", "n1")) == (QuorumStatus(NO_LEADER, Tally(3, 5)),), (
         "a vote that is not on disk does not count"
     )
 
 
 def test_each_partition_side_has_its_own_status() -> None:
     view = fold_all(sample.healthy(), sample.cut(sample.ZERO + 60 * SECOND, 1, ("n1", "n2", "n4"), ("n3", "n5")))
-    assert [(quorum.status, quorum.usable_voter_count) for quorum in quorum_statuses(view)] == [
+    assert [(quorum.status, quorum.voters.found) for quorum in quorum_statuses(view)] == [
         (NO_LEADER, 3),
         (NO_QUORUM, 2),
     ]
@@ -69,7 +69,7 @@ def test_stalled_writes_are_reported_although_nodes_look_healthy() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
     assert quorum_statuses(view)[0].status == QUORUM
     stuck = _leads(_leads(view, 0.9, 1_310, 1_204), 2, 1_320, 1_204)
-    assert quorum_statuses(stuck) == (QuorumStatus(NO_WRITES, 5, "n3", "nothing committed for 2 s"),)
+    assert quorum_statuses(stuck) == (QuorumStatus(NO_WRITES, Tally(5, 5), "n3", "nothing committed for 2 s"),)
     assert quorum_statuses(_leads(stuck, 0.1, 1_330, 1_205))[0].status == QUORUM
     idle = _leads(_leads(sample.healthy(), 0.1, 1_204, 1_204), 60, 1_205, 1_204)
     assert quorum_statuses(idle)[0].status == QUORUM, "a write that came just now has not waited"

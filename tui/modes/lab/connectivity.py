@@ -17,7 +17,6 @@ from cluster.telemetry.events import FaultBegan, NodeState
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import current_leader
-from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.widgets.log_cells import NOT_REPORTED
 
@@ -57,15 +56,6 @@ def with_current_leader_commit(view: ClusterView) -> ClusterView:
 def faulty_links(view: ClusterView) -> dict[Pair, LinkFault]:
     """Map (source, target) to the fault on that direction. Healthy links are absent."""
     return {(link.source, link.target): link for link in view.plan.links}
-
-
-def has_quorum_contact(view: ClusterView, state: NodeState) -> bool:
-    """Return whether a quorum responded to the leader within its election timeout (check-quorum)."""
-    limit = 2 * view.lab.election_min_us if view.lab else 0
-    # A large lab reports less often than the timeout, so only an overdue report counts against the leader.
-    overdue_us = max(0, report_age_us(view, state) - report_interval_us(len(view.nodes)))
-    age = state.quorum_age_us + overdue_us
-    return view.nodes[state.node].process == "up" and 0 <= state.quorum_age_us and age <= limit
 
 
 def is_partitioned(view: ClusterView) -> bool:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, quorum_statuses
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, cluster_status
 from cluster.telemetry.rumours import STARTUP_RUMOUR, quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
@@ -107,7 +107,5 @@ def _describe_rumour(view: ClusterView, rumour: Rumour) -> Spread:
 
 
 def _find_write_problem(view: ClusterView) -> str:
-    for side in quorum_statuses(view):
-        if side.status != NO_QUORUM:  # only one side can have a majority
-            return "election needed" if side.status == NO_LEADER else side.reason
-    return "no quorum"
+    quorum = cluster_status(view)
+    return quorum.reason or {NO_QUORUM: "no quorum", NO_LEADER: "election needed"}.get(quorum.status, "")

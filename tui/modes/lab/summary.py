@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.telemetry.presence import stops_on_detach
-from cluster.telemetry.quorum import current_leader
+from cluster.telemetry.quorum import cluster_status
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_minutes
 from tui.modes.lab.state import LabState
@@ -36,6 +36,6 @@ def summarize_lab(view: ClusterView) -> str:
     """Return the status for the terminal title, such as `leader n2, 1 fault`, or "" before the lab starts."""
     if view.lab is None:
         return ""
-    leader = current_leader(view)
-    status = "frozen" if view.frozen else f"leader {leader.node}" if leader is not None else "no leader"
+    leader = cluster_status(view).leader
+    status = "frozen" if view.frozen else f"leader {leader}" if leader else "no leader"
     return f"{status}, {count(len(view.faults), 'fault')}" if view.faults else status

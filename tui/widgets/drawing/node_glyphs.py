@@ -32,11 +32,11 @@ STATE_NAMES = {state: state for state in NODE_GLYPHS} | {"stale": "stale leader"
 def display_states(view: ClusterView) -> dict[NodeId, str]:
     """Return the display state of every node. The process state takes precedence over the role that it reported."""
     leader = current_leader(view)
-    term = leader.term if leader is not None else 0
+    term = leader.term if leader is not None else None
     return {name: _display_state(node, term) for name, node in view.nodes.items()}
 
 
-def _display_state(node: NodeView, leading_term: int) -> str:
+def _display_state(node: NodeView, leading_term: int | None) -> str:
     if node.process == "down":
         return "dead"
     if node.process == "paused":
@@ -45,7 +45,7 @@ def _display_state(node: NodeView, leading_term: int) -> str:
         return "starting"
     role = node.state.role
     if role == "leader":
-        return "leader" if node.state.term >= leading_term else "stale"
+        return "leader" if node.state.term == leading_term else "stale"
     return "candidate" if role == "precandidate" else role
 
 

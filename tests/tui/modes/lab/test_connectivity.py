@@ -8,13 +8,13 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.quorum import (
     blocked_links,
     current_leader,
+    has_quorum_contact,
     largest_voter_group,
     leader_of_side,
     quorum_size,
     reachable_voters,
 )
 from tests.tui import sample_raft_gossip as sample
-from tui.modes.lab.connectivity import has_quorum_contact
 from tui.widgets.drawing.node_glyphs import display_states
 
 
@@ -71,11 +71,3 @@ def test_states_put_the_process_before_the_role() -> None:
     view = sample.no_leader()
     assert display_states(view)["n2"] == "candidate"
     assert display_states(replace(view, nodes={})) == {}
-
-
-def test_leader_of_a_large_lab_keeps_its_quorum_between_two_reports() -> None:
-    view = sample.split_brain()
-    leader = replace(current_leader(view), quorum_age_us=10_000)
-    view = replace(view, nodes=view.nodes | {f"n{number}": view.nodes["n1"] for number in range(10, 50)})
-    assert has_quorum_contact(replace(view, now_us=leader.at_us + 490_000), leader)
-    assert not has_quorum_contact(replace(view, now_us=leader.at_us + 900_000), leader)

@@ -14,9 +14,16 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.log_lines import LogLine, display_tag
-from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
+from cluster.telemetry.quorum import (
+    blocked_links,
+    current_leader,
+    has_quorum_contact,
+    quorum_size,
+    reachable_voters,
+    voters_of,
+)
 from cluster.telemetry.view import ClusterView, NodeView
-from tui.modes.lab.connectivity import fault_remaining_us, has_quorum_contact, is_partitioned, side_letter
+from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import group_lines
@@ -150,9 +157,9 @@ def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> Span:
     leader = current_leader(view)
     vote = f"voted for {'itself' if state.vote == node.node else state.vote}" if state.vote else "has not voted"
     if state.role == "leader":
-        stale = leader is not None and leader.term > state.term
-        if stale:
-            assert leader is not None, "a newer leader exists"
+        if leader is None:
+            return f"leader in term {state.term}. Stale: a majority is in a later term", "bad"
+        if leader.term > state.term:
             return f"leader in term {state.term}. Stale: {leader.node} is the leader in term {leader.term}", "bad"
         quorum_note = "" if has_quorum_contact(view, state) else ". Cannot reach a quorum or commit"
         return f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good"

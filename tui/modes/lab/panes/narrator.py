@@ -1,7 +1,7 @@
 """The narrator of the lab screens: one or two sentences on the most important thing that is happening in the cluster.
 
 The first matching rule in `RULES` provides the text. Rules describe the observed state of the cluster, and never assume
-that a command had its intended effect.
+that a command had its intended effect. They take the leader and the quorum from `cluster_status`, as the picture does.
 """
 
 from __future__ import annotations
@@ -19,16 +19,18 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import (
+    NO_LEADER,
+    NO_QUORUM,
     NO_WRITES,
     blocked_links,
+    cluster_status,
+    count_reachable_voters,
+    count_voters,
     current_leader,
     faulty_disks,
-    has_working_disk,
-    is_running,
-    largest_voter_group,
+    has_quorum_contact,
     quorum_size,
-    quorum_statuses,
-    reachable_voters,
+    running_voters,
     voters_of,
 )
 from cluster.telemetry.roster import current_members
@@ -128,10 +130,8 @@ def situation_key(view: ClusterView) -> Hashable:
     """Return a value that identifies the narrated situation. It ignores changing numbers, such as elapsed times."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _narrate_no_write_commits:
-        stalled = [
-            (quorum.leader, quorum.usable_voter_count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES
-        ]
-        return rule, stalled[0], tuple(sorted(faulty_disks(view).items()))
+        quorum = cluster_status(view)
+        return rule, quorum.leader, quorum.voters, tuple(sorted(faulty_disks(view).items()))
     if rule is _narrate_catching_up:
         leader = _require_leader(view)
         return rule, _find_slowest_voter(view)[0], leader.node, leader.term
@@ -215,7 +215,7 @@ def _describe_overload_effect(view: ClusterView) -> str:
         return "elections"
     leader = current_leader(view)
     is_write_late = leader is not None and leader.disk_busy_us > DISK_STALLED_US
-    if is_write_late or any(quorum.status == NO_WRITES for quorum in quorum_statuses(view)):
+    if is_write_late or cluster_status(view).status == NO_WRITES:
         return "stalled writes"
     since_us = max([view.now_us - overload.RECENT_US, *(past.ended_us for past in view.past_faults[-1:])])
     if any(verdict.cause is SuspicionCause.FALSE and verdict.at_us > since_us for verdict in view.verdicts):
@@ -224,57 +224,72 @@ def _describe_overload_effect(view: ClusterView) -> str:
 
 
 def _narrate_too_few_voters(view: ClusterView) -> Sentence | None:
-    voters = voters_of(view)
-    needed = quorum_size(view)
-    up = sum(1 for voter in voters if is_running(view.nodes[voter]))
-    if up >= needed:
+    running = count_voters(view, running_voters(view))
+    if running.is_majority:
         return None
-    missing = needed - up
+    missing = running.needed - running.found
     more = "1 more voter recovers" if missing == 1 else f"{missing} more voters recover"
+    return f"Quorum lost: {running} voters running, {running.needed} needed. Writes cannot commit until {more}.", "bad"
+
+
+def _narrate_no_connected_majority(view: ClusterView) -> Sentence | None:
+    quorum = cluster_status(view)
+    if quorum.status != NO_QUORUM:
+        return None
+    outcome = f"Leader {quorum.leader} cannot commit, and no other" if quorum.leader else "No leader"
     return (
-        f"Quorum lost: {up} of {len(voters)} voters running, {needed} needed. Writes cannot commit until {more}.",
+        f"Quorum lost: the largest connected group has {quorum.voters} voters, {quorum.voters.needed} needed. "
+        f"{outcome} can be elected.",
         "bad",
     )
 
 
-def _narrate_leaderless(view: ClusterView) -> Sentence | None:
-    if current_leader(view) is not None:
+def _narrate_leader_cut_off(view: ClusterView) -> Sentence | None:
+    """Report a running leader that has lost its quorum, while a majority is connected."""
+    leader = current_leader(view)
+    if leader is None or not cluster_status(view).leader or has_quorum_contact(view, leader):
         return None
-    connected = len(largest_voter_group(view, blocked_links(view)))
-    needed = quorum_size(view)
-    if connected < needed:
+    reachable = count_reachable_voters(view, leader.node)
+    problem = "gets no response from a majority" if reachable.is_majority else f"reaches only {reachable} voters"
+    outlook = (
+        "Without check-quorum, it does not step down."
+        if view.lab and "check_quorum" in view.lab.injected_bugs
+        else "It steps down after one election timeout without a quorum."
+    )
+    return f"Leader {leader.node} (term {leader.term}) {problem} and cannot commit. {outlook}", "warn"
+
+
+def _narrate_leaderless(view: ClusterView) -> Sentence | None:
+    quorum = cluster_status(view)
+    if quorum.status != NO_LEADER:
+        return None
+    if not quorum.voters.is_majority:
         return (
-            f"No leader can be elected: the largest connected group has {count(connected, 'voter')}, "
-            f"and quorum is {needed}.",
+            f"No leader can be elected: {'only ' if quorum.voters.found else ''}{quorum.voters} voters can write "
+            f"their vote to disk, {quorum.voters.needed} needed.",
             "bad",
         )
-    writable = sum(has_working_disk(view, voter) for voter in largest_voter_group(view, blocked_links(view)))
-    if writable < needed:
-        writable_text = f"only {writable}" if writable else "none"
+    if (paused := current_leader(view)) is not None:
         return (
-            f"No leader can be elected: {writable_text} of {connected} voters can write their vote to disk, "
-            f"and quorum is {needed}.",
-            "bad",
+            f"Leader {paused.node} (term {paused.term}) is paused. "
+            "Without its heartbeats, the followers elect a new leader.",
+            "warn",
         )
     return "No leader. The first voter whose election timeout expires starts an election.", "warn"
 
 
 def _narrate_no_write_commits(view: ClusterView) -> Sentence | None:
     """Report a leader that has quorum contact but cannot persist writes."""
-    blocked_quorum = next((quorum for quorum in quorum_statuses(view) if quorum.status == NO_WRITES), None)
-    if blocked_quorum is None:
+    quorum = cluster_status(view)
+    if quorum.status != NO_WRITES:
         return None
-    leader = view.nodes[blocked_quorum.leader].state
-    pending = leader.last_index - leader.commit if leader is not None else 0
-    pending_note = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
-    stalled = f"Writes are stalled under leader {blocked_quorum.leader}: {blocked_quorum.reason}."
-    if blocked_quorum.usable_voter_count < quorum_size(view):
-        return (
-            f"{stalled} {blocked_quorum.usable_voter_count} of {len(voters_of(view))} voters can write to disk, "
-            f"{quorum_size(view)} needed.{pending_note}",
-            "bad",
-        )
-    return f"{stalled}{pending_note}", "bad"
+    leader = _require_leader(view)
+    text = f"Writes are stalled under leader {leader.node}: {quorum.reason}."
+    if not quorum.voters.is_majority:
+        text += f" {quorum.voters} voters can write to disk, {quorum.voters.needed} needed."
+    if leader.last_index > leader.commit:
+        text += f" {count(leader.last_index - leader.commit, 'write')} pending, none lost."
+    return text, "bad"
 
 
 def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
@@ -284,35 +299,23 @@ def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
         return None
     node = view.nodes[stale[0]]
     assert node.state is not None
-    reachable = len(reachable_voters(view, blocked_links(view), node.node))
+    reachable = count_reachable_voters(view, node.node)
+    cause = (
+        "A majority is in a later term"
+        if reachable.is_majority
+        else f"It reaches {reachable} voters and needs {reachable.needed}"
+    )
     return (
-        f"{node.node} is a stale leader from term {node.state.term}. It reaches {reachable} of "
-        f"{len(voters_of(view))} voters and needs {quorum_size(view)}, so writes sent to it cannot commit.",
+        f"{node.node} is a stale leader from term {node.state.term}. {cause}, so writes sent to it cannot commit.",
         "warn",
     )
 
 
-def _narrate_leader_impaired(view: ClusterView) -> Sentence | None:
-    """Report a leader that is paused, has lost its quorum, or has a stalled disk."""
+def _narrate_leader_disk_stalled(view: ClusterView) -> Sentence | None:
     leader = _require_leader(view)
-    node = view.nodes[leader.node]
-    needed = quorum_size(view)
-    if node.process == "paused":
-        return (
-            f"Leader {leader.node} (term {leader.term}) is paused. "
-            "Without its heartbeats, the followers elect a new leader.",
-            "warn",
-        )
-    reachable = len(reachable_voters(view, blocked_links(view), leader.node))
-    if reachable < needed:
-        return (
-            f"Leader {leader.node} (term {leader.term}) reaches only {reachable} of {len(voters_of(view))} voters "
-            "and cannot commit. It steps down after one election timeout without a quorum.",
-            "warn",
-        )
-    if overload.disk_wait_us(view, leader.node) > DISK_STALLED_US:
-        return f"Leader {leader.node} has a stalled disk. It cannot persist writes and will step down.", "warn"
-    return None
+    if overload.disk_wait_us(view, leader.node) <= DISK_STALLED_US:
+        return None
+    return f"Leader {leader.node} has a stalled disk. Only its followers persist writes, and it will step down.", "warn"
 
 
 def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:
@@ -322,7 +325,7 @@ def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:
     leader = _require_leader(view)
     if not is_partitioned(view):
         return _describe_partial_partition(view, leader, len(blocked))
-    reachable = len(reachable_voters(view, blocked, leader.node))
+    reachable = count_reachable_voters(view, leader.node).found
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
     tail = (
         f"{join_names(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
@@ -499,10 +502,12 @@ RULES: tuple[Rule, ...] = (
     _narrate_starting,
     narrate_overload,
     _narrate_too_few_voters,
+    _narrate_no_connected_majority,
+    _narrate_leader_cut_off,
     _narrate_leaderless,
     _narrate_no_write_commits,
     _narrate_stale_leader,
-    _narrate_leader_impaired,
+    _narrate_leader_disk_stalled,
     _narrate_recently_tuned,
     _narrate_network_partitioned,
     _narrate_nodes_paused,
@@ -519,6 +524,7 @@ STEPS: dict[Rule, tuple[hints.Step, ...]] = {
     _narrate_lab_frozen: (hints.RESUME,),
     narrate_overload: (hints.SLOW_DOWN,),
     _narrate_too_few_voters: (hints.RESTART, hints.HEAL),
+    _narrate_no_connected_majority: (hints.HEAL,),
     _narrate_leaderless: (hints.SHOW_RAFT,),
     _narrate_no_write_commits: (hints.SHOW_RAFT,),
     _narrate_pause_advice: hints.ADVICE_STEPS,
@@ -554,16 +560,15 @@ def _describe_leader(view: ClusterView) -> str:
     if stale:
         unaware = f"{join_names(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
         return f"{join_names([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."
-    reachable = len(reachable_voters(view, blocked_links(view), node))
-    return f"Leader {node} (term {term}) reaches {reachable} of {len(voters_of(view))} voters."
+    return f"Leader {node} (term {term}) reaches {count_reachable_voters(view, node)} voters."
 
 
 def _describe_fault_tolerance(view: ClusterView) -> str:
     """Describe how many more voter failures the cluster tolerates."""
-    voters = voters_of(view)
-    up = sum(1 for voter in voters if is_running(view.nodes[voter]))
-    spare = up - quorum_size(view)
+    usable = cluster_status(view).voters
+    spare = usable.found - usable.needed
     tolerance = (
         "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
     )
-    return f"{up} of {len(voters)} voters are running: {tolerance}."
+    condition = "are running" if usable == count_voters(view, running_voters(view)) else "can write"
+    return f"{usable} voters {condition}: {tolerance}."

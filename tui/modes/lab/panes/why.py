@@ -15,6 +15,7 @@ from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.quorum import (
     blocked_links,
     current_leader,
+    has_quorum_contact,
     has_working_disk,
     is_running,
     largest_voter_group,
@@ -23,10 +24,11 @@ from cluster.telemetry.quorum import (
     voters_of,
 )
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, is_partitioned, side_letter
+from tui.modes.lab.connectivity import faulty_links, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
 from tui.modes.lab.panes.narrator import narrate_overload, narrate_unstable_leadership
 from tui.state import Row, UiState
+from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
 
 # Older vote rejections are no longer relevant.
@@ -206,10 +208,8 @@ def _describe_votes(view: ClusterView, candidate: NodeId, term: int, is_pre_vote
 
 
 def explain_stale_leaders(view: ClusterView) -> list[StyledText]:
-    """Describe running nodes that still act as leader although another node leads a newer term."""
-    leader = current_leader(view)
-    states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
-    stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
+    """Describe running nodes that still act as leader although the cluster has moved to a later term."""
+    stale = [node.state for name, node in view.nodes.items() if node.state and display_states(view)[name] == "stale"]
     if not stale:
         return []
     blocked = blocked_links(view)

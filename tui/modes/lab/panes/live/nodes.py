@@ -15,7 +15,7 @@ from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last, memoize_last_per_node
 from cluster.telemetry.overload import disk_wait_us
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses, voters_of
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import (
     fault_remaining_us,
@@ -204,7 +204,7 @@ def _render_side_heading(view: ClusterView, ui: UiState, side: int, width: int) 
     quorum = quorum_statuses(view)[side]
     line = "─" if not ui.ascii else "-"
     letter = side_letter(side)
-    count = f" {quorum.usable_voter_count}/{len(voters_of(view))} "
+    count = f" {quorum.voters.found}/{quorum.voters.total} "
     head = [
         (f" {line} ", "line"),
         (letter, f"{side_style(side)}+bold"),

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.partition_sides import dropped_between_sides
-from cluster.telemetry.quorum import QUORUM, current_leader, quorum_statuses, voters_of
+from cluster.telemetry.quorum import QUORUM, cluster_status, current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.overview import build_overview
@@ -36,8 +36,7 @@ class LabSceneBuilder(SceneBuilder):
     def describe_side(self, index: int, nodes: list[NodeId]) -> Label:
         quorum = quorum_statuses(self.view)[index]
         glyph = "✓" if quorum.status == QUORUM else "✗"
-        usable = quorum.usable_voter_count
-        total = len(voters_of(self.view))
+        usable, total = quorum.voters
         status = f"{glyph} {quorum.status}"
         full = f"{status}  {usable} of {total} voters"
         wordings = (full, f"{status} {usable}/{total}", status, f"{glyph} {usable}/{total}")
@@ -96,14 +95,14 @@ class LabSceneBuilder(SceneBuilder):
             return
         if state.role != "leader":
             yield self._describe_progress(state)
-        elif any(side.status == QUORUM and side.leader == node for side in quorum_statuses(self.view)):
+        elif (quorum := cluster_status(self.view)).status == QUORUM and quorum.leader == node:
             yield Label((f"{self._writes_per_s:.0f} writes/s", f"{self._writes_per_s:.0f}/s"))
         else:
             yield Label(("cannot commit", "no commits", "stuck"))
 
     def _describe_progress(self, follower: NodeState) -> Label:
         leader = current_leader(self.view)
-        if leader is None:
+        if leader is None or not cluster_status(self.view).leader:
             return Label(("no leader", ""), "dim")
         # Two nodes' reports differ in age, so use the leader's own record. A new leader has none for a silent peer.
         progress = next((each for each in leader.progress if each.node == follower.node), None)

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from cluster.core.types import node_number
 from cluster.telemetry.events import NodeState, PeerProgress
-from cluster.telemetry.quorum import current_leader, quorum_size, voters_of
+from cluster.telemetry.quorum import current_leader, has_quorum_contact, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import faulty_links, has_quorum_contact
+from tui.modes.lab.connectivity import faulty_links
 from tui.modes.lab.panes.causes import explain_follower_lag
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
