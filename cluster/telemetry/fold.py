@@ -25,6 +25,7 @@ from cluster.telemetry.event_log import with_log_line
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
+from cluster.telemetry.log_entries import with_reported_log, with_truncation
 from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.overload import explain_resignation, with_scheduling_delay, with_unexplained_election
 from cluster.telemetry.partition_sides import apply_sides
@@ -146,6 +147,7 @@ def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> Clus
         view = replace(view, commit_progress=CommitProgress(), reset_us=reset_us)
     if event.epoch != known.epoch:
         view = _replace_node(view, event.node, state=None, cpu_percent=0.0, last_pause_us=0, dropped_before=())
+        view = _replace_node(view, event.node, overwrite=None, entry_names={})
         if view.traffic.states.get(event.node, reported_state.ReportedState()).epoch != event.epoch:
             view = _replace_node(view, event.node, suspects=None)
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
@@ -219,6 +221,11 @@ def _update_role(view: ClusterView, event: events.RoleReported) -> ClusterView:
         progress=node.state.progress if is_leader else (),
     )
     return _replace_node(view, event.node, state=state)
+
+
+def _on_log_truncated(view: ClusterView, event: events.LogTruncated) -> ClusterView:
+    node = view.nodes.get(event.node)
+    return view if node is None else replace(view, nodes={**view.nodes, event.node: with_truncation(node, event)})
 
 
 def _on_vote_reported(view: ClusterView, event: events.VoteReported) -> ClusterView:
@@ -404,6 +411,10 @@ def _on_messages_logged(view: ClusterView, event: traffic.MessagesLogged) -> Clu
 
 def _on_state_reported(view: ClusterView, event: reported_state.StateReported) -> ClusterView:
     """Store a node's state, and treat each change of its `suspects` as a `SuspicionChanged`."""
+    if event.log is not None and event.node in view.nodes:
+        earlier = view.traffic.states.get(event.node)
+        node = with_reported_log(view.nodes[event.node], earlier.log if earlier else None, event.log, event.at_us)
+        view = replace(view, nodes={**view.nodes, event.node: node})
     view = _on_traffic_event(view, event)
     if "suspects" not in event.fields or event.node not in view.nodes:
         return view
@@ -430,7 +441,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.NodeState: _on_node_state,
     events.RoleReported: _on_role_reported,
     events.VoteReported: _on_vote_reported,
-    events.LogTruncated: _keep_state,
+    events.LogTruncated: _on_log_truncated,
     events.SnapshotSaved: _keep_state,
     events.MembershipReported: _on_membership_reported,
     events.DiskStalled: _keep_state,

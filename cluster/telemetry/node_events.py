@@ -110,6 +110,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     heartbeats: bytes = b""  # heartbeat arrivals since the previous state, from `heartbeat_reports.encode_report`
     gossip: GossipStatus | None = None  # for checking the gossip invariants; None in older recordings
     gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
+    last_entries: tuple[str, ...] = ()  # the names of the entries up to `last_index`; empty in older recordings
 
 
 class RoleReported(msgspec.Struct, frozen=True, array_like=True, tag="role"):

@@ -13,6 +13,7 @@ import msgspec
 from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId, Role, sorted_by_number
 from cluster.telemetry import events
+from cluster.telemetry.log_entries import name_last_entries
 
 # `NodeState` summarizes the Raft log as (first index, term) for each of the log's newest terms, up to this many.
 TERM_RUNS_MAX: Final = 12
@@ -75,6 +76,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
         gossip=replica.gossip_status(),
         heartbeats=metrics.heartbeats,
         gossip_bytes_sent=metrics.gossip_bytes_sent,
+        last_entries=name_last_entries(raft.log) if raft else (),
     )
 
 

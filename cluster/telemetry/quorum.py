@@ -193,16 +193,6 @@ def current_leader(view: ClusterView) -> NodeState | None:
     return None if count_voters(view, ahead).is_majority else leader
 
 
-def leader_of_side(view: ClusterView, side_index: int) -> NodeState | None:
-    """Return the last reported state of one side's highest-term leader, even if another side has a newer leader."""
-    leading = [
-        node.state
-        for node in view.nodes.values()
-        if node.side == side_index and node.state is not None and node.state.role == "leader" and node.process != "down"
-    ]
-    return max(leading, key=lambda state: state.term, default=None)
-
-
 @memoize_last
 def blocked_links(view: ClusterView) -> dict[Pair, int]:
     """Map each blocked `(source, target)` link to the ID of its fault."""

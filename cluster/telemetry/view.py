@@ -33,6 +33,7 @@ from cluster.telemetry.events import (
     OpsCounted,
     PeerState,
     RumourLearned,
+    TermRun,
     TuningChanged,
     UnexpectedExit,
     VoteReported,
@@ -62,6 +63,16 @@ PROCESS_CHANGES_MAX = 600
 PARTITIONS_MAX = 64
 
 
+class Overwrite(msgspec.Struct, frozen=True, array_like=True):
+    """The entries `first_index` to `last_index` that a node discarded. `runs` and `names` describe its log before."""
+
+    at_us: Micros
+    first_index: int
+    last_index: int
+    runs: tuple[TermRun, ...]
+    names: dict[int, str]
+
+
 class NodeView(msgspec.Struct, frozen=True):
     """One node: the actual state of its process, and its last reported state."""
 
@@ -86,6 +97,8 @@ class NodeView(msgspec.Struct, frozen=True):
     suspects: dict[NodeId, SuspicionCause | None] | None = None
     # A running server's latest opinions of its peers. Its opinion of any other peer is unknown.
     opinions: dict[NodeId, Opinion] = {}
+    overwrite: Overwrite | None = None  # the latest one of this process
+    entry_names: dict[int, str] = {}  # of a user-supplied node's newest log entries, by index
 
 
 class FaultView(msgspec.Struct, frozen=True):

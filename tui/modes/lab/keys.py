@@ -438,7 +438,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="2",
         group="screens",
         label="Raft",
-        description="Logs, leader terms, replication progress, and what blocks commits.",
+        description="The logs and the leaders. Press tab for replication progress and what blocks commits.",
         keywords="see the leader and why commits stall",
         order=2,
     ),

@@ -9,7 +9,6 @@ from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 from tui.widgets.legend import NODE_STATE_MEANINGS, Legend, Symbol, symbols_from_table
-from tui.widgets.log_cells import COMMIT_MARK
 
 
 def fault_symbols(lab: LabKind) -> list[Symbol]:
@@ -87,10 +86,11 @@ LEGENDS: dict[str, Legend] = {
     },
     "raft": {
         "Logs": [
-            Symbol("1122", "term.1", "log entries: last digit of the term"),
-            Symbol(COMMIT_MARK[0], "commit", "commit index", COMMIT_MARK[1]),
-            Symbol("!", "bad", "entry that will be overwritten"),
-            Symbol("✓", "good", "follower counts toward the quorum"),
+            Symbol("t2 ×9", "term.2", "9 entries of term 2; each term has its own color"),
+            Symbol("x=1", "term.2", "one entry; a long key is shortened, as in put k3"),
+            Symbol("✓", "good", "committed, as far as any node knows"),
+            Symbol("✗", "bad", "overwritten, now or later: a different entry is committed"),
+            Symbol("?", "warn", "differs from another log, and neither is committed"),
         ],
         "Leaders": [
             Symbol("━ ╍", "leader", "leader active, leader paused", "= -"),

@@ -51,6 +51,7 @@ class LabMode(Mode["LabController"]):
         "narrator": "tui.modes.lab.panes.narrator",
         "pulse": "tui.modes.lab.panes.summary_bar",
         "raft_logs": "tui.modes.lab.panes.raft.logs",
+        "raftnarrator": "tui.modes.lab.panes.raft.narration",
         "progress": "tui.modes.lab.panes.raft.progress",
         "leaders": "tui.modes.lab.panes.raft.leader_timeline",
         "title": "tui.modes.lab.panes.title",

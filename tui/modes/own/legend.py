@@ -99,7 +99,7 @@ _SPREAD_MEANINGS = {
 }
 _PROTOCOL_LEGENDS: dict[str, Legend] = {
     "raft": {
-        "Logs": [*LAB_LEGENDS["raft"]["Logs"][:3], Symbol("·", "dim", "entry with an unknown term")],
+        "Logs": LAB_LEGENDS["raft"]["Logs"],
         "Leaders": LAB_LEGENDS["raft"]["Leaders"],
         "Nodes": [*_NODE_SYMBOLS, _SELECTION_SYMBOL, Symbol("╳", "bad", "partition between the rows above and below")],
         "Checker": _CHECKER_SYMBOLS,

@@ -52,6 +52,7 @@ class UserNodeMode(LabMode):
         "phi": "tui.modes.own.panes.suspicion",
         "pulse": "tui.modes.own.panes.pulse",
         "raft_logs": "tui.modes.own.panes.raft_logs",
+        "raftnarrator": "tui.modes.own.panes.raft_narration",
         "stderr": "tui.modes.own.panes.stderr",
         "topology": "tui.modes.own.panes.topology",
         "wave": "tui.modes.own.panes.spread",

@@ -27,11 +27,12 @@ from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_
 from tui.modes.lab.panes.causes import explain_disk_problem
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import group_lines
+from tui.modes.lab.panes.node_logs import compare_node_logs
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph, state_name
 from tui.widgets.drawing.spans import clip, count, duration, fit, format_clock, join_names, width_of, wrap_to_rows
-from tui.widgets.log_cells import first_overwritten_index
+from tui.widgets.logs_picture.comparison import Fate
 
 LABEL_WIDTH = 11
 TWO_COLUMNS_WIDTH_MIN = 110
@@ -177,8 +178,9 @@ def _describe_log(view: ClusterView, state: NodeState) -> Span:
     """Describe the log indexes, and the entries that are uncommitted or will be overwritten."""
     uncommitted = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
-    overwritten_from = first_overwritten_index(state, current_leader(view))
-    if overwritten_from is not None:
+    standing = compare_node_logs(view).standings.get(state.node)
+    if standing is not None and standing.fate is Fate.OVERWRITTEN:
+        overwritten_from = standing.diverges_at
         lost = state.last_index - overwritten_from + 1
         return (
             f"{text}; {count(lost, 'entry', 'entries')} from index {overwritten_from} will be overwritten",

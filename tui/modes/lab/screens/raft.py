@@ -1,72 +1,72 @@
-"""The Raft screen: logs, leader terms, replication progress, and what blocks commits."""
+"""The Raft screen: the logs and the history of leaders, and a second page with the details."""
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import ClassVar
 
 from textual.app import ComposeResult
-from textual.containers import Horizontal
 
-from cluster.telemetry.outline import PlaybackProgress
-from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painter import Pane
-from tui.state import UiState
+from tui.state import Row, UiState
 
-LOGS_OVERHEAD_HEIGHT = 5  # the border, axis and legend of the RAFT LOGS pane, which also has one row per voter
-# Heights of the LEADERS pane: normally, on a small terminal (where panes are stacked), and on a wide terminal.
-LEADERS_HEIGHT = 6
-LEADERS_HEIGHT_STACKED = 7
-LEADERS_HEIGHT_WIDE = 9
-BOTTOM_PANES_HEIGHT_MIN = 9  # minimum height of the bottom row of panes
-# A small terminal cannot show all panes. This maps the focused pane's ID to the panes that are stacked with it.
-# The "why" pane explains what blocks commits.
-_SECONDARY_PANES_BY_FOCUSED = {"leaders": ("why",), "progress": ("leaders",), "why": ("leaders",)}
+LOGS_PANE = Pane("raft_logs", "RAFT LOGS")
+LEADERS_PANE = Pane("leaders", "LEADERS")
+_LOGS_HEIGHT = 20  # five double-spaced logs on two sides of a partition, with every annotation
+_LEADERS_HEIGHT_MIN = 3  # the title, the timeline and its axis
+_LEADERS_HEIGHT_MAX = 10  # also the summary and six terms
+_DETAILS_HEIGHT_MIN = 8  # four followers, two headings and the borders
 
 
 class RaftScreen(LabScreen):
+    # The two panes of the second page follow the logs, so that one press of tab opens it.
     PANES: ClassVar[tuple[Pane, ...]] = (
-        Pane("raft_logs", "RAFT LOGS"),
-        Pane("leaders", "LEADERS"),
+        LOGS_PANE,
         Pane("progress", "REPLICATION  leader's view"),
         Pane("why", "WHY"),
-        Pane("events", "EVENTS"),
+        LEADERS_PANE,
     )
-    # The panes that are shown only on a wide terminal.
-    WIDE_ONLY = frozenset({"events"})
+    NARRATION_BAR_ID = "raftnarrator"
+    SHADES_NARRATION = True
+    _heights: Mapping[str, int] = {}
+    _is_framed = False
 
     def body(self) -> ComposeResult:
-        yield self.framed("raft_logs")
-        yield self.framed("leaders")
-        with Horizontal(id="below"):
-            yield self.framed("progress")
-            yield self.framed("why")
-            yield self.framed("events")
+        for pane in self.PANES:
+            yield self.framed(pane.name)
 
-    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        return _SECONDARY_PANES_BY_FOCUSED.get(focused, ())
+    def place_panes(self, view: View, ui: UiState) -> None:
+        heights = self._divide_height(ui, self.query_one("#body").size.height)
+        is_framed = ui.zoom or self.focused_pane(ui) != LOGS_PANE.name
+        if (heights, is_framed) == (self._heights, self._is_framed):
+            return
+        self._heights = heights
+        self._is_framed = is_framed
+        for pane in self.PANES:
+            widget = self._find_widget(pane.name)
+            widget.display = pane.name in heights
+            widget.styles.height = heights.get(pane.name)
+            widget.set_framed(is_framed, has_rule=not is_framed)
+        self.lay_out_now()
 
-    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
-        """Give the LEADERS pane a fixed height if the panes are stacked."""
-        leaders = self.query_one("#leaders").styles
-        if stacked:
-            leaders.height = LEADERS_HEIGHT_STACKED
-        else:
-            leaders.clear_rule("height")
+    def _divide_height(self, ui: UiState, height: int) -> dict[str, int]:
+        """Return the height of each pane on the page that has the focus."""
+        focused = self.focused_pane(ui)
+        if ui.zoom or ui.presenting or focused == LEADERS_PANE.name:
+            return {focused: height}
+        if focused == LOGS_PANE.name:
+            leaders = min(_LEADERS_HEIGHT_MAX, max(_LEADERS_HEIGHT_MIN, height - _LOGS_HEIGHT - 1))
+            return {focused: height - leaders, LEADERS_PANE.name: leaders}
+        upper, lower = (pane.name for pane in self.PANES[1:3])
+        if height < 2 * _DETAILS_HEIGHT_MIN or (self.single and focused == lower):
+            return {focused: height}
+        return {upper: height // 2, lower: height - height // 2}
 
-    def repaint(self, view: View, ui: UiState, position: PlaybackProgress | None = None) -> int:
-        """Resize the RAFT LOGS pane and repaint. Return the number of changed lines."""
-        if self.is_mounted and self.size.height:
-            assert isinstance(view, ClusterView)
-            # One row per voter, and one between each two sides of a partition.
-            self._fit_logs_pane(len(view.lab.voters) + max(0, len(view.sides) - 1) if view.lab is not None else 0)
-        return super().repaint(view, ui, position)
-
-    def _fit_logs_pane(self, row_count: int) -> None:
-        body = self.query_one("#body").size.height
-        leaders_height = LEADERS_HEIGHT_WIDE if self.has_class("-wide") else LEADERS_HEIGHT
-        free_lines = body - leaders_height - BOTTOM_PANES_HEIGHT_MIN
-        self.query_one("#raft_logs").styles.height = (
-            "1fr" if self.single else max(LOGS_OVERHEAD_HEIGHT + 3, min(LOGS_OVERHEAD_HEIGHT + row_count, free_lines))
-        )
+    def border_hint(self, pane: str, ui: UiState) -> Row:
+        if ui.zoom:
+            return super().border_hint(pane, ui)
+        if pane != self.focused_pane(ui) or ui.presenting:
+            return ()
+        return ("tab ", "key"), ("details" if pane == LOGS_PANE.name else "next pane", "dim")

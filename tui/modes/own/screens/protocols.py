@@ -6,25 +6,14 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 
 from tui.modes.lab.screens.base import LabScreen
-from tui.modes.lab.screens.raft import RaftScreen
+from tui.modes.lab.screens.raft import LEADERS_PANE, LOGS_PANE, RaftScreen
 from tui.shell.painter import Pane
 
 
 class UserNodeRaftScreen(RaftScreen):
     """Omits the REPLICATION and WHY panes, which need a leader's progress, timers and disk."""
 
-    PANES = (*RaftScreen.PANES[:2], Pane("checker", "CHECKER"), Pane("events", "EVENTS"))
-    WIDE_ONLY = frozenset()
-
-    def body(self) -> ComposeResult:
-        yield self.framed("raft_logs")
-        yield self.framed("leaders")
-        with Horizontal(id="below"):
-            yield self.framed("checker")
-            yield self.framed("events")
-
-    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
-        return ("events",) if focused == "leaders" else ()
+    PANES = (LOGS_PANE, Pane("checker", "CHECKER"), Pane("events", "EVENTS"), LEADERS_PANE)
 
 
 class UserNodeGossipScreen(LabScreen):

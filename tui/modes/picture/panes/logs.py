@@ -12,6 +12,7 @@ from cluster.causes.picture.node_states import PicturedNode
 from cluster.core.types import NodeId
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.canvas import Canvas
+from tui.widgets.log_cells import term_style, word_entry
 
 _WIDE_MARK_WIDTH_MIN = 13  # narrower entries need the cells for "t2 no-op"
 _CONTENT_WIDTH_MIN = len("2:x=1✓")
@@ -82,7 +83,4 @@ def _describe_absence(node: PicturedNode) -> Label:
 def _describe_entry(frame: Frame, node: PicturedNode, index: int, term: int, content: str) -> Label:
     if frame.focus.shows_details and index < node.first_index:
         return Label(("snapshot", "snap"), "dim")
-    name = str(term or "?")
-    # The padding gives entries of different lengths the same wording.
-    wordings = (f"term {name}  {content:<6}", f"t{name} {content}", f"{name}:{content}")
-    return Label(wordings if content else (f"term {name}", f"t{name}", name), f"term.{term % 6}")
+    return Label(word_entry(term, content), term_style(term))

@@ -43,12 +43,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
     gaps = find_leaderless_periods(view)
     lines: list[list[Span]] = [_render_timeline(view, gaps, width, ascii=ui.ascii)]
-    if height >= 3:
+    if height >= 2:
         lines.append(_render_axis(view, width))
-    if height >= 4:
+    if height >= 3:
         lines.append(_render_summary(view, gaps))
     available = height - len(lines)
-    if height >= 3 and available > 0:
+    if available > 0:
         lines += [_render_term_row(view, leader_term, gaps) for leader_term in reversed(view.leader_terms[-available:])]
     return fit(lines, width, height, ascii=ui.ascii)
 
@@ -164,11 +164,11 @@ def _paint_label(
     view: ClusterView, leader_term: LeaderTerm, cell_spans: list[Span], start_column: int, end_column: int
 ) -> None:
     style = term_style(leader_term.term)
-    label = f"{leader_term.term or '?'} {view.name_of(leader_term.node)} "
+    name, term = view.name_of(leader_term.node), leader_term.term or "?"
     free = [cell for cell in range(start_column, end_column) if cell_spans[cell][1] == style]
-    if len(free) > len(label):
-        for cell, letter in zip(free, label, strict=False):
-            cell_spans[cell] = (letter, style)
+    label = next((each for each in (f"{name} term {term} ", f"{name} t{term} ", name) if len(each) < len(free)), "")
+    for cell, letter in zip(free, label, strict=False):
+        cell_spans[cell] = (letter, style)
 
 
 def _paint_gap(length_us: Micros, cell_spans: list[Span], start_column: int, end_column: int, *, ascii: bool) -> None:

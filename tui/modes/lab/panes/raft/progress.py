@@ -17,14 +17,9 @@ from tui.modes.lab.panes.causes import explain_follower_lag
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph
-from tui.widgets.drawing.spans import count, draw_bar, duration, fit, window_around
+from tui.widgets.drawing.spans import count, duration, fit, window_around
 
-BAR_WIDTH_MAX = 24
-FIXED_WIDTH = 52  # width of all columns except the lag bar and the cause
-CAUSE_WIDTH = 22  # width reserved for the cause of a lag
-FULL_TABLE_WIDTH_MIN = FIXED_WIDTH + CAUSE_WIDTH  # narrower panes omit the next index and the state
-# The minimum scale of the lag bars, so that a lag of three entries does not fill one.
-LAG_SCALE_MIN = 20
+STATE_COLUMN_WIDTH_MIN = 76  # a narrower pane needs the room for the cause of a lag
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -44,30 +39,23 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height: int) -> list[list[Span]]:
     peers = sorted(leader.progress, key=lambda peer: node_number(peer.node))
-    bar_width = min(BAR_WIDTH_MAX, max(0, width - FIXED_WIDTH - CAUSE_WIDTH))
+    has_state = width >= STATE_COLUMN_WIDTH_MIN
     lines: list[list[Span]] = [_render_title(view, leader, width)]
     if height >= 4:
-        bar_head = f" {'lag'.ljust(bar_width)}" if bar_width >= 6 else ""
-        next_head, state_head = (f"{'next':>8}", f"{'state':<10}") if width >= FULL_TABLE_WIDTH_MIN else ("", "")
-        lines.append(
-            [(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")]
+        heading = (
+            f"{'match':>16}{'next':>8}{'lag':>6}  {'last ack':<10}{'state' if has_state else '':<{10 * has_state}}"
         )
+        lines.append([(f"{heading} cause", "axis")])
     free_rows = height - len(lines)
     focus = next((index for index, peer in enumerate(peers) if peer.node == ui.mode_state(LabState).selected_node), 0)
     shown = window_around(len(peers), focus, free_rows)
-    worst = max((_lag_in_entries(leader, peer) or 0 for peer in peers), default=0)
-    scale = max(LAG_SCALE_MIN, worst)
     states = display_states(view)
     links = faulty_links(view)
     for index in shown:
         peer = peers[index]
         spans = _render_follower(view, ui, leader, peer, states.get(peer.node, "starting"))
-        if width >= FULL_TABLE_WIDTH_MIN:
-            spans.insert(-2, (f"{peer.next_index:>8}", ""))
+        if has_state:
             spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
-        if bar_width >= 6:
-            lag = _lag_in_entries(leader, peer) or 0
-            spans.append((" " + draw_bar(lag / scale, bar_width, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
         spans.append((" " + explain_follower_lag(view, links, leader, peer), "dim"))
         lines.append(spans)
     return lines
@@ -115,6 +103,7 @@ def _render_follower(
         (node_glyph(display_state, ui.ascii), display_state),
         (" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
         (f"{'?' if lag is None else peer.match_index:>8}", ""),
+        (f"{peer.next_index:>8}", ""),
         (f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),
         (f"  {duration(peer.ack_age_us):<10}", "bad" if is_overdue else ""),
     ]

@@ -1,0 +1,102 @@
+"""Describes the members' Raft logs as of one moment, for the panes that draw or explain them.
+
+The built-in nodes report at different times. Side by side, their reports would show followers ahead of their leader,
+and committed entries that no majority has. So a follower's log is adjusted to the time of its leader's report.
+"""
+
+from __future__ import annotations
+
+from cluster.core.types import SECOND, NodeId
+from cluster.telemetry.events import NodeState
+from cluster.telemetry.freeze import lab_age_us
+from cluster.telemetry.log_entries import names_by_index
+from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.quorum import current_leader, is_running, voters_of
+from cluster.telemetry.roster import current_members
+from cluster.telemetry.view import ClusterView, NodeView
+from tui.modes.lab.connectivity import faulty_links
+from tui.modes.lab.panes.causes import explain_disk_problem, explain_link_problem, explain_stopped_process
+from tui.widgets.drawing.node_glyphs import display_states
+from tui.widgets.log_cells import NOT_REPORTED
+from tui.widgets.logs_picture.comparison import Comparison, compare_logs
+from tui.widgets.logs_picture.description import Log, NodeLog, Replaced
+
+# Overwriting takes milliseconds, so the old entries stay on the screen for long enough to be read.
+REPLACED_SHOWN_FOR_US = 15 * SECOND
+
+
+@memoize_last
+def compare_node_logs(view: ClusterView) -> Comparison:
+    return compare_logs(list(describe_logs(view).values()))
+
+
+@memoize_last
+def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
+    members = {*voters_of(view), *current_members(view)}
+    nodes = [node for name, node in view.nodes.items() if name in members]
+    states = [node.state for node in nodes if node.state is not None and node.state.last_index != NOT_REPORTED]
+    logs = {
+        state.node: Log(state.last_index, state.log, view.nodes[state.node].entry_names or names_by_index(state))
+        for state in states
+    }
+    commits = {state.node: max(0, state.commit) for state in states}
+    if not view.has_user_nodes:  # those report each change, and their bugs must show
+        for leader in (state for state in states if state.role == "leader"):
+            _align_with_leader(view, leader, states, logs, commits)
+    links = faulty_links(view)
+    current = current_leader(view)
+    roles = display_states(view)
+    return {
+        node.node: NodeLog(
+            view.name_of(node.node),
+            roles[node.node],
+            logs.get(node.node),
+            commits.get(node.node, 0),
+            obstacle=explain_stopped_process(view, node.node)
+            or (explain_link_problem(links, current.node, node.node) if current else "")
+            or explain_disk_problem(view, node.node),
+            replaced=_describe_replaced(view, node),
+            details=_list_details(view, node.state) if view.has_user_nodes and node.state else {},
+        )
+        for node in nodes
+    }
+
+
+def _align_with_leader(
+    view: ClusterView, leader: NodeState, states: list[NodeState], logs: dict[NodeId, Log], commits: dict[NodeId, int]
+) -> None:
+    """Update `logs` and `commits` for the leader and for the nodes in its term."""
+    progress = {peer.node: peer for peer in leader.progress}
+    for state in (each for each in states if each.term == leader.term and each is not leader):
+        log = logs[state.node]
+        is_ahead = log.last_index > logs[leader.node].last_index and log.term_at(log.last_index) == leader.term
+        if state.at_us <= leader.at_us:
+            peer = progress.get(state.node)
+            # After an acknowledgement, the leader knows more than an older report. A probed follower may be wiped.
+            is_known = peer is not None and (peer.state == "replicate" or not is_running(view.nodes[state.node]))
+            if peer is not None and is_known and peer.match_index > log.last_index:
+                logs[state.node] = Log(peer.match_index, leader.log)
+        elif is_running(view.nodes[leader.node]):
+            commits[state.node] = min(state.commit, leader.commit)
+            if is_ahead:
+                logs[state.node] = log._replace(last_index=leader.last_index)
+        elif is_ahead:  # a stopped leader sends no report of the entries that it created last
+            logs[leader.node] = log
+
+
+def _describe_replaced(view: ClusterView, node: NodeView) -> Replaced | None:
+    old = node.overwrite
+    if old is None or node.state is None or node.state.at_us < old.at_us:  # the report still has the old entries
+        return None
+    age_us = lab_age_us(view, old.at_us)
+    when = f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now"
+    replaced = Replaced(old.first_index, Log(old.last_index, old.runs, old.names), when)
+    return replaced if age_us < REPLACED_SHOWN_FOR_US else None
+
+
+def _list_details(view: ClusterView, state: NodeState) -> dict[str, str]:
+    return {
+        "term": str(state.term or "–"),
+        "commit": "–" if state.commit == NOT_REPORTED else str(state.commit),
+        "vote": view.name_of(state.vote or "–"),
+    }

@@ -1,0 +1,122 @@
+"""The sentence of the Raft screen, which explains the most notable difference between the logs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.telemetry.quorum import QUORUM, cluster_status, count_voters
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes import hints, narrator
+from tui.modes.lab.panes.narrator import Sentence
+from tui.modes.lab.panes.node_logs import compare_node_logs
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import count, join_names
+from tui.widgets.logs_picture.comparison import Comparison, Fate, Standing
+
+_NAMES_MAX = 3  # more do not fit into two rows of 80 columns
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Explain the logs, or else the cluster as a whole."""
+    sentence = None if narrator.overrides_screen_narration(view) else _explain(view)
+    if sentence is None:
+        return narrator.rows(view, ui, width, height)
+    is_down = any(node.process == "down" for node in view.nodes.values())
+    step = hints.RESUME if view.frozen else hints.RESTART if is_down else hints.HEAL
+    return narrator.render_sentence(sentence, hints.build_hints((step,), view, ui), view, ui, width, height)
+
+
+def _explain(view: ClusterView) -> Sentence | None:
+    comparison = compare_node_logs(view)
+    quorum = cluster_status(view)
+    if quorum.status != QUORUM:
+        return explain_divergence(comparison) or _explain_uncommitted(view, comparison)
+    if sentence := explain_logs(comparison):
+        return sentence
+    if view.faults or narrator.current_sentence(view)[1] != "good":
+        return None
+    return (
+        f"Leader {quorum.leader} appends each write to its log and sends it to the followers. "
+        f"The write is committed once {quorum.voters.needed} of the {quorum.voters.total} voters have it.",
+        "good",
+    )
+
+
+def explain_logs(comparison: Comparison) -> Sentence | None:
+    """Explain a divergence, a lag or a recent overwrite. This needs nothing but the logs."""
+    return explain_divergence(comparison) or _explain_lag(comparison) or _explain_replacement(comparison)
+
+
+def explain_divergence(comparison: Comparison) -> Sentence | None:
+    for fate in (Fate.CONFLICT, Fate.OVERWRITTEN, Fate.UNDECIDED):
+        if diverged := [each for each in comparison.standings.values() if each.fate is fate]:
+            return _describe_fate(comparison, [each for each in diverged if each.diverges_at == diverged[0].diverges_at])
+    return None
+
+
+def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Sentence:
+    first = diverged[0]
+    index = first.diverges_at
+    rival = first.rival
+    rival_term = comparison.standings[rival].log.term_at(index)
+    names = _join([each.node.name for each in diverged])
+    if first.fate is Fate.CONFLICT:
+        return f"{rival} has committed one entry {index}, and {names} another. Raft must never allow that.", "bad"
+    if first.fate is Fate.UNDECIDED:
+        return (
+            f"Entry {index} is from term {rival_term} on {rival}, but from another term on {names}. "
+            "Once one version is committed, the other will be overwritten.",
+            "warn",
+        )
+    entries = _name_entries(index, max(each.log.last_index for each in diverged))
+    return (
+        f"Uncommitted {entries} on {names} will be overwritten: "
+        f"{rival} has committed a different entry {index}, from term {rival_term}.",
+        "warn",
+    )
+
+
+def _explain_lag(comparison: Comparison) -> Sentence | None:
+    lagging = sorted((each for each in comparison.standings.values() if each.behind), key=lambda each: -each.behind)
+    if not lagging:
+        return None
+    worst, *others = lagging
+    entries = count(worst.behind, "committed entry", "committed entries")
+    also = f" {_join([each.node.name for each in others])} also {'lag' if others[1:] else 'lags'}." if others else ""
+    ending = also or " Commits need only a majority."
+    return f"{worst.node.name} lags by {entries}: {worst.node.obstacle or 'catching up'}.{ending}", "warn"
+
+
+def _explain_replacement(comparison: Comparison) -> Sentence | None:
+    replaced = [(name, each.node.replaced) for name, each in comparison.standings.items() if each.node.replaced]
+    if not replaced:
+        return None
+    first = replaced[0][1].first_index
+    same = {name: old.log.last_index for name, old in replaced if old.first_index == first}
+    return (
+        f"{_join(list(same))} discarded {_name_entries(first, max(same.values()))}, which differed from the "
+        "leader's log. The leader's entries have taken their place.",
+        "good",
+    )
+
+
+def _explain_uncommitted(view: ClusterView, comparison: Comparison) -> Sentence | None:
+    """Explain the newest entry, if it waits for a majority."""
+    standings = comparison.standings
+    end = max((each.log.last_index for each in standings.values()), default=0)
+    holders = count_voters(view, [name for name, each in standings.items() if each.log.last_index == end])
+    if end <= comparison.commit or holders.is_majority:
+        return None
+    return (
+        f"Entry {end} is on {holders} voters, and needs {holders.needed} to commit. "
+        "It is not lost yet: a later leader may commit it or overwrite it.",
+        "warn",
+    )
+
+
+def _name_entries(first: int, last: int) -> str:
+    return f"entry {first}" if first == last else f"entries {first}–{last}"
+
+
+def _join(names: Sequence[str]) -> str:
+    return join_names(names, _NAMES_MAX)
