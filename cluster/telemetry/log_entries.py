@@ -42,7 +42,9 @@ def _name_entry(entry: Entry) -> str:
     # The workload's keys are long paths, and its values are long too.
     if isinstance(command, Put) and "/" not in command.key:
         return f"{command.key}={command.value[:_NAME_CHARS_MAX]}"
-    return f"{verb[:3]} {command.key.rpartition('/')[2]}"
+    key = command.key.rpartition("/")[2]
+    is_numbered = key != command.key and key.isdecimal()  # the bare number would look like an index
+    return f"{verb[:3]} …{command.key[-2:]}" if is_numbered else f"{verb[:3]} {key}"
 
 
 def names_by_index(state: NodeState) -> dict[int, str]:

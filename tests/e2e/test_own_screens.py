@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import sys
 from pathlib import Path
 
@@ -36,8 +37,12 @@ async def check_screens(playback):
     async with app.run_test(size=(120, 36)) as pilot:
         user = User(app, playback, pilot)
         await user.press("2")
-        for state in view.traffic.states.values():
-            assert f"{state.value('term')} {state.value('commit')} {state.log.last_index}" in user.text("raft_logs")
+        text = user.text("raft_logs")
+        states = view.traffic.states.values()
+        assert f"committed up to {max(state.value('commit') for state in states)} " in text
+        assert re.search(r"t\d+ (read \d|cas \d|\d+=\d)", text), "the newest entries have names"
+        for state in states:
+            assert f" {state.value('term')} {state.value('commit')} " in text
         await user.press("M")
         await user.until(lambda: "known as committed" in user.text("topology"))
         await user.press("m")

@@ -165,7 +165,7 @@ async def test_zoom_shows_only_the_focused_pane_until_escape() -> None:
 @pytest.mark.parametrize(
     ("digit", "panes"),
     [
-        ("2", {"raft_logs", "leaders", "progress", "why"}),
+        ("2", {"raft_logs", "leaders"}),
         ("3", {"wave", "beliefs", "lag", "bands"}),
         ("6", {"faultlist", "journal"}),
     ],

@@ -9,6 +9,7 @@ from rich.cells import cell_len, set_cell_size
 
 from tui.state import Span
 from tui.widgets.cluster_picture.scene import Label
+from tui.widgets.drawing.spans import count
 from tui.widgets.log_cells import term_style, word_entry
 from tui.widgets.logs_picture.comparison import Fate, Standing
 from tui.widgets.logs_picture.description import Log, Replaced
@@ -68,14 +69,14 @@ def _word_cell(grid: Grid, log: Log, column: range, *, is_narrow: bool) -> tuple
     first_term, term = log.term_at(column.start), log.term_at(last)
     if len(column) == 1:
         name = log.names.get(last) or grid.names.get((last, term), "")
-        if name and is_narrow:  # the colour still shows the term
-            return (name,)
-        return (*word_entry(term, name)[:2], name or str(term))
-    terms = f"t{term}" if first_term == term else f"t{first_term or '?'}–{term}"
-    terms = terms if term else "older"
+        if name:  # without the term, the colour still shows it
+            return (name,) if is_narrow else (word_entry(term, name)[1], name)
+    terms = str(term) if first_term == term else f"{first_term or '?'}–{term}"
     if last < column[-1]:
-        return f"{terms} to {last}", f"to {last}"
-    return f"{terms} ×{len(column)}", terms, f"×{len(column)}"
+        return f"t{terms} to {last}" if term else f"to {last}", f"to {last}"
+    if not term:
+        return "older entries", "older"
+    return word_entry(term, "") if first_term == term else (f"terms {terms}", f"t{terms}")
 
 
 def write_note(standing: Standing, width: int) -> Span:
@@ -83,8 +84,8 @@ def write_note(standing: Standing, width: int) -> Span:
     wordings: tuple[str, ...] = ()
     if standing.behind:
         lag = f"{standing.behind} behind"
-        cause = standing.node.obstacle or "catching up"
-        wordings = (f"{standing.behind} entries behind: {cause}", f"{lag}: {cause}", lag)[standing.behind == 1 :]
+        cause = f": {standing.node.obstacle}" if standing.node.obstacle else ""
+        wordings = (f"{count(standing.behind, 'entry', 'entries')} behind{cause}", f"{lag}{cause}", lag)
     style = "warn"
     if standing.fate is Fate.OVERWRITTEN:
         wordings = (*(f"← will be overwritten; {each}" for each in wordings[-2:]), "← will be overwritten")

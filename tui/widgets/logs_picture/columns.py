@@ -14,7 +14,7 @@ def choose_columns(comparison: Comparison, count: int, scroll: int) -> list[rang
     logs = [each.log for each in standings] + [each.node.replaced.log for each in standings if each.node.replaced]
     end = max((log.last_index for log in logs), default=0)
     starts: set[int] = set()
-    for index in _rank_starts(comparison, max(min(end, count - 1), end - scroll), count):
+    for index in _rank_starts(comparison, max(1, end - scroll), count):
         if 1 <= index <= end and len(starts) < count:
             starts.add(index)
     return [range(start, stop) for start, stop in pairwise([*sorted(starts), end + 1])]

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from tui.widgets.logs_picture.description import Log, NodeLog
 
 # Without a known obstacle, a follower that lacks this many committed entries or fewer is about to receive them.
-_IN_FLIGHT_MAX = 10
+IN_FLIGHT_MAX = 10
 
 
 class Fate(Enum):
@@ -79,7 +79,7 @@ def _compare_with_committed(node: NodeLog, log: Log, committer: NodeLog, committ
     if diverges_at:
         fate = Fate.CONFLICT if diverges_at <= own_commit else Fate.OVERWRITTEN
         return standing._replace(diverges_at=diverges_at, fate=fate, rival=committer.name)
-    return standing if node.obstacle or behind > _IN_FLIGHT_MAX else standing._replace(behind=0)
+    return standing if node.obstacle or behind > IN_FLIGHT_MAX else standing._replace(behind=0)
 
 
 def _compare_with_newest(standing: Standing, newest: Standing) -> Standing:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from enum import IntEnum
+from enum import IntEnum, auto
 
 from rich.cells import cell_len, set_cell_size
 
@@ -24,7 +24,9 @@ _CELL_WIDTH_MAX = len(" term 12  put k3 ✓ ")
 _COLUMNS_WANTED = 7
 _COLUMNS_MIN = 5  # the details give way to these
 _COLUMNS_MAX = 10  # the nodes name only their newest entries
-_UNBUNDLED_NODES_MAX = 9  # these keep a row each, even if it takes the room of the headings
+# This many nodes keep a row each, even if it takes the room of the indexes, or else that of the other annotations.
+_NODES_BEFORE_INDEXES = 7
+_NODES_BEFORE_ANNOTATIONS = 9
 _ROLES = {"leader": "LEADER", "stale": "STALE", "dead": "DOWN", "paused": "PAUSED"}
 _ROLE_WIDTH = len("candidate")
 _ROLES_WIDTH_MIN = 70  # in a narrower picture, the glyph alone shows the role
@@ -33,17 +35,18 @@ _ROLES_WIDTH_MIN = 70  # in a narrower picture, the glyph alone shows the role
 class _Need(IntEnum):
     """How much a row is needed. A picture that is too tall loses the rows with the lowest values."""
 
-    SPACING = 0
-    MARGIN = 1
-    WALL = 2
-    LEGEND = 3
-    MEMBERS = 4
-    MORE_REPLACED = 5
-    REPLACED = 6
-    POINTER = 7
-    HEADING = 8
-    INDEXES = 9
-    NODE = 10
+    PADDING = auto()
+    SPACING = auto()
+    MARGIN = auto()
+    LEGEND = auto()
+    WALL = auto()
+    MEMBERS = auto()
+    MORE_REPLACED = auto()
+    REPLACED = auto()
+    POINTER = auto()
+    HEADING = auto()
+    INDEXES = auto()
+    NODE = auto()
 
 
 _Line = tuple[_Need, Sequence[Span]]
@@ -65,9 +68,7 @@ class _Picture:
         self._ascii = ascii
         self._nodes = nodes = [node for side in sides for node in side.nodes]
         self._comparison = compare_logs(nodes)
-        # Each side has a heading and a pointer, and the legend has a row.
-        reserved = 1 + (min(2 * len(sides) + 1, height // 2) if len(nodes) > _UNBUNDLED_NODES_MAX else 0)
-        self._bundles = bundle_nodes(sides, self._comparison, height - reserved)
+        self._bundles = bundle_nodes(sides, self._comparison, height - _reserve_rows(len(nodes), len(sides), height))
         self._name_width = max(cell_len(_name_bundle(bundle)) for side in self._bundles for bundle in side)
         self._role_width = _ROLE_WIDTH + 1 if width >= _ROLES_WIDTH_MIN else 0
         self._left = len("▸★ ") + self._name_width + self._role_width
@@ -86,10 +87,9 @@ class _Picture:
         has_commit_pointer = False
         for number, (side, bundles) in enumerate(zip(self._sides, self._bundles, strict=True)):
             if number:
-                yield _Need.WALL, [(" PARTITION ".center(self._width, "█"), "cut")]
+                yield _Need.WALL, [(" " + " PARTITION ".center(self._width - 2, "━"), "cut+bold")]
             if side.heading is not None:
-                text = f" {side.heading.fitted(self._width - 3)} "
-                yield _Need.HEADING, [("─", "frame"), (text, side.heading.style), self._rule(1 + cell_len(text))]
+                yield _Need.HEADING, [(f" {side.heading.fitted(self._width - 1)}", side.heading.style)]
             for position, bundle in enumerate(bundles):
                 yield from [(_Need.SPACING, ())] if position else ()
                 yield from self._draw_bundle(bundle)
@@ -106,12 +106,9 @@ class _Picture:
             yield _Need.MARGIN, ()
             yield _Need.LEGEND, self._draw_legend()
 
-    def _rule(self, used: int) -> Span:
-        return "─" * (self._width - used), "frame"
-
     def _draw_indexes(self) -> list[Span]:
         width = self._grid.cell_width
-        text = (" entry" if self._grid.columns else "").ljust(self._left)[: self._left]
+        text = Label((" entry", " #") if self._grid.columns else ("",)).fitted(self._left).ljust(self._left)
         for column in self._grid.columns:
             first, last = column[0], column[-1]
             label = Label((f"{first}–{last}", f"to {last}", f"…{last}") if first < last else (str(first),))
@@ -136,15 +133,20 @@ class _Picture:
             (set_cell_size(_name_bundle(bundle), self._name_width), "title"),
             (set_cell_size(f" {role}", self._role_width), state),
         ]
+        padding: list[Span] = []  # makes the cells three rows tall
         if standing := self._comparison.standings.get(node.name):
-            spans += cells.draw_log(self._grid, standing)
+            drawn = cells.draw_log(self._grid, standing)
+            padding = [(" " * self._left, ""), *((" " * cell_len(text), style) for text, style in drawn)]
+            spans += drawn
             spans.append(cells.write_note(standing, self._right - width_of(spans)))
         else:
             spans.append(cells.fit_note(("log not reported",), "dim", self._right - self._left))
         shared = {
             key: text if all(e.details[key] == text for e in bundle) else "…" for key, text in node.details.items()
         }
+        yield _Need.PADDING, padding
         yield _Need.NODE, self._add_details(spans, shared, "")
+        yield _Need.PADDING, padding
         if len(bundle) > 1:
             yield _Need.MEMBERS, [("   " + " ".join(each.name for each in bundle), "dim")]
         if node.replaced is not None:
@@ -180,12 +182,19 @@ class _Picture:
             entries.append((cells.OVERWRITTEN_MARK, "bad", "will be overwritten"))
         if Fate.UNDECIDED in fates:
             entries.append((cells.UNDECIDED_MARK, "warn", "undecided"))
-        entries += [("t2 ×9", "text", "9 entries of term 2"), ("color", "text", "= term")]
+        entries += [("color", "text", "= term"), ("1–9", "text", "= entries 1 to 9, folded")]
         spans: list[Span] = []
         for symbol, style, meaning in entries:
             entry = [(f" {symbol}", style), (f" {meaning}  ", "dim")]
             spans += entry if width_of([*spans, *entry]) <= self._width else ()
         return spans
+
+
+def _reserve_rows(node_count: int, side_count: int, height: int) -> int:
+    """Return how many rows the nodes must leave to the annotations."""
+    if node_count <= _NODES_BEFORE_ANNOTATIONS:
+        return int(node_count > _NODES_BEFORE_INDEXES)
+    return min(2 * side_count + 2, height // 2)  # each side's heading and pointer, the indexes and the legend
 
 
 def _build_grid(comparison: Comparison, room: int, scroll: int) -> cells.Grid:

@@ -32,8 +32,8 @@ def test_unreported_fields_are_not_shown_as_zero():
     lab.report("n2", role="witness")
     assert line_with(nodes.rows(lab.view, UI, 40, 5), "n2").split()[:4] == ["n2", "●", "witness", "–"]
     rows = raft_logs.rows(lab.view, UI, 80, 10)
-    assert line_with(rows, "n0").split() == ["▸", "n0", "●", "11111", "│", "1", "–", "5", "–"]
-    assert line_with(rows, "n2").split() == ["n2", "●", "log", "not", "reported", "│", "–", "–", "–", "–"]
+    assert line_with(rows, "n0").split() == ["▸●", "n0", "follower", *["term", "1"] * 5, "1", "–", "–"]
+    assert line_with(rows, "n2").split() == ["●", "n2", "follower", "log", "not", "reported", "–", "–", "–"]
 
 
 def test_restarted_node_has_no_state_until_it_reports_again():

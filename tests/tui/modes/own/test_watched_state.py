@@ -29,6 +29,6 @@ def test_key_2_shows_the_logs_at_the_selected_step():
         driver.press(*keys)
         return text_of(message.rows(run.view, driver.store.ui, 80, 10))
 
-    assert "1222┃" in press("end", "2")
-    assert "1222┃" not in press("home")
-    assert "1222┃" not in press("end", "2")
+    assert "committed up to 4" in press("end", "2")
+    assert "committed up to 4" not in press("home")
+    assert "committed up to 4" not in press("end", "2")

@@ -13,7 +13,7 @@ async def test_capture_applies_size_and_keys() -> None:
     assert len(lines) == 36
     assert max(len(line) for line in lines) <= 120
     assert "RAFT LOGS" in picture.text
-    assert "REPLICATION" in picture.svg
+    assert "LEADERS" in picture.svg
 
 
 async def test_capture_is_deterministic() -> None:

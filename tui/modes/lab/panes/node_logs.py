@@ -44,7 +44,8 @@ def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
         for leader in (state for state in states if state.role == "leader"):
             _align_with_leader(view, leader, states, logs, commits)
     links = faulty_links(view)
-    current = current_leader(view)
+    # The node from which the others need entries.
+    source = current_leader(view) or max(states, key=lambda state: state.commit, default=None)
     roles = display_states(view)
     return {
         node.node: NodeLog(
@@ -53,7 +54,7 @@ def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
             logs.get(node.node),
             commits.get(node.node, 0),
             obstacle=explain_stopped_process(view, node.node)
-            or (explain_link_problem(links, current.node, node.node) if current else "")
+            or (explain_link_problem(links, source.node, node.node) if source else "")
             or explain_disk_problem(view, node.node),
             replaced=_describe_replaced(view, node),
             details=_list_details(view, node.state) if view.has_user_nodes and node.state else {},

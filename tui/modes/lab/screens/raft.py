@@ -14,8 +14,8 @@ from tui.state import Row, UiState
 
 LOGS_PANE = Pane("raft_logs", "RAFT LOGS")
 LEADERS_PANE = Pane("leaders", "LEADERS")
-_LOGS_HEIGHT = 20  # five double-spaced logs on two sides of a partition, with every annotation
-_LEADERS_HEIGHT_MIN = 3  # the title, the timeline and its axis
+_LOGS_HEIGHT = 18  # nine logs on two sides of a partition, with every annotation
+_LEADERS_HEIGHT_MIN = 3  # the title, the timeline and its faults
 _LEADERS_HEIGHT_MAX = 10  # also the summary and six terms
 _DETAILS_HEIGHT_MIN = 8  # four followers, two headings and the borders
 
@@ -57,7 +57,7 @@ class RaftScreen(LabScreen):
         if ui.zoom or ui.presenting or focused == LEADERS_PANE.name:
             return {focused: height}
         if focused == LOGS_PANE.name:
-            leaders = min(_LEADERS_HEIGHT_MAX, max(_LEADERS_HEIGHT_MIN, height - _LOGS_HEIGHT - 1))
+            leaders = min(_LEADERS_HEIGHT_MAX, max(_LEADERS_HEIGHT_MIN, height - _LOGS_HEIGHT))
             return {focused: height - leaders, LEADERS_PANE.name: leaders}
         upper, lower = (pane.name for pane in self.PANES[1:3])
         if height < 2 * _DETAILS_HEIGHT_MIN or (self.single and focused == lower):

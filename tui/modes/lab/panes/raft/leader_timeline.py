@@ -1,6 +1,6 @@
 """The LEADERS pane: a timeline of leader terms, and of the periods without a leader (*gaps*) between them.
 
-A gap is never rounded away: it takes at least one cell. The axis is in wall-clock time, like the event log, and
+A gap is never rounded away: it takes at least one cell. The timeline is in wall-clock time, like the event log, and
 the lengths of terms and gaps are in lab time.
 """
 
@@ -9,19 +9,22 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import NamedTuple
 
+from cluster.commands import display_command
 from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.quorum import is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import SECOND_US, count, duration, fit, format_clock, merge_spans
+from tui.widgets.drawing.canvas import Canvas
+from tui.widgets.drawing.spans import SECOND_US, count, duration, fit, merge_spans
 from tui.widgets.log_cells import term_style
 
 WINDOW_MIN_US = 30 * SECOND_US
 WINDOW_MAX_US = 600 * SECOND_US
 # The timeline reaches back far enough to show this many leader terms.
 TERMS_SHOWN = 6
+_MARGINS_WIDTH = len(" ▶ now ")
 
 
 class LeaderlessPeriod(NamedTuple):
@@ -38,15 +41,15 @@ class LeaderlessPeriod(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the timeline, then its axis, a summary and the newest leader terms if they fit."""
+    """Return the timeline, then its faults, a summary and the newest leader terms if they fit."""
     if view.lab is None:
         return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
     gaps = find_leaderless_periods(view)
     lines: list[list[Span]] = [_render_timeline(view, gaps, width, ascii=ui.ascii)]
     if height >= 2:
-        lines.append(_render_axis(view, width))
+        lines.append(_render_faults(view, width))
     if height >= 3:
-        lines.append(_render_summary(view, gaps))
+        lines.append([(" ", ""), *_render_summary(view, gaps)])
     available = height - len(lines)
     if available > 0:
         lines += [_render_term_row(view, leader_term, gaps) for leader_term in reversed(view.leader_terms[-available:])]
@@ -92,11 +95,7 @@ def _visible_duration_us(view: ClusterView) -> Micros:
 
 def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int, *, ascii: bool) -> list[Span]:
     """Draw the timeline row: a bar for each leader term, labelled with its term and node, and the gaps."""
-    head = "leader "
-    tail = "▶ now" if not view.closed else " end"
-    if ascii:
-        tail = "> now"
-    bar_width = max(1, width - len(head) - len(tail))
+    bar_width = max(1, width - _MARGINS_WIDTH)
     span = _visible_duration_us(view)
     first = view.now_us - span
     cell_spans: list[tuple[str, str]] = [(" ", "")] * bar_width
@@ -129,7 +128,7 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
                 column(leader_term.began_us),
                 column(end) if leader_term.ended_us else bar_width,
             )
-    return [(head, "axis"), *merge_spans(cell_spans), (tail, "axis")]
+    return [(" ", ""), *merge_spans(cell_spans), (" end" if view.closed else "▶ now", "axis")]
 
 
 def _paint_term(
@@ -176,21 +175,28 @@ def _paint_gap(length_us: Micros, cell_spans: list[Span], start_column: int, end
     end_column = max(end_column, start_column + 1)
     for cell in range(start_column, end_column):
         cell_spans[cell] = ("%" if ascii else "▒", "bad")
-    label = duration(length_us)
+    label = f" no leader for {duration(length_us)} "
+    label = label if end_column - start_column >= len(label) + 2 else duration(length_us)
     if end_column - start_column >= len(label) + 2:
         left = start_column + (end_column - start_column - len(label)) // 2
         for offset, letter in enumerate(label):
             cell_spans[left + offset] = (letter, "bad")
 
 
-def _render_axis(view: ClusterView, width: int) -> list[Span]:
-    assert view.lab is not None, "the lab has started"
+def _render_faults(view: ClusterView, width: int) -> list[Span]:
+    """Mark the start of the newest faults below the timeline, and give its duration if room remains."""
     span = _visible_duration_us(view)
-    begin = format_clock(view.now_us - span, view.lab.at_us)
-    end = format_clock(view.now_us, view.lab.at_us)
-    middle = f"last {duration(span)}" if span < view.now_us - view.lab.at_us else "since start"
-    available = max(0, width - 7 - len(begin) - len(end) - 4)
-    return [(f"       {begin}{middle.center(available)[:available]}{end}", "axis")]
+    canvas = Canvas(width, 1)
+    faults = [active.fault for active in view.faults.values()] + [past.fault for past in view.past_faults]
+    for fault in sorted(faults, key=lambda each: -each.at_us):
+        x = 1 + (fault.at_us - view.now_us + span) * (width - _MARGINS_WIDTH) // span
+        verb = display_command(fault.text).partition(" ")[0]
+        left, text = (x, f"↑ {verb}") if x + len(verb) + 2 <= width else (x - len(verb) - 1, f"{verb} ↑")
+        if x >= 1 and canvas.is_blank(left - 1, 0, len(text) + 2):
+            canvas.put(left, 0, text, "warn")
+    if canvas.is_blank(1, 0, len(age := f"{duration(span)} ago") + 1):
+        canvas.put(1, 0, age, "axis")
+    return list(canvas.to_rows()[0])
 
 
 def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Span]:
@@ -215,7 +221,7 @@ def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Lead
     preceding_gap = next((gap for gap in gaps if (gap.next_term, gap.ended_us) == elected), None)
     lasted = duration(_measure_us(view, leader_term))
     spans: list[Span] = [
-        (f"term {leader_term.term or '?':<4}", term_style(leader_term.term)),
+        (f" term {leader_term.term or '?':<4}", term_style(leader_term.term)),
         (f" {view.name_of(leader_term.node):<3} ", "title"),
         (f" was leader for {lasted}" if leader_term.ended_us else f" leader for {lasted}", ""),
     ]

@@ -11,9 +11,9 @@ from tui.modes.lab.panes.narrator import Sentence
 from tui.modes.lab.panes.node_logs import compare_node_logs
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, join_names
-from tui.widgets.logs_picture.comparison import Comparison, Fate, Standing
+from tui.widgets.logs_picture.comparison import IN_FLIGHT_MAX, Comparison, Fate, Standing
 
-_NAMES_MAX = 3  # more do not fit into two rows of 80 columns
+_NAMES_MAX = 4  # more do not fit into two rows of 80 columns
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -50,7 +50,9 @@ def explain_logs(comparison: Comparison) -> Sentence | None:
 def explain_divergence(comparison: Comparison) -> Sentence | None:
     for fate in (Fate.CONFLICT, Fate.OVERWRITTEN, Fate.UNDECIDED):
         if diverged := [each for each in comparison.standings.values() if each.fate is fate]:
-            return _describe_fate(comparison, [each for each in diverged if each.diverges_at == diverged[0].diverges_at])
+            return _describe_fate(
+                comparison, [each for each in diverged if each.diverges_at == diverged[0].diverges_at]
+            )
     return None
 
 
@@ -69,22 +71,30 @@ def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Sent
             "warn",
         )
     entries = _name_entries(index, max(each.log.last_index for each in diverged))
+    terms = {each.log.term_at(at) for each in diverged for at in (index, each.log.last_index)}
+    origin = f" (term {terms.pop()})" if len(terms) == 1 else ""
     return (
-        f"Uncommitted {entries} on {names} will be overwritten: "
-        f"{rival} has committed a different entry {index}, from term {rival_term}.",
+        f"Uncommitted {entries}{origin} on {names} will be overwritten: "
+        f"{rival} has committed a different entry {index} (term {rival_term}).",
         "warn",
     )
 
 
 def _explain_lag(comparison: Comparison) -> Sentence | None:
     lagging = sorted((each for each in comparison.standings.values() if each.behind), key=lambda each: -each.behind)
-    if not lagging:
+    if not lagging or lagging[0].behind <= IN_FLIGHT_MAX:  # behind a lossy link, the sentence would come and go
         return None
-    worst, *others = lagging
+    worst = lagging[0]
+    alike = [e.node.name for e in lagging if (e.behind, e.node.obstacle) == (worst.behind, worst.node.obstacle)]
+    others = [each.node.name for each in lagging if each.node.name not in alike]
     entries = count(worst.behind, "committed entry", "committed entries")
-    also = f" {_join([each.node.name for each in others])} also {'lag' if others[1:] else 'lags'}." if others else ""
-    ending = also or " Commits need only a majority."
-    return f"{worst.node.name} lags by {entries}: {worst.node.obstacle or 'catching up'}.{ending}", "warn"
+    cause = f": {worst.node.obstacle}" if worst.node.obstacle else ""
+    ending = f"{_say_lag(others)} too." if others else "A commit needs only a majority."
+    return f"{_say_lag(alike)} by {entries}{cause}. {ending}", "warn"
+
+
+def _say_lag(names: Sequence[str]) -> str:
+    return f"{_join(names)} {'lags' if len(names) == 1 else 'lag'}"
 
 
 def _explain_replacement(comparison: Comparison) -> Sentence | None:
@@ -104,8 +114,10 @@ def _explain_uncommitted(view: ClusterView, comparison: Comparison) -> Sentence 
     """Explain the newest entry, if it waits for a majority."""
     standings = comparison.standings
     end = max((each.log.last_index for each in standings.values()), default=0)
-    holders = count_voters(view, [name for name, each in standings.items() if each.log.last_index == end])
-    if end <= comparison.commit or holders.is_majority:
+    names = [name for name, each in standings.items() if each.log.last_index == end]
+    holders = count_voters(view, names)
+    # A crash may have lost an entry that was not yet on disk.
+    if end <= comparison.commit or holders.is_majority or all(view.nodes[name].process == "down" for name in names):
         return None
     return (
         f"Entry {end} is on {holders} voters, and needs {holders.needed} to commit. "

@@ -33,7 +33,7 @@ def test_summary_totals_the_gaps() -> None:
     rows = leader_timeline.rows(reigned(("n1", 400, 10_000), ("n2", 11_500, 0)), UiState(), 100, 10)
     assert "2 leader terms, 2 gaps: 1.9 s without a leader, longest 1.5 s" in lines(rows)[2]
     open_gap = leader_timeline.rows(reigned(("n1", 400, 58_000)), UiState(), 100, 10)
-    assert lines(open_gap)[2].startswith("No leader for 2.0 s")
+    assert lines(open_gap)[2].startswith(" No leader for 2.0 s")
 
 
 def test_the_shortest_gap_takes_a_cell() -> None:
@@ -46,25 +46,32 @@ def test_the_shortest_gap_takes_a_cell() -> None:
 
 def test_terms_are_labelled_and_drawn_to_scale() -> None:
     row = lines(leader_timeline.rows(reigned(("n1", 0, 30_000), ("n2", 30_000, 0)), UiState(), 80, 4))[0]
-    assert "1 n1 ━" in row
-    bar = row[len("leader ") : -len("▶ now")]
-    assert abs(bar.index("2 n2") - len(bar) // 2) <= 1
+    assert "n1 term 1 ━" in row
+    bar = row[1 : -len("▶ now")]
+    assert abs(bar.index("n2 term 2") - len(bar) // 2) <= 1
 
 
 def test_paused_leader_is_drawn_as_paused() -> None:
     view = reigned(("n1", 0, 0))
     frozen = fold(view, sample.e.ProcessChanged(ZERO + 45 * SECOND, "n1", "paused", 1, 1, "SIGSTOP"))
     rows = leader_timeline.rows(frozen, UiState(), 80, 10)
-    bar = lines(rows)[0][len("leader ") : -len("▶ now")]
+    bar = lines(rows)[0][1 : -len("▶ now")]
     assert abs(bar.count("╍") - len(bar) // 4) <= 1
-    assert "paused for 15.0 s" in line_with(rows, "term 1")
+    assert "paused for 15.0 s" in line_with(rows[2:], "term 1")
 
 
 def test_term_row_shows_duration_and_preceding_gap() -> None:
     rows = leader_timeline.rows(reigned(("n1", 400, 10_000), ("n2", 11_500, 0)), UiState(), 100, 10)
-    assert "first election took 400 ms" in line_with(rows, "term 1")
-    assert "leader for 48.5 s · after 1.5 s without a leader" in line_with(rows, "term 2")
+    assert "first election took 400 ms" in line_with(rows[2:], "term 1")
+    assert "leader for 48.5 s · after 1.5 s without a leader" in line_with(rows[2:], "term 2")
 
 
 def test_no_leader_yet_is_reported() -> None:
-    assert lines(leader_timeline.rows(reigned(), UiState(), 80, 6))[2] == "No leader yet, 60.0 s after start"
+    assert lines(leader_timeline.rows(reigned(), UiState(), 80, 6))[2] == " No leader yet, 60.0 s after start"
+
+
+def test_fault_is_marked_below_the_time_of_its_start() -> None:
+    view = reigned(("n1", 0, 30_000), ("n2", 30_000, 0))
+    view = fold_all(view, sample.cut(ZERO + 30 * SECOND, 1, ("n1",), ("n2", "n3", "n4", "n5")))
+    timeline, faults = lines(leader_timeline.rows(view, UiState(), 80, 2))
+    assert faults.index("↑ partition") == timeline.index("n2 term 2")

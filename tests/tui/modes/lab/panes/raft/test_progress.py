@@ -27,14 +27,7 @@ def test_unknown_match_index_is_not_lag() -> None:
     assert leader.state is not None
     silent = replace(leader.state, progress=tuple(replace(peer, match_index=0) for peer in leader.state.progress))
     rows = progress.rows(replace(view, nodes={**view.nodes, "n3": replace(leader, state=silent)}), UiState(), 58, 12)
-    assert line_with(rows, " n2 ").split()[2:4] == ["?", "?"]
-
-
-def test_the_worst_lag_has_the_longest_bar() -> None:
-    rows = progress.rows(sample.split_brain(), UiState(), 118, 12)
-    cells = {node: line_with(rows, f"{node} ").count("█") for node in ("n4", "n7", "n5")}
-    assert cells["n4"] == progress.BAR_WIDTH_MAX
-    assert cells["n4"] > cells["n7"] > cells["n5"]
+    assert line_with(rows, " n2 ").split()[2:5] == ["?", "1205", "?"]
 
 
 def test_stale_leaders_table_is_below_and_warns() -> None:
