@@ -88,7 +88,8 @@ def write_note(standing: Standing, width: int) -> Span:
         wordings = (f"{count(standing.behind, 'entry', 'entries')} behind{cause}", f"{lag}{cause}", lag)
     style = "warn"
     if standing.fate is Fate.OVERWRITTEN:
-        wordings = (*(f"← will be overwritten; {each}" for each in wordings[-2:]), "← will be overwritten")
+        fate = "← will be overwritten"
+        wordings = (*(f"{fate}; {each}" for each in wordings[-2:]), fate, *wordings[-1:])
         style = "bad"
     elif standing.fate is Fate.CONFLICT:
         wordings, style = ("← committed a different entry", "← conflict"), "bad"

@@ -56,7 +56,7 @@ def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
             obstacle=explain_stopped_process(view, node.node)
             or (explain_link_problem(links, source.node, node.node) if source else "")
             or explain_disk_problem(view, node.node),
-            replaced=_describe_replaced(view, node),
+            replaced=_describe_replaced(view, node, logs.get(node.node)),
             details=_list_details(view, node.state) if view.has_user_nodes and node.state else {},
         )
         for node in nodes
@@ -85,14 +85,15 @@ def _align_with_leader(
             logs[leader.node] = log
 
 
-def _describe_replaced(view: ClusterView, node: NodeView) -> Replaced | None:
-    old = node.overwrite
-    if old is None or node.state is None or node.state.at_us < old.at_us:  # the report still has the old entries
+def _describe_replaced(view: ClusterView, node: NodeView, log: Log | None) -> Replaced | None:
+    overwrite = node.overwrite
+    if overwrite is None or log is None or (age_us := lab_age_us(view, overwrite.at_us)) >= REPLACED_SHOWN_FOR_US:
         return None
-    age_us = lab_age_us(view, old.at_us)
-    when = f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now"
-    replaced = Replaced(old.first_index, Log(old.last_index, old.runs, old.names), when)
-    return replaced if age_us < REPLACED_SHOWN_FOR_US else None
+    old = Log(overwrite.last_index, overwrite.runs, overwrite.names)
+    # The last report may still have the old entries, and a faulty node may delete entries that nothing replaces.
+    if log.term_at(overwrite.first_index) in (0, old.term_at(overwrite.first_index)):
+        return None
+    return Replaced(overwrite.first_index, old, f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now")
 
 
 def _list_details(view: ClusterView, state: NodeState) -> dict[str, str]:

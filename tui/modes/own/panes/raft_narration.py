@@ -20,4 +20,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     sentence = explain_logs(compare_node_logs(with_node_states(view)))
     if sentence is None or not is_running or describe_verdict(view).label:
         return narrator.rows(view, ui, width, height)
-    return fit(wrap_narration(*sentence, ui, width, height), width, height, ascii=ui.ascii)
+    text, style = sentence
+    if view.faults and not ui.observer:  # it is dropped if it does not fit
+        text += f" {narrator.narrate(view).suggestion}"
+    return fit(wrap_narration(text, style, ui, width, height), width, height, ascii=ui.ascii)
