@@ -27,9 +27,11 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
 from tui.modes.lab.panes.narrator import narrate_overload, narrate_unstable_leadership
+from tui.modes.lab.panes.node_logs import compare_node_logs
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
+from tui.widgets.logs_picture.comparison import Fate
 
 # Older vote rejections are no longer relevant.
 REJECTION_AGE_MAX_US = 60_000_000
@@ -314,10 +316,13 @@ def _describe_entry_outlook(
             if newer is not None and newer.term > leader.term
             else ""
         )
-        return (
-            f"{leader.node} reaches {count(reachable, 'voter')}{successor_note}. "
-            f"{leader.node}'s uncommitted entries will be overwritten."
+        standing = compare_node_logs(view).standings.get(leader.node)
+        fate = (
+            f"entries from {standing.diverges_at} on will be"
+            if standing is not None and standing.fate is Fate.OVERWRITTEN
+            else "uncommitted entries may be"
         )
+        return f"{leader.node} reaches {count(reachable, 'voter')}{successor_note}. {leader.node}'s {fate} overwritten."
     return (
         f"{leader.node} reaches {reachable} of the {quorum_size(view)} voters it needs. The entry is pending, not lost."
     )

@@ -106,7 +106,8 @@ def test_stale_leaders_entry_lacks_a_quorum() -> None:
     assert "The entry must reach 5 of 9 voters; only n4 and n9 have it." in text
     assert "n1, n2, n3, n5, n6 and 2 more: partitioned (#17)." in text
     assert (
-        "n4 reaches 2 voters, and n3 is now the leader in term 8. n4's uncommitted entries will be overwritten." in text
+        "n4 reaches 2 voters, and n3 is now the leader in term 8. n4's entries from 1162 on will be overwritten."
+        in text
     )
 
 
