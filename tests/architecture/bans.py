@@ -27,6 +27,7 @@ PURE = (
     "tui/modes/incidents/process_order.py",
     "tui/shell/reducer.py",
     "tui/widgets/drawing/",
+    "tui/widgets/logs_picture/",
     *(f"tui/widgets/{name}.py" for name in ("legend", "log_cells", "narration", "replay_bar", "tabs")),
     *(f"tui/shell/{name}.py" for name in ("help_layout", "privacy")),
     *(

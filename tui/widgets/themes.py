@@ -128,7 +128,7 @@ THEMES = (FAULTLINE, PAPER, DEUTERANOPIA, TRITANOPIA, ANSI_DARK, ANSI_LIGHT)
 _THEME_HUE_OVERRIDES: dict[str, dict[str, str]] = {
     # Darkened yellow and orange look alike, so separate them by brightness.
     "paper": {"leader": "#4a4000", "term.3": "#4a4000"},
-    "deuteranopia": {"good": "#4a9fe0", "bad": "#ff8c1a", "dead": "#ff8c1a", "stale": "#f0c75e", "commit": "#8cc4f0"},
+    "deuteranopia": {"good": "#4a9fe0", "bad": "#ff8c1a", "dead": "#ff8c1a", "stale": "#f0c75e"},
     "tritanopia": {
         "leader": "#ffd0e4",
         "follower": "#2ec4b6",
@@ -285,7 +285,7 @@ def _suspicion_colours(background: Color, *, dark: bool) -> tuple[str, ...]:
 
 
 # The most important styles are also bold.
-_BOLD_STYLES = frozenset({"leader", "stale", "candidate", "dead", "bad", "commit"})
+_BOLD_STYLES = frozenset({"leader", "stale", "candidate", "dead", "bad"})
 
 
 def _hues_by_style_name(light: bool) -> dict[str, str]:
@@ -305,7 +305,6 @@ def _hues_by_style_name(light: bool) -> dict[str, str]:
         "starting": grey,
         "cut": vermilion,
         "good": green,
-        "commit": green,
         "detector.akka": sky,
         "detector.normal": green,
         "detector.timeout": orange,

@@ -43,6 +43,8 @@ def rows(view: TalkView, ui: UiState, width: int, height: int) -> list[Row]:
     cluster = replace(redact_view(scene.cluster), rumours=scene.cluster.rumours[-1:])
     lines = LAB_PANES[scene.step.view](cluster, lab_ui, width, height)
     gap = min(1, (height - len(lines)) // max(1, len(lines) - 1))  # a short table is double-spaced
+    if scene.step.view == "logs":  # these space themselves
+        gap = 0
     spaced = [row for line in lines for row in (*[()] * gap, line)][gap:]
     return [*[()] * ((height - len(spaced)) // 2), *spaced]
 

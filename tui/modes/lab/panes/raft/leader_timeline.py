@@ -16,7 +16,6 @@ from cluster.telemetry.quorum import is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import SECOND_US, count, duration, fit, merge_spans
 from tui.widgets.log_cells import term_style
 
@@ -184,19 +183,24 @@ def _paint_gap(length_us: Micros, cell_spans: list[Span], start_column: int, end
 
 
 def _render_faults(view: ClusterView, width: int) -> list[Span]:
-    """Mark the start of the newest faults below the timeline, and give its duration if room remains."""
+    """Mark the start of each fault below the timeline, and give its duration if room remains."""
     span = _visible_duration_us(view)
-    canvas = Canvas(width, 1)
     faults = [active.fault for active in view.faults.values()] + [past.fault for past in view.past_faults]
-    for fault in sorted(faults, key=lambda each: -each.at_us):
+    text = ""
+    for fault in sorted(faults, key=lambda each: each.at_us):
         x = 1 + (fault.at_us - view.now_us + span) * (width - _MARGINS_WIDTH) // span
+        if x < 1:
+            continue
         verb = display_command(fault.text).partition(" ")[0]
-        left, text = (x, f"↑ {verb}") if x + len(verb) + 2 <= width else (x - len(verb) - 1, f"{verb} ↑")
-        if x >= 1 and canvas.is_blank(left - 1, 0, len(text) + 2):
-            canvas.put(left, 0, text, "warn")
-    if canvas.is_blank(1, 0, len(age := f"{duration(span)} ago") + 1):
-        canvas.put(1, 0, age, "axis")
-    return list(canvas.to_rows()[0])
+        if x > len(text):
+            text = f"{text:<{x}}↑ {verb}"
+        elif verb not in text.rpartition("↑")[2]:  # faults in quick succession share an arrow
+            text += f", {verb}"
+    before, _, verbs = text.rpartition("↑ ")
+    if len(text) > width and before.endswith(" " * (len(verbs) + 2)):  # the newest words go left of their arrow
+        text = f"{before[: -len(verbs) - 1]}{verbs} ↑"
+    age = f" {duration(span)} ago "
+    return [(text, "warn")] if text[: len(age)].strip() else [(age, "axis"), (text[len(age) :], "warn")]
 
 
 def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Span]:

@@ -75,3 +75,11 @@ def test_fault_is_marked_below_the_time_of_its_start() -> None:
     view = fold_all(view, sample.cut(ZERO + 30 * SECOND, 1, ("n1",), ("n2", "n3", "n4", "n5")))
     timeline, faults = lines(leader_timeline.rows(view, UiState(), 80, 2))
     assert faults.index("↑ partition") == timeline.index("n2 term 2")
+
+
+def test_newest_fault_is_named_left_of_its_arrow() -> None:
+    view = reigned(("n1", 0, 0))
+    view = fold_all(view, sample.cut(view.now_us, 1, ("n1",), ("n2", "n3", "n4", "n5")))
+    timeline, faults = lines(leader_timeline.rows(view, UiState(), 80, 2))
+    assert faults.endswith("partition ↑")
+    assert faults.index("↑") == timeline.index("▶")
