@@ -138,6 +138,8 @@ class UiState(msgspec.Struct, frozen=True):
         speed: The speed of a replay.
         paused: Whether a replay is paused.
         status: The last command and its response.
+        pending: The commands whose response is slow to come.
+        silent_s: For how long a running lab has sent nothing, or 0 if that is not unusual.
         has_lab: Whether the session has a lab or a recording of one.
         waiting: The title bar's label for background work that waits for the user, or "".
         is_new_user: Whether the user has never sent a command.
@@ -163,6 +165,8 @@ class UiState(msgspec.Struct, frozen=True):
     speed: float = 1.0
     paused: bool = False
     status: StatusText = StatusText()
+    pending: tuple[str, ...] = ()
+    silent_s: int = 0
     has_lab: bool = True
     waiting: str = ""
     is_new_user: bool = False

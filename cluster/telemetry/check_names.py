@@ -13,6 +13,8 @@ DISPLAY_NAMES: Final[Mapping[str, str]] = MappingProxyType(
         # Checked against what clients saw.
         "acked": "write durability",
         "linearizable": "linearizability",
+        # An injected crash does not fail this check.
+        NO_CRASHES: "no unexpected exits",
         # Checked against what nodes report.
         "commit never falls": "monotonic commit index",
         "committed entries stay": "commit durability",

@@ -190,12 +190,12 @@ def _without_unknown_nodes(view: ClusterView, state: events.NodeState) -> events
 
 
 def _on_role_reported(view: ClusterView, event: events.RoleReported) -> ClusterView:
-    view = with_unexplained_election(_update_role(view, event), event)
+    view = with_unexplained_election(view, event)
     if event.role == "leader":
-        return begin_leader_term(view, event)
-    if event.role in ("candidate", "precandidate"):
-        return view
-    return _resign(view, event.node, event.at_us, explain_resignation(view, event))
+        view = begin_leader_term(view, event)
+    elif event.role not in ("candidate", "precandidate"):
+        view = _resign(view, event.node, event.at_us, explain_resignation(view, event))
+    return _update_role(view, event)  # last, because a resignation reads the node's last state as a leader
 
 
 def _resign(view: ClusterView, node: NodeId, at_us: Micros, reason: str) -> ClusterView:

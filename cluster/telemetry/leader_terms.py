@@ -13,6 +13,8 @@ from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import RoleReported
+from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 
 
@@ -31,8 +33,22 @@ def record_resignation(view: ClusterView, node: NodeId, at_us: Micros, reason: s
     )
     if index < 0 or view.leader_terms[index].resigned_us or view.leader_terms[index].began_us > at_us:
         return view
-    resigned = replace(view.leader_terms[index], resigned_us=at_us, reason=reason)
+    resigned = replace(
+        view.leader_terms[index], resigned_us=at_us, reason=reason, stalled_us=_measure_stall_us(view, node, at_us)
+    )
     return replace(view, leader_terms=(*view.leader_terms[:index], resigned, *view.leader_terms[index + 1 :]))
+
+
+def _measure_stall_us(view: ClusterView, node: NodeId, at_us: Micros) -> Micros:
+    """Return for how long a leader has had no quorum contact or no commit, or 0 if that is within the usual delays."""
+    state = view.nodes[node].state if node in view.nodes else None
+    if view.lab is None or state is None or state.quorum_age_us < 0:
+        return 0
+    stalled_us = state.quorum_age_us + lab_duration_us(view, state.at_us, at_us)
+    if view.commit_progress.since_us and view.commit_progress.term == state.term:
+        stalled_us = max(stalled_us, lab_duration_us(view, view.commit_progress.since_us, at_us))
+    # The last report of a healthy leader is up to one interval old, and its last contact up to one heartbeat older.
+    return stalled_us if stalled_us > report_interval_us(len(view.nodes)) + view.lab.election_min_us else 0
 
 
 def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:

@@ -70,7 +70,7 @@ def with_unexplained_election(view: ClusterView, event: RoleReported) -> Cluster
     # A reset starts again at term 1, and several candidates can share a term.
     if event.term <= view.leader_terms[-1].term or (elections and elections[-1].term == event.term):
         return view
-    if is_disturbed(view):
+    if is_disturbed(view) or _follows_disturbance(view):
         return view
     elections = (*elections, UnexplainedElection(event.at_us, event.term))
     return replace(view, unexplained_elections=elections[-LEADER_TERMS_MAX:])
@@ -80,10 +80,21 @@ def is_disturbed(view: ClusterView) -> bool:
     """Return whether a fault is active or has just ended, or a node is paused or down."""
     if view.faults or any(node.process in ("paused", "down") for node in view.nodes.values()):
         return True
-    if view.lab is None or not view.past_faults:
-        return False
-    since_end_us = lab_us(view, view.now_us) - lab_us(view, view.past_faults[-1].ended_us)
-    return since_end_us < _AFTERMATH_TIMEOUTS * view.lab.election_min_us
+    return any(_is_aftermath(view, past.ended_us, view.now_us) for past in view.past_faults[-1:])
+
+
+def _follows_disturbance(view: ClusterView) -> bool:
+    """Return whether the last leader was lost to a fault, a command or a restart, however long its election takes."""
+    lost_us = view.leader_terms[-1].ended_us or view.now_us
+    ends_us = [past.ended_us for past in view.past_faults[-1:]]
+    # A restarted process runs only some time after its fault has ended.
+    ends_us += [node.since_us for node in view.nodes.values() if node.epoch > 1]
+    return bool(view.story.election_cause) or any(_is_aftermath(view, end_us, lost_us) for end_us in ends_us)
+
+
+def _is_aftermath(view: ClusterView, ended_us: Micros, at_us: Micros) -> bool:
+    timeout_us = view.lab.election_min_us if view.lab else 0
+    return lab_us(view, at_us) - lab_us(view, ended_us) < _AFTERMATH_TIMEOUTS * timeout_us
 
 
 def count_recent_elections(view: ClusterView) -> int:

@@ -117,6 +117,7 @@ class LeaderTerm(msgspec.Struct, frozen=True):
     ended_us: Micros = 0
     resigned_us: Micros = 0  # when the node stepped down or exited
     reason: str = msgspec.field(default="", name="why")
+    stalled_us: Micros = 0  # the lab time before `resigned_us` in which it could not commit, if that was long
 
 
 class SuspicionOutcome(StrEnum):

@@ -326,3 +326,29 @@ def test_why_explains_a_pause_that_has_ended(terminal: OpenTerminal) -> None:
     t.until(r"n\d suspected n1 because", "This happened at")
     t.press("Escape")
     t.until("SUSPECTED BY", "EVENTS")
+
+
+@pytest.mark.exhaustive
+def test_write_is_replayed_and_a_stopped_supervisor_is_reported(terminal: OpenTerminal) -> None:
+    t = terminal(80, 24)
+    t.start("live", "-n", "3", "--profile", "lan")
+    t.until(QUORUM_OF_THREE)
+    t.type_line(":put city Oslo")
+    t.until("last put city Oslo: written")
+    t.press("m")
+    t.until("Replaying the write of 'city'")
+    t.press("Space", "End")
+    t.until(r"n\d commits entry")
+    t.press("Escape")
+    t.until(QUORUM_OF_THREE)
+    supervisor = t.supervisor()
+    os.kill(supervisor, signal.SIGSTOP)
+    try:
+        t.until("NO DATA", r"No data for \d+ s", gone="LIVE|Healthy|data safe")
+        t.press("x")
+        t.until("pending crash n1")
+    finally:
+        os.kill(supervisor, signal.SIGCONT)
+    t.until("LIVE", "✖ DOWN", gone="pending|No data")
+    t.press("q", "q")
+    assert "over 0" in t.wait_for_exit()

@@ -92,7 +92,10 @@ def _fit_keys(
     ):
         keys = [key._replace(labels=key.labels[1:] or key.labels) for key in keys]
     has_room = _row_width([key for key in keys if key.priority < LOWEST_PRIORITY], GROUP_SEPARATOR) <= width
-    separator = GROUP_SEPARATOR if always_separated or has_room else ""
+    essential_keys_fit = (
+        _row_width([key for key in keys if key.priority <= MUST_FIT_PRIORITY], GROUP_SEPARATOR) <= width
+    )
+    separator = GROUP_SEPARATOR if (always_separated and essential_keys_fit) or has_room else ""
     kept: list[_KeyCandidate] = []
     for key in sorted(keys):
         if _row_width([*kept, key], separator) <= width:

@@ -42,7 +42,7 @@ class Footer(NamedTuple):
             priorities. A narrow footer first drops the keys with the largest priority numbers.
         hidden: The names of actions to omit because they would have no effect now.
         labels: Maps an action name to labels that replace the action's own label, longest first.
-        always_separated: Whether to keep the separators between groups even if fewer keys then fit.
+        always_separated: Whether to keep the separators between groups as long as the essential keys fit.
         disabled: The names of actions to draw grey because they would be rejected now.
     """
 
@@ -61,12 +61,14 @@ class ModeHelp(NamedTuple):
         hidden: Actions that are not listed.
         lists_commands: Whether a search also finds cluster commands that have no key.
         commands: The commands that the cluster accepts.
+        common: A one-line summary of each action that is also listed first, by name.
     """
 
     legend: Legend = {}
     hidden: Container[str] = ()
     lists_commands: bool = False
     commands: Sequence[Verb] = VERBS
+    common: Mapping[str, str] = {}
 
 
 class Mode(Generic[ControllerT_co]):

@@ -203,6 +203,10 @@ class ModeScreen(CompleteFrames):
         """Return the text that follows a pane's title in its border, in at most `max_width` cells."""
         return ()
 
+    def bar_rows(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
+        """Return the rows of the title bar, the summary bar or the narration."""
+        return self._painter.rows(name, view, ui, width, height)
+
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Return the screen's own content for the status row."""
         return []
@@ -221,7 +225,7 @@ class ModeScreen(CompleteFrames):
         changed = 0
         for name, selector in (("title", self.TITLE_BAR_ID), ("pulse", self.SUMMARY_BAR_ID)):
             bar = self._find_widget(name)
-            changed += bar.show(self._painter.rows(selector, view, ui, bar.content_width, bar.content_height))
+            changed += bar.show(self.bar_rows(selector, view, ui, bar.content_width, bar.content_height))
         narrator = self._find_widget("narrator")
         status = self._find_widget("status")
         if ui.prompt is not None:
@@ -230,7 +234,7 @@ class ModeScreen(CompleteFrames):
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:])
         else:
             width, height = narrator.content_width, narrator.content_height
-            rows = self._painter.rows(self.NARRATION_BAR_ID, view, ui, width, height)
+            rows = self.bar_rows(self.NARRATION_BAR_ID, view, ui, width, height)
             changed += narrator.show(_shade(rows, width, height) if self.SHADES_NARRATION else rows)
             changed += status.show(self._status_bar_rows(view, ui, position, status.content_width))
         keys = self._find_widget("keys")

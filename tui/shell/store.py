@@ -31,6 +31,8 @@ from tui.state import ModeView, StatusText, UiState
 
 # The number of pending commands that are tracked. Beyond it, the oldest is forgotten.
 UNANSWERED_COMMANDS_MAX = 64
+# A lab reports four times a second, even while frozen. A busy machine can delay that by a second or two.
+SILENCE_MIN_S = 3
 # A command's response is shown even on success if the command's group or its verb is listed here.
 _INFORMATIVE_GROUPS = ("data", "messages")
 _INFORMATIVE_VERBS = ("restart", "keep", "every", "expect", "remove", "replace")
@@ -82,6 +84,7 @@ class Store:
         self.only_counters_changed = False  # whether the last change affected only counters
         self._mode_views: dict[type[ModeView], ModeView] = {}
         self._pending_commands: dict[int, str] = {}
+        self._silent_s = 0
         self._reconcilers: list[Reconciler] = []
         self._listeners: list[Callable[[], None]] = []
         self._event_listeners: list[Callable[[tuple[Event, ...]], None]] = []
@@ -124,6 +127,9 @@ class Store:
         ]
         for answer in responses:
             self.ui = replace(self.ui, status=StatusText(answer.line, failed=not answer.ok))
+        self._silent_s = 0
+        if self.ui.silent_s or (responses and self.ui.pending):
+            self.ui = replace(self.ui, silent_s=0, pending=tuple(self._pending_commands.values()))
         self.ui = self._reconcile(self.ui)
         self._notify_listeners(only_counters_changed=all(isinstance(event, COUNTER_EVENTS) for event in batch))
         return responses
@@ -131,7 +137,9 @@ class Store:
     def replace_cluster_view(self, view: ClusterView) -> None:
         """Replace the cluster view after missed events or a seek in a recording. Scroll the event log to its end."""
         self.view = view
-        self.ui = replace(self.ui, follow=True)
+        self._silent_s = 0
+        self._pending_commands.clear()  # their responses may be among the missed events
+        self.ui = replace(self.ui, follow=True, silent_s=0, pending=())
         self.ui = self._reconcile(self.ui)
         self._notify_listeners()
 
@@ -158,6 +166,18 @@ class Store:
         self._pending_commands[request] = text
         while len(self._pending_commands) > UNANSWERED_COMMANDS_MAX:
             del self._pending_commands[next(iter(self._pending_commands))]
+        if self.ui.silent_s:
+            self.set_ui_fields(pending=tuple(self._pending_commands.values()))
+
+    def count_second(self) -> None:
+        """Update the lab's silence and the pending commands. Call it once a second while a lab runs.
+
+        Counting calls, instead of reading a clock, keeps a stall of this process from being blamed on the lab.
+        """
+        self._silent_s += 1
+        is_silent = self._silent_s >= SILENCE_MIN_S and not self.view.closed
+        pending = () if self.view.closed else tuple(self._pending_commands.values())
+        self.set_ui_fields(silent_s=self._silent_s if is_silent else 0, pending=pending)
 
     def _is_own_command(self, event: CommandDone) -> bool:
         # Without a client name, responses are matched by request ID alone.

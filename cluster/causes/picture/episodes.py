@@ -1,4 +1,4 @@
-"""Chooses the period and the focus of an instant replay: an election, a suspicion or a rumor with what led to it."""
+"""Chooses the period and the focus of an instant replay: an election, a suspicion, a rumor or a write."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from cluster.causes.participants import is_node
 from cluster.causes.picture.clip import Clip, Footage
 from cluster.causes.picture.focus import RUMOUR, SUSPICION, Focus
 from cluster.causes.picture.observed import ObservedFocus, list_new_suspects
+from cluster.causes.raft.summaries import client_requests, unwrap_operation
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.gossip.ready import RumourReceived
+from cluster.core.kv.ops import Put
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.observed import Emitted
 from cluster.telemetry.turns import Turn
@@ -58,6 +60,22 @@ def clip_rumour(run: Footage, rumour: RumourReceived) -> Clip:
     tail_us = 0 if len(learned_us) == len(run.nodes) else 5 * _ROUTINE_US
     ended_us = min(max(learned_us.values()) + tail_us, began_us + 2 * _EPISODE_MAX_US)
     return Clip(_narrow(run, began_us - _MARGIN_US, ended_us), focus)
+
+
+def clip_write(run: Footage, key: str, value: str, until_step: int) -> Clip | None:
+    """Return the clip from the last request for a write until its commit, or None if no node received the request."""
+    for turn in reversed(run.trace.turns_within(run.first_step, until_step)):
+        operations = map(unwrap_operation, client_requests(turn))
+        if any(isinstance(each, Put) and (each.key, each.value) == (key, value) for each in operations):
+            index = run.trace.int_value(turn.node, "last_index", turn.step)
+            commits_us = (
+                later.at_us
+                for later in run.trace.turns_within(turn.step - 1, run.last_step)
+                if later.node == turn.node and run.trace.int_value(turn.node, "commit", later.step) >= index
+            )
+            # It has no margins, which would add the workload's writes.
+            return Clip(_narrow(run, turn.at_us, next(commits_us, turn.at_us + _ROUTINE_US)), Focus())
+    return None
 
 
 def _clip_suspicion(run: Footage, turn: Turn, verdict: VerdictChanged) -> Clip:

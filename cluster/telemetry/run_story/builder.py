@@ -13,8 +13,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from cluster.commands.verbs import find_leading_verb
+from cluster.core.raft.membership import Membership
 from cluster.core.raft.roles import RoleEvent
-from cluster.core.types import MS, Micros, NodeId, Role
+from cluster.core.types import MS, Micros, NodeId, Role, sorted_by_number
 from cluster.telemetry import events
 from cluster.telemetry.bounded import truncate_line
 from cluster.telemetry.check_names import display_check
@@ -32,14 +33,18 @@ from cluster.telemetry.run_story.model import (
     Story,
     has_effect,
 )
+from cluster.telemetry.script.leader_request import future_voters
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
+from cluster.text.phrases import format_count
 
 _STOPPING_VERBS = frozenset({"pause", "crash", "stop", "power"})
 _REPAIR_REASONS = frozenset({"expired", "undone", "healed"})
 # Other events report what these commands did, with the exact time.
-_REPORTED_VERBS = frozenset({"heal", "undo", "restart", "resume", "rumour", "wipe", "action", "transfer", "reset"})
+_REPORTED_VERBS = frozenset(
+    {"heal", "undo", "restart", "resume", "rumour", "wipe", "action", "transfer", "reset", "add", "remove", "replace"}
+)
 # These change only how the user watches the cluster.
 _VIEWING_VERBS = frozenset({"freeze", "thaw", "to", "pace", "step", "keep", "messages"})
 # One command ends its faults one by one, within this time.
@@ -80,6 +85,44 @@ def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterVie
     kind = ActionKind.COMMAND if event.ok else ActionKind.FAILED_COMMAND
     detail = (event.value or "") if event.ok else event.answer
     return view.story.with_entry(Entry(kind, event.at_us, truncate_line(event.text), detail=truncate_line(detail)))
+
+
+def _on_membership(event: events.MembershipReported, before: ClusterView, view: ClusterView) -> Story:
+    """Follow a membership change from the leader's reports. Its command is answered only after its effects."""
+    story = view.story
+    if before.group is None or view.group is not event:
+        return story
+    text = _describe_change(before.group.membership, event.membership)
+    if text and event.term != before.group.term:  # a new leader's report: the uncommitted change was lost
+        return story
+    if text:
+        story = story.with_entry(Entry(ActionKind.MEMBERSHIP_CHANGE, event.at_us, text))
+    change = next((entry for entry in reversed(story.entries) if entry.kind is ActionKind.MEMBERSHIP_CHANGE), None)
+    if change is None or has_effect(change, EffectKind.MEMBERS_CHANGED):
+        return story
+    voters = event.membership.voters
+    if event.node not in voters and event.node == _newest_leader(view):  # it will hand over its leadership
+        story = replace(story, election_cause=change.id)
+    if not (event.is_committed and event.membership.is_settled):
+        return story
+    effect = Effect(EffectKind.MEMBERS_CHANGED, event.at_us, text=format_count(len(voters), "voter"))
+    return story.with_effect(change.id, effect)
+
+
+def _describe_change(old: Membership, new: Membership) -> str:
+    """Return the command that leads from the goal of `old` to that of `new`, or "" if they have the same goal."""
+    old_voters, voters = future_voters(old), future_voters(new)
+    added, removed, learners = (
+        ",".join(sorted_by_number(nodes))
+        for nodes in (
+            voters - old_voters,
+            old_voters.union(old.learners).difference(voters, new.learners),
+            set(new.learners).difference(voters, set(old.learners) - old_voters),
+        )
+    )
+    if removed:
+        return f"replace {removed} {added}" if added else f"remove {removed}"
+    return f"add {added}" if added else f"add {learners} learner" if learners else ""
 
 
 # ---- faults and repairs ---------------------------------------------------------------------------------------------
@@ -382,6 +425,7 @@ _HANDLERS: dict[type, Callable[[Any, ClusterView, ClusterView], Story]] = {
     events.LabOpened: _on_lab_opened,
     events.TuningChanged: _on_tuning,
     events.CommandDone: _on_command,
+    events.MembershipReported: _on_membership,
     events.FaultBegan: _on_fault_began,
     events.FaultPlanChanged: _on_plan,
     events.FaultEnded: _on_fault_ended,

@@ -29,6 +29,7 @@ class ActionKind(StrEnum):
     REPAIR = auto()  # faults were healed or expired, or processes run again
     RUMOUR = auto()
     COMMAND = auto()
+    MEMBERSHIP_CHANGE = auto()
     FAILED_COMMAND = auto()
     EXIT = auto()  # no fault explains the exit, but it has the effects of a crash
 
@@ -39,6 +40,7 @@ class EffectKind(StrEnum):
     LEADER_CUT_OFF = auto()
     QUORUM_LOST = auto()
     QUORUM_BACK = auto()
+    MEMBERS_CHANGED = auto()
     WRITES_BACK = auto()
     REQUESTS_STALLED = auto()
     REQUESTS_BACK = auto()

@@ -25,6 +25,7 @@ _EFFECT_TEXTS = {
     EffectKind.LEADER_CUT_OFF: "{nodes} loses its quorum",
     EffectKind.QUORUM_LOST: "no quorum: writes stop",
     EffectKind.QUORUM_BACK: "a quorum is back",
+    EffectKind.MEMBERS_CHANGED: "committed: {text}",
     EffectKind.WRITES_BACK: "writes commit again",
     EffectKind.REQUESTS_STALLED: "no request succeeds",
     EffectKind.REQUESTS_BACK: "requests work again",

@@ -158,6 +158,9 @@ class DebuggerController(Controller):
     def select_newest_row(self) -> None:
         self._navigator.go_to_end()
 
+    def select_step(self, step: int) -> None:
+        self._navigator.go_to(step)
+
     def _get_why_key(self) -> WhyKey:
         if self._why_key is None:
             from tui.modes.debugger.why_key import WhyKey

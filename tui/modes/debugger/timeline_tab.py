@@ -18,10 +18,11 @@ from msgspec.structs import replace
 from cluster.causes.claims import TraceIncomplete
 from cluster.causes.detector.state import detector_at
 from cluster.causes.reasons import Reason
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
 from cluster.session.playback import Playback
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.session.recording import Recording
+from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.auto_scroll import AutoScroll
@@ -32,9 +33,10 @@ from tui.modes.debugger.state import LOADING_NOTICE, DebuggerState, RunSource
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
-from tui.modes.lab.questions import Question, timeline_lead_s
+from tui.modes.lab.questions import Question, find_latest_event, timeline_lead_s
 from tui.shell import reducer as r
 from tui.shell.controller import Context
+from tui.widgets.drawing.spans import format_clock
 
 # A read-only client cannot turn tracing on, and waits this long to find out whether it is on.
 READ_ONLY_CLIENT_WAIT_S = 1.0
@@ -56,6 +58,7 @@ class TimelineHost(Protocol):
     def is_attached(self) -> bool: ...
     def attach(self, target: DebugTarget) -> None: ...
     def select_newest_row(self) -> None: ...
+    def select_step(self, step: int) -> None: ...
 
 
 class TimelineTab:
@@ -69,6 +72,7 @@ class TimelineTab:
         self._debugger = debugger
         self._lab_timeline: BuiltinLabTimeline | None = None
         self._run: DebugRun | None = None  # what the screen shows: a lab's timeline or a recording
+        self._shown_event_us: Micros = 0
         self.auto_scroll = AutoScroll(context.store)
         self._not_opening = asyncio.Event()  # clear while the tab waits to be shown
         self._not_opening.set()
@@ -141,8 +145,14 @@ class TimelineTab:
             self._dashboard.submit("messages on")
         await timeline.load(at_us, question.lead_s, follows=False)
         # Wait for the reports of an event that has only just happened, and for the first states in a new trace.
+        await self._wait_for_reports(
+            timeline,
+            lambda: timeline.merged_us > question.at_us and (not starts_tracing or self._has_detector_states()),
+        )
+
+    async def _wait_for_reports(self, timeline: BuiltinLabTimeline, have_arrived: Callable[[], bool]) -> None:
         for _ in range(round(DETECTOR_STATES_WAIT_S / FIRST_DRAW_INTERVAL_S)):
-            if timeline.merged_us > question.at_us and (not starts_tracing or self._has_detector_states()):
+            if have_arrived():
                 return
             await asyncio.sleep(FIRST_DRAW_INTERVAL_S)
             await timeline.refresh()
@@ -225,12 +235,26 @@ class TimelineTab:
         self._dashboard.run_in_background(self._follow(timeline), "timeline")
 
     async def _follow(self, timeline: BuiltinLabTimeline) -> None:
+        """Follow the lab. If there is a notable event that the tab has not shown yet, select it instead."""
+        view = self._store.view
+        event = find_latest_event(view)
+        if event is not None and (event.at_us <= self._shown_event_us or not self.can_answer(event)):
+            event = None
         if timeline.is_following:
             await timeline.refresh()
+        else:
+            timeline.clear_output()
+            self._debugger.select_newest_row()
+            lead_s = max(timeline_lead_s(view), lab_age_us(view, event.at_us) // SECOND + event.lead_s if event else 0)
+            await timeline.load(view.now_us, lead_s, follows=True)
+        if event is None or view.lab is None:
             return
-        timeline.clear_output()
-        self._debugger.select_newest_row()
-        await timeline.load(self._store.view.now_us, timeline_lead_s(self._store.view), follows=True)
+        await self._wait_for_reports(timeline, lambda: timeline.merged_us > event.at_us)
+        if self._store.ui.screen == "timeline" and timeline.is_following:
+            self._shown_event_us = event.at_us
+            self._debugger.select_step(timeline.find_step(event.at_us, event.topic))
+            when = format_clock(event.at_us, view.lab.at_us)
+            self._show_notice(f"At {when}, {event.text.removeprefix('why ')}. Press end to follow the lab.")
 
     async def _wait_for_trace(self) -> bool:
         """Wait up to `READ_ONLY_CLIENT_WAIT_S` for the trace to start, and return whether it did."""

@@ -21,6 +21,7 @@ from cluster.commands import Roster, complete, parse
 from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, sorted_by_number
+from cluster.session.live import LiveSession
 from cluster.session.rolling_trace import RollingTrace, TracedSession
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
@@ -414,7 +415,9 @@ class LabController(Controller):
     # ---- replay -----------------------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """In a replay, start polling the playback position."""
+        """In a replay, start polling the playback position. In a running lab, start watching for silence."""
+        if isinstance(self._context.session, LiveSession):
+            self._dashboard.set_interval(1, self._store.count_second)
         if self.playback is not None:
             self._dashboard.set_interval(PLAYBACK_PERIOD_S, self._repaint_if_replay_advanced)
 

@@ -19,7 +19,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
         "disk": 8,
         "restart": 4,
         "transfer": 9,
-        "rumour": 3,
+        "rumour": 2,
     },
     {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
@@ -56,7 +56,7 @@ def build_footer(ui: UiState) -> Footer:
     return Footer(
         groups,
         hidden,
-        {"detector": ("Phi chart",)},
+        {"detector": ("Phi chart",), "heal-all": ("Heal all", "Heal")},
         always_separated=True,
         disabled=ui.mode_state(LabState).unusable_actions,
     )

@@ -74,4 +74,4 @@ class LabMode(Mode["LabController"]):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.lab.legend import legend_for_screen
 
-        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer)
+        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer, common=keys.COMMON_KEYS)

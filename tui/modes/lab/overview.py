@@ -53,7 +53,7 @@ class Overview(NamedTuple):
         terms: The terms that are known.
         suspicions: By suspected peer. None if no running node reports its suspects.
         write_problem: Why the cluster cannot write, in a few words, or "".
-        has_roles, has_gossip: Whether the lab can show leaders, and a rumor.
+        has_roles, has_detector, has_gossip: Whether the lab can show leaders, suspicions, and a rumor.
     """
 
     states: dict[NodeId, str]
@@ -62,6 +62,7 @@ class Overview(NamedTuple):
     spread: Spread | None
     write_problem: str
     has_roles: bool = True
+    has_detector: bool = True
     has_gossip: bool = True
 
     def nodes_in_state(self, *states: str) -> list[NodeId]:

@@ -6,14 +6,20 @@ An *episode* is a fault or a rumor together with the elections and suspicions th
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
+from cluster.commands import parse
+from cluster.commands.model import Put
+from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.log_lines import KIND_CHECK, KIND_RUMOUR, LogLine
 from cluster.telemetry.outages import peer_outages
 from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.run_story.model import ActionKind
+from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
@@ -29,6 +35,7 @@ _RUMOUR_WAIT_MAX_US: Micros = 20 * SECOND
 _LEAD_S = 4
 _CAUSE_AGE_MAX_S = 15
 _EPISODE_AGE_MAX_S = 45
+_WRITE_LEAD_S = COMMAND_TIMEOUT_US // SECOND + _LEAD_S
 _VIOLATION_LEAD_S = 30  # a checker may notice a violation long after its cause
 # By kind of log line: the search pattern of the event, and the question in words. A node's name alone matches any
 # change of its role.
@@ -51,6 +58,7 @@ class Question(NamedTuple):
         at_us: A host time, or 0 for the present.
         is_event: Whether `topic` is the search pattern of an event that a node reported at `at_us`.
         lead_s: How many seconds of the trace before that moment the answer needs.
+        write: The key and the value, if the question is about a `put` that was answered at `at_us`.
     """
 
     topic: str
@@ -58,6 +66,7 @@ class Question(NamedTuple):
     at_us: Micros = 0
     is_event: bool = False
     lead_s: int = _LEAD_S
+    write: tuple[str, str] | None = None
 
 
 def ask_about_selection(view: ClusterView, ui: UiState, pane: str, node_selected_us: Micros) -> Question | None:
@@ -88,14 +97,37 @@ def timeline_lead_s(view: ClusterView) -> int:
     return _LEAD_S + (age_s if age_s <= _EPISODE_AGE_MAX_S else 0)
 
 
-def list_notable_questions(view: ClusterView, screen: str) -> list[Question]:
-    """Return the questions about a failed check and about the episodes, from the newest to the oldest."""
+def list_notable_questions(view: ClusterView, screen: str, writes: Sequence[Question] = ()) -> list[Question]:
+    """Return the questions about a failed check, and about the episodes and `writes` from the newest to the oldest."""
     questions = [*_ask_about_violation(view)]
+    writes = list(writes)
     for episode in reversed(_split_into_episodes(view.log)):
+        while writes and (not episode or writes[-1].at_us > episode[0].at_us):
+            questions.append(writes.pop())
         questions += _ask_about_episode(view, episode, screen)
         if len(questions) >= QUESTIONS_MAX:
             break
     return questions[:QUESTIONS_MAX]
+
+
+def list_writes(view: ClusterView) -> list[Question]:
+    """Return the `put` commands, oldest first. An instant replay can show them, but the debugger has no such topic."""
+    writes = []
+    for entry in view.story.entries:
+        if entry.kind in (ActionKind.COMMAND, ActionKind.FAILED_COMMAND):
+            with suppress(UsageError):  # a failed command may not parse
+                if isinstance(put := parse(entry.text), Put):
+                    text = f"the write of {put.key[:30]!r}"
+                    writes.append(Question("", text, entry.at_us, lead_s=_WRITE_LEAD_S, write=(put.key, put.value)))
+    return writes
+
+
+def find_latest_event(view: ClusterView) -> Question | None:
+    """Return the election or suspicion at which a timeline opens, unless it is long past or the lab's first."""
+    event = next((each for each in list_notable_questions(view, "timeline") if each.is_event), None)
+    if event is None or lab_age_us(view, event.at_us) > _EPISODE_AGE_MAX_S * SECOND:
+        return None
+    return None if view.leader_terms_total == 1 and event.at_us == view.leader_terms[0].began_us else event
 
 
 def _split_into_episodes(log: Sequence[LogLine]) -> list[list[LogLine]]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, ClassVar
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
 from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.lab.keys import COMMON_KEYS
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
 from tui.modes.own.timeline import keys as timeline_keys
@@ -70,7 +71,7 @@ class UserNodeMode(LabMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import legend
 
-        return ModeHelp(legend(ui, self.kind), lists_commands=not ui.observer, commands=self.verbs)
+        return ModeHelp(legend(ui, self.kind), lists_commands=not ui.observer, commands=self.verbs, common=COMMON_KEYS)
 
 
 class ServersMode(UserNodeMode):
@@ -108,7 +109,7 @@ class MembersMode(ServersMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import members_legend
 
-        return ModeHelp(members_legend(ui), lists_commands=not ui.observer, commands=self.verbs)
+        return super().help(ui)._replace(legend=members_legend(ui))
 
 
 class UserNodePictureMode(PictureMode):

@@ -28,6 +28,7 @@ def build_overview(view: ClusterView, ui: UiState) -> Overview:
         spread=_describe_value(view, ui),
         write_problem=_find_write_problem(view, states),
         has_roles=reports_roles or bool(view.leader_terms) or any(server.has_role for server in view.servers),
+        has_detector=view.has_members_probe or any(node.suspects is not None for node in view.nodes.values()),
         has_gossip=view.lab is not None and view.lab.workload == "broadcast",
     )
 

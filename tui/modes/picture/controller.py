@@ -12,14 +12,14 @@ from msgspec.structs import replace
 from cluster.causes.lab.breakpoints import parse_breakpoints
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.picture.clip import Clip, Footage
-from cluster.causes.picture.episodes import clip_episode, clip_rumour, find_newest_rumour
+from cluster.causes.picture.episodes import clip_episode, clip_rumour, clip_write, find_newest_rumour
 from cluster.causes.picture.frames import Film
 from cluster.core.errors import UsageError
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes.selection import selected_step
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
-from tui.modes.lab.questions import Question, list_notable_questions
+from tui.modes.lab.questions import Question, list_notable_questions, list_writes
 from tui.modes.lab.state import LabState, is_topology_maximized
 from tui.modes.picture.live_topology import LiveTopology
 from tui.modes.picture.player import Player
@@ -122,11 +122,12 @@ class PictureController(Controller):
 
     def _list_questions(self) -> list[Question]:
         selected = self._context.controller_for_class(LabMode).ask_about_selection()
-        questions = [*filter(None, [selected]), *list_notable_questions(self._store.view, self._store.ui.screen)]
+        view = self._store.view
+        questions = [*filter(None, [selected]), *list_notable_questions(view, self._store.ui.screen, list_writes(view))]
         return list(filter(self._can_replay, dict.fromkeys(questions)))
 
     def _can_replay(self, question: Question) -> bool:
-        return (question.is_event or question.topic == "rumor") and self._traces.covers(question)
+        return bool(question.is_event or question.write or question.topic == "rumor") and self._traces.covers(question)
 
     def _replay_latest(self) -> None:
         self._questions = self._list_questions()
@@ -166,6 +167,11 @@ class PictureController(Controller):
         assert isinstance(run, RecordedRun), "the lab has built-in nodes"
         footage = Footage(run.trace, run.nodes, run.at_us, run.trace.first_step, run.steps_available)
         step = run.step_at_host_time(question.at_us - 1)
+        if question.write is not None:
+            if (clip := clip_write(footage, *question.write, step)) is None:
+                raise UsageError(f"cannot replay {question.text}: the trace does not include it")
+            explain = self._context.controller_for_class(DebuggerMode).explain
+            return clip, partial(explain, run, clip.footage.last_step, "")
         (pattern,) = parse_breakpoints((question.topic,))
         if question.is_event and (match := next(run.find_matches(pattern, step), None)) is not None:
             step = match.step

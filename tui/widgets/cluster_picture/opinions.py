@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from rich.cells import cell_len
 
+from cluster.text.phrases import pluralize
 from tui.widgets.cluster_picture.layout import Box
 from tui.widgets.cluster_picture.scene import Label, Node, Opinion
 from tui.widgets.drawing.canvas import Canvas
@@ -16,15 +18,14 @@ _RISING_LEVEL = 0.5  # a healthy peer's φ stays well below half of the threshol
 
 
 def draw_opinions(canvas: Canvas, node: Node, opinions: Sequence[Opinion], box: Box, *, ascii: bool) -> None:
-    labels = [_name_suspecters(node, opinions)]
-    if len(opinions) < len(box.rows):
-        name_width = max((len(opinion.observer) for opinion in opinions), default=0)
-        text_width = max((len(opinion.text) for opinion in opinions if opinion.level is None), default=0)
-        aligned = (opinion._replace(text=opinion.text.ljust(text_width)) for opinion in opinions)
-        labels += [_describe(node, opinion, opinion.observer.ljust(name_width)) for opinion in aligned]
-    else:
-        labels += _summarize(node, opinions)
     width = len(box.columns) - 1  # narrow cards touch each other
+    name_width = max((len(opinion.observer) for opinion in opinions), default=0)
+    text_width = max((len(opinion.text) for opinion in opinions if opinion.level is None), default=0)
+    aligned = (opinion._replace(text=opinion.text.ljust(text_width)) for opinion in opinions)
+    details = [_describe(node, opinion, opinion.observer.ljust(name_width)) for opinion in aligned]
+    if len(details) >= len(box.rows) or any(cell_len(label.wordings[-1]) > width for label in details):
+        details = _summarize(node, opinions)
+    labels = [_name_suspecters(node, opinions), *details]
     for y, label in zip(box.rows, labels, strict=False):
         text = (label.spelled_out() if ascii else label).fitted(width)
         margin = len(box.columns) - cell_len(text)
@@ -46,12 +47,22 @@ def _summarize(node: Node, opinions: Sequence[Opinion]) -> list[Label]:
     """Return the majority's highest φ. The highest of all would make every node look dead during a partition."""
     majority = [each for each in opinions if each.level is not None and each.suspects == node.is_suspected]
     if not majority:
-        return []
+        return _count_states(node, opinions)
     highest = max(majority, key=lambda opinion: opinion.level or 0)
     label = _describe(node, highest, "φ")
     if not node.is_suspected and any(opinion.suspects for opinion in opinions):
         return [label._replace(wordings=(f"others φ {highest.text}", f"rest φ {highest.text}", ""))]
     return [label]
+
+
+def _count_states(node: Node, opinions: Sequence[Opinion]) -> list[Label]:
+    """Return a line such as `2 say alive` for each state that servers report, suspicions first."""
+    stated = sorted((each for each in opinions if each.text.startswith("says ")), key=lambda each: not each.suspects)
+    labels = []
+    for state, number in Counter(each.text.split()[1] for each in stated).items():
+        style = _describe(node, next(each for each in stated if each.text.split()[1] == state), "").style
+        labels.append(Label((f"{number} {pluralize(number, 'says', 'say')} {state}", f"{number} {state}", ""), style))
+    return labels
 
 
 def _describe(node: Node, opinion: Opinion, name: str) -> Label:

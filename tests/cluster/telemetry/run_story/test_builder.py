@@ -164,3 +164,14 @@ def test_released_recording_has_the_same_story_after_seeking(path):
     assert read(whole)
     assert stories[0] == stories[2]
     assert stories[1] == whole.story
+
+
+@pytest.mark.exhaustive
+def test_membership_change_names_its_nodes_and_precedes_its_effects():
+    events = simulate("at 1 remove leader; at 2 add n6; at 3 add n7 learner; at 4 replace n6 n7", 5.5, nodes=7)
+    view = fold_all(EMPTY, events)
+    first, second = view.leader_terms
+    removal, *others = [entry for entry in read(view) if not entry[0].startswith("rumor")]
+    assert removal[:2] == [f"remove {first.node}", "committed: 4 voters"]
+    assert f"{second.node} becomes leader of term 2" in removal
+    assert others == [[text, "committed: 5 voters"] for text in ("add n6", "add n7 learner", "replace n6 n7")]

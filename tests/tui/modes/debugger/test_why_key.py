@@ -309,3 +309,20 @@ def test_startup_rumour_is_offered_only_on_the_gossip_screen(text, screen, topic
     started = RumourLearned("n1", START_US, origin="n1", key="r1", version=1, sender="n1", text=text)
     view = fold(fold(EMPTY, healthy().lab), started)
     assert [question.topic for question in list_notable_questions(view, screen)] == topics
+
+
+@pytest.mark.exhaustive
+async def test_timeline_opens_on_the_last_election_once():
+    election = election_wins(trace())[-1]
+    async with running_lab() as lab:
+        lab.play_until(15)
+
+        def selected_us():
+            return selection.selected_time_us(lab.debug_view, lab.app.store.ui)
+
+        await lab.pilot.press("4")
+        await until(lab.pilot, lambda: f"{election.node} became leader. Press end" in lab.notice)
+        assert selected_us() == election.at_us
+        await lab.pilot.press("end", "1", "4")
+        lab.play_until(16)
+        await until(lab.pilot, lambda: selected_us() > 15 * SECOND)

@@ -20,7 +20,7 @@ from tests.tui.row_text import joined_text, lines
 from tests.tui.running_app import painted, toasts
 from tui.cli.own.headless_report import format_own_report
 from tui.cli.own.plain_text import describe_node
-from tui.modes.own.panes import suspicion, topology
+from tui.modes.own.panes import pulse, suspicion, topology
 from tui.modes.own.preceding import choose_line, render_preceding
 from tui.modes.own.server_names import with_server_names
 from tui.modes.own.view import format_connect_command
@@ -149,7 +149,7 @@ def test_report_says_what_the_unchecked_checks_lacked():
     assert report.document()["checks"]["acked"]["state"] == "ok"
     assert [line for line in format_own_report(report).splitlines() if "check" in line[:10]] == [
         "check      strict ok",
-        "check      no crashes ok",
+        "check      no unexpected exits ok",
         "unchecked  write durability (no acknowledged write to read back); "
         "election safety (no leader with a role.term)",
     ]
@@ -228,3 +228,22 @@ def test_pane_stays_within_its_size(pane, width, height):
         rows = pane.rows(view, UI, width, height)
         assert len(rows) <= height
         assert all(width_of(row) <= width for row in rows)
+
+
+@pytest.mark.parametrize(("width", "expected"), [(44, "2 say alive"), (120, "consul2 says alive")])
+def test_opinions_below_a_card_are_never_clipped(width, expected):
+    lab = probed_servers()
+    for observer in ("n2", "n3"):
+        report_opinions(lab, observer, n1=("alive", -1))
+    below = "\n".join(lines(topology.rows(lab.view, UI, width, 24))).partition("SUSPECTED BY")[2].partition("\n")[2]
+    assert expected in below
+    assert "…" not in below
+
+
+def test_summary_bar_omits_what_the_servers_cannot_report():
+    with_probe, without = (
+        joined_text(pulse.rows(lab.view, UI, 120, 1)) for lab in (probed_servers(), sample_servers())
+    )
+    assert "φ" in with_probe
+    assert "φ" not in without
+    assert "rumor" not in with_probe + without

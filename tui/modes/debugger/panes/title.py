@@ -21,8 +21,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
     at = format_seconds(selection.selected_time_us(view, ui)) if branch.rows else ""
     node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns
+    description = f"no data for {ui.silent_s} s" if ui.silent_s else view.description
     parts: list[list[Span]] = [
-        [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.description}", "title")],
+        [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {description}", "title")],
         [
             (f"step {selection.selected_step(view, ui):,}", "title"),
             (f" of {branch.step_count:,}" if branch.is_finished else "", "dim"),
@@ -40,7 +41,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         parts.insert(0, [("faultline", "title")])
     spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
     if width_of(spans) > free_width:
-        spans = [(f" {view.description}", "title")]  # the current tab already names the screen
+        spans = [(f" {description}", "title")]  # the current tab already names the screen
     for part in parts[1:]:
         if width_of([*spans, *part]) + 3 <= free_width:
             spans += [(" │ ", "line"), *part]

@@ -9,9 +9,9 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.leader_terms import was_paused
-from cluster.telemetry.view import ClusterView, LeaderTerm
+from cluster.telemetry.view import ClusterView, LeaderTerm, ProcessChange
 from cluster.text.event_phrases import format_election
 from tui.widgets.drawing.spans import duration
 
@@ -47,14 +47,13 @@ def describe_recent_leader_change(view: ClusterView, *, brief: bool = False) -> 
 def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list[_LeaderChange]:
     """Describe the gap or overlap between two consecutive leader terms. Return [] if there was neither."""
     if old.ended_us < new.began_us:
-        return [
-            _LeaderChange(
-                new.began_us,
-                f"no leader for {_format_lab_duration(view, old.ended_us, new.began_us)}",
-                f"{new.node} {format_election(new.term)}",
-            )
-        ]
-    if old.resigned_us > new.began_us and old.node != new.node:
+        # A leader that is cut off keeps its role for an election timeout, which can be most of the outage.
+        gap = _format_lab_duration(view, old.stalled_us + lab_duration_us(view, old.ended_us, new.began_us))
+        description = f"no {'working ' if old.stalled_us else ''}leader for {gap}"
+        return [_LeaderChange(new.began_us, description, f"{new.node} {format_election(new.term)}")]
+    # A busy supervisor notices an exit late, so that the leader may have been dead before its successor's election.
+    has_exited = ProcessChange(old.resigned_us, old.node, "down") in view.process_changes
+    if old.resigned_us > new.began_us and old.node != new.node and not has_exited:
         if was_paused(view, old.node, new.began_us):
             return [
                 _LeaderChange(
@@ -63,7 +62,7 @@ def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm
                     f"{old.node} resumed and stepped down: {old.reason}",
                 )
             ]
-        overlap = _format_lab_duration(view, new.began_us, old.resigned_us)
+        overlap = _format_lab_duration(view, lab_duration_us(view, new.began_us, old.resigned_us))
         return [
             _LeaderChange(
                 old.resigned_us,
@@ -74,5 +73,5 @@ def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm
     return []
 
 
-def _format_lab_duration(view: ClusterView, since_us: Micros, until_us: Micros) -> str:
-    return duration(lab_us(view, until_us) - lab_us(view, since_us)) + (" of lab time" if view.plan.pace < 1 else "")
+def _format_lab_duration(view: ClusterView, duration_us: Micros) -> str:
+    return duration(duration_us) + (" of lab time" if view.plan.pace < 1 else "")

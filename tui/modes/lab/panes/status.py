@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes.fault_preview import target_nodes
@@ -22,7 +23,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
       shows "observer" instead.
     - Whether the workload is stopped.
     - The filter, if any.
-    - The last command and the undo action. A recent leader change temporarily replaces both.
+    - The last command and the undo action. A pending command or a recent leader change temporarily replaces both.
     """
     state = ui.mode_state(LabState)
     has_status = view.last_command or ui.observer or state.marked_nodes or ui.filter or is_workload_stopped(view)
@@ -41,6 +42,8 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         spans += [("   ", ""), ("clients stopped" if ui.observer else "clients stopped (w to start)", "warn")]
     if ui.filter:
         spans += [("   filter ", "dim"), (ui.filter, "accent")]
+    if ui.pending:
+        return [clip((*spans, ("   pending ", "dim"), (name_servers(view, "; ".join(ui.pending)), "warn")), width)]
     if recent := describe_recent_leader_change(view):
         spans.append(("   just now ", "dim"))
         free_width = width - sum(len(text) for text, _ in spans)

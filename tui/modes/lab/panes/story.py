@@ -2,6 +2,7 @@
 
 Each entry of the story becomes a *block*, which has several *forms*, from the shortest to the complete one. The blocks
 that explain the present get their shortest form first, and then grow in turn. Older blocks take the remaining rows.
+A row with their number stands for the blocks that are omitted after the first one shown.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
+from itertools import pairwise
 from typing import NamedTuple
 
 from rich.cells import cell_len
@@ -46,6 +48,7 @@ _LOOKS = {
     EffectKind.QUORUM_LOST: ("✗", "bad", _ESSENTIAL),
     EffectKind.SUSPECTED: ("φ", "warn", _MAJOR),
     EffectKind.MARKED_FAILED: ("φ", "warn", _MAJOR),
+    EffectKind.MEMBERS_CHANGED: ("✓", "good", _MAJOR),
     EffectKind.CLEARED: ("φ", "good", _USEFUL),
     EffectKind.RUMOUR_ARRIVED: ("◉", "good", _MAJOR),
     EffectKind.REQUESTS_STALLED: ("✗", "bad", _USEFUL),
@@ -86,6 +89,7 @@ class _Block(NamedTuple):
     is_action: bool = True  # otherwise the heading is an effect that stands alone
     is_active: bool = False
     is_pinned: bool = False  # it has a violation, or explains the current leader
+    evicted_count: int = 0  # the entries that followed it, and that the story no longer holds
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -130,6 +134,7 @@ def _build_blocks(view: ClusterView) -> Iterator[_Block]:
     known = _get_lines_by_entry(view.lab)
     for evicted in sorted(known.keys() - {entry.id for entry in entries}):
         del known[evicted]
+    evicted_counts = {before: after - before - 1 for before, after in pairwise(sorted(entry.id for entry in entries))}
     for entry in entries:
         if entry.id not in known or known[entry.id][0] is not entry:
             known[entry.id] = (entry, _build_lines(view, entry))
@@ -150,6 +155,7 @@ def _build_blocks(view: ClusterView) -> Iterator[_Block]:
             tuple(lines),
             is_active=is_fault and entry.faults[0] in view.faults,
             is_pinned=has_election and entry.kind is not ActionKind.START,
+            evicted_count=evicted_counts.get(entry.id, 0),
         )
 
 
@@ -271,11 +277,13 @@ def _join(blocks: Sequence[_Block], shown: dict[int, Sequence[Row]], *, has_gaps
     """Return the shown blocks in time order. `has_gaps` puts blank rows around each action."""
     joined: list[Row] = []
     follows_action = False
-    for index in sorted(shown):
+    for index, following in pairwise([*sorted(shown), len(blocks)]):
         if joined and has_gaps and (follows_action or blocks[index].is_action):
             joined.append(())
         joined += shown[index]
         follows_action = blocks[index].is_action
+        if omitted := following - index - 1 + sum(block.evicted_count for block in blocks[index:following]):
+            joined.append(((f"     … {count(omitted, 'event')} not shown", "dim"),))
     return joined
 
 

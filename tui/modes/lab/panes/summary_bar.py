@@ -1,7 +1,7 @@
 """The summary bar, which answers four questions: who leads, who is suspected, who has the rumor, and is the data safe.
 
 Invariants:
-- From 80 columns, all four answers are shown. A narrow bar uses shorter wordings.
+- From 80 columns, every answer that the lab can give is shown. A narrow bar uses shorter wordings.
 - The data is called safe only if every check passes, and a check has seen a client's operation succeed.
 """
 
@@ -32,7 +32,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def describe_cluster(view: ClusterView, overview: Overview) -> list[Label]:
-    return [_describe_leader(view, overview), _describe_suspects(view, overview), _describe_spread(overview)]
+    """Return the answers that the lab's nodes can give."""
+    answers = [_describe_leader(view, overview)] if overview.has_roles or overview.write_problem else []
+    answers += [_describe_suspects(view, overview)] if overview.has_detector else []
+    return [*answers, _describe_spread(overview)] if overview.has_gossip else answers
 
 
 def render_answers(answers: Sequence[Label], ui: UiState, width: int, height: int) -> list[Row]:
@@ -58,7 +61,7 @@ def _describe_leader(view: ClusterView, overview: Overview) -> Label:
     if not view.leader_terms and (not view.nodes or overview.nodes_in_state("starting")) and not view.faults:
         return Label(("◌ starting",), "dim")
     if not overview.has_roles:
-        return Label((f"✗ {problem}", "✗ no writes"), "bad") if problem else Label(("no leader known",), "dim")
+        return Label((f"✗ {problem}", "✗ no writes"), "bad")
     if not leaders:
         if problem:
             return Label((f"✗ no leader, no writes: {problem}", "✗ no leader, no writes"), "bad")
@@ -99,7 +102,7 @@ def _list_nodes(names: Sequence[str]) -> str:
 def _describe_spread(overview: Overview) -> Label:
     spread = overview.spread
     if spread is None:
-        return Label(("○ no rumor yet" if overview.has_gossip else "○ no rumor to trace", "○ no rumor"), "dim")
+        return Label(("○ no rumor yet", "○ no rumor"), "dim")
     reached = len(spread.receipts)
     total = reached + len(spread.waiting)
     named = f"◉ {spread.noun} {spread.name}".rstrip()

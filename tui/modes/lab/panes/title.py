@@ -119,6 +119,8 @@ def _render_mode(view: ClusterView, ui: UiState) -> list[list[Span]]:
         return [[*variants[0], (lab_status, "warn")], *variants]
     if view.closed:
         badge = ("STOPPED", "badge.bad")
+    elif ui.silent_s:
+        badge = ("NO DATA", "badge.bad")
     elif view.frozen:
         badge = ("FROZEN", "badge.warn")
         details = [f" {frozen_for} at t+{clock}", f" {frozen_for}", ""]

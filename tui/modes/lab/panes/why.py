@@ -14,6 +14,8 @@ from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.quorum import (
     blocked_links,
+    count_reachable_voters,
+    count_voters,
     current_leader,
     has_quorum_contact,
     has_working_disk,
@@ -98,13 +100,14 @@ def explain_missing_leader(view: ClusterView) -> list[StyledText]:
     lines: list[StyledText] = [(_leadership_question(view, leader), "bad")]
     lines += [(text, "") for text in _describe_unavailable_voters(view)]
     group = largest_voter_group(view, blocked)
-    quorum = quorum_size(view)
-    total = len(voters_of(view))
-    if len(group) < quorum:
+    connected = count_voters(view, group)
+    quorum = connected.needed
+    total = connected.total
+    if not connected.is_majority:
         lines.append((_describe_missing_quorum(view, group, quorum, total), "bad"))
         return lines
     writable = [voter for voter in group if has_working_disk(view, voter)]
-    if len(writable) < quorum:
+    if not count_voters(view, writable).is_majority:
         writable_text = (
             f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"
         )
@@ -114,14 +117,12 @@ def explain_missing_leader(view: ClusterView) -> list[StyledText]:
     if leader is not None and leader.node not in group:
         lines.append(
             (
-                f"{names} form a quorum ({len(group)} of {total}) and will elect a leader after an election timeout.",
+                f"{names} form a quorum ({connected}) and will elect a leader after an election timeout.",
                 "",
             )
         )
     else:
-        lines.append(
-            (f"{names} can elect a leader: {len(group)} of {total} voters are connected, {quorum} needed.", "")
-        )
+        lines.append((f"{names} can elect a leader: {connected} voters are connected, {quorum} needed.", ""))
     lines += _describe_candidates(view, group)
     return lines
 
@@ -162,6 +163,12 @@ def _describe_missing_quorum(view: ClusterView, voters: list[NodeId], quorum: in
     needed = f"a quorum is {quorum} of {voter_count}"
     if not voters:
         return f"No voter is running yet; {needed}." if not view.leader_terms else f"No voter is running; {needed}."
+    if view.group is not None and view.group.membership.is_joint:
+        membership = view.group.membership
+        return (
+            f"The membership change needs a majority of both {join_names(membership.outgoing)} (old) "
+            f"and {join_names(membership.voters)} (new)."
+        )
     if is_partitioned(view):
         sides = []
         for side, members in enumerate(view.sides):
@@ -274,7 +281,7 @@ def _explain_uncommitted_entry(view: ClusterView, leader: NodeState) -> list[Sty
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
     for cause, nodes in _group_by_cause(causes_by_node).items():
         lines.append((f"{join_names(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
-    if len(reachable_voters(view, blocked, leader.node)) < quorum:
+    if not count_reachable_voters(view, leader.node).is_majority:
         lines.append((_describe_entry_outlook(view, leader, blocked), "bad"))
     return lines
 

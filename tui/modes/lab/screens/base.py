@@ -7,6 +7,8 @@ from tui.modes.lab.panes.status import status_rows
 from tui.shell.mode import View
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit
+from tui.widgets.narration import wrap_narration
 
 
 class LabScreen(ModeScreen):
@@ -19,6 +21,16 @@ class LabScreen(ModeScreen):
     TITLE_BAR_ID = "title"
     SUMMARY_BAR_ID = "pulse"
     NARRATION_BAR_ID = "narrator"
+
+    def bar_rows(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
+        """While the lab is silent, replace the statements about its present state."""
+        if not ui.silent_s or name == self.TITLE_BAR_ID:
+            return super().bar_rows(name, view, ui, width, height)
+        if name == self.SUMMARY_BAR_ID:
+            text = f"No data for {ui.silent_s} s: this screen is out of date"
+            return fit([[(text.center(width), "badge.warn")]], width, height)
+        text = "The lab's supervisor is stopped or overloaded. Commands stay pending, and run when it continues."
+        return fit(wrap_narration(text, "warn", ui, width, height), width, height, ascii=ui.ascii)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, ClusterView)

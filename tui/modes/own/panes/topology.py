@@ -45,7 +45,7 @@ class UserNodeSceneBuilder(SceneBuilder):
         return Label((f"{redact_paths(view.lab.program)} · {workload}", workload), "text")
 
     def describe_detector(self) -> Label | None:
-        if self.view.has_members_probe or any(node.suspects is not None for node in self.view.nodes.values()):
+        if self.overview.has_detector:
             return Label((f"as each {node_noun(self.view)} reports",), "dim")
         return None
 

@@ -89,3 +89,19 @@ def test_late_write_is_blamed_on_the_disk_only_without_overload(is_overloaded):
 
 def test_injected_disk_fault_is_reported_despite_overload():
     assert "n3 has a stalled disk" in sentence(*LATE_TICKS, view=views.gray_disk())
+
+
+def test_elections_after_a_restart_of_all_nodes_are_not_churn():
+    nodes = views.names(5)
+    outage = [
+        views.fault(1, "crash", "crash all", nodes),
+        *(e.ProcessChanged(NOW, node, "down", 0, 1, "SIGKILL") for node in nodes),
+        e.FaultEnded(NOW, 1, "healed", ""),
+        *(e.ProcessChanged(NOW + 3 * SECOND, node, "up", 1, 2, "") for node in nodes),
+        *(e.RoleReported("n3", NOW + term * SECOND, "candidate", term, None, "") for term in (9, 10)),
+        e.RoleReported("n3", NOW + 10 * SECOND, "leader", 10, "n3", ""),
+    ]
+    view = fold_all(views.healthy(), outage)
+    assert narrator.narrate_unstable_leadership(view) is None
+    later = [e.RoleReported("n2", NOW + term * SECOND, "candidate", term, None, "") for term in (11, 12)]
+    assert "2 elections without a fault" in narrator.narrate_unstable_leadership(fold_all(view, later))[0]

@@ -71,3 +71,9 @@ def test_vote_waiting_for_disk_is_labelled() -> None:
     )
     assert "fsync" in hung.log[-1].text
     assert "fsync" not in fold_all(views.healthy(), [vote]).log[-1].text
+
+
+def test_exit_that_is_noticed_after_the_election_is_not_an_overlap() -> None:
+    elected = e.RoleReported("n2", views.NOW, "leader", 9, "n2", "")
+    exited = e.ProcessChanged(views.NOW + 6 * MS, "n3", "down", 0, 1, "SIGKILL")
+    assert describe_recent_leader_change(fold_all(views.healthy(), [elected, exited])) == ""

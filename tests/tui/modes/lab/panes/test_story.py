@@ -117,3 +117,13 @@ def test_host_stall_is_one_badge_and_an_injected_pause_is_none():
     stalled = fold_all(view, [e.ClockGap(node, 5 * SECOND, 200 * MS) for node in view.nodes])
     assert text_of([story.title_suffix(stalled, 40)]) == "  1 host stall  e shows all"
     assert draw(stalled) == draw(view)
+
+
+@pytest.mark.parametrize("size", [(78, 4), (38, 6)])
+@pytest.mark.parametrize("command_count", [8, 70])  # 70 is more than the story holds
+def test_omitted_events_are_counted_in_their_place(size, command_count):
+    commands = [e.CommandDone((2 + n) * SECOND, "user", n, f"put k {n}", True, "") for n in range(command_count)]
+    first, gap, *rest = filter(None, draw(lab(fault(1000, 1, "pause n3"), *commands), size).splitlines())
+    assert "pause n3" in first
+    assert gap.strip() == f"… {command_count - len(rest)} events not shown"
+    assert [row.split()[-1] for row in rest] == [str(n) for n in range(command_count - len(rest), command_count)]
