@@ -11,7 +11,7 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.log_entries import names_by_index
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import current_leader, is_running, voters_of
+from cluster.telemetry.quorum import current_leader, is_running
 from cluster.telemetry.roster import current_members
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import faulty_links
@@ -32,7 +32,7 @@ def compare_node_logs(view: ClusterView) -> Comparison:
 
 @memoize_last
 def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
-    members = {*voters_of(view), *current_members(view)}
+    members = set(current_members(view))
     nodes = [node for name, node in view.nodes.items() if name in members]
     states = [node.state for node in nodes if node.state is not None and node.state.last_index != NOT_REPORTED]
     logs = {

@@ -7,10 +7,13 @@ from typing import ClassVar
 
 from textual.app import ComposeResult
 
+from cluster.telemetry.roster import current_members
+from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import Row, UiState
+from tui.widgets.drawing.spans import count
 
 LOGS_PANE = Pane("raft_logs", "RAFT LOGS")
 LEADERS_PANE = Pane("leaders", "LEADERS")
@@ -63,6 +66,11 @@ class RaftScreen(LabScreen):
         if height < 2 * _DETAILS_HEIGHT_MIN or (self.single and focused == lower):
             return {focused: height}
         return {upper: height // 2, lower: height - height // 2}
+
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
+        assert isinstance(view, ClusterView)
+        others = len(view.nodes.keys() - current_members(view)) if pane == LOGS_PANE.name else 0
+        return ((f"  {count(others, 'node')} outside Raft not shown", "dim"),) if others else ()
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
         if ui.zoom:

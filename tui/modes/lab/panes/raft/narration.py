@@ -103,9 +103,10 @@ def _explain_replacement(comparison: Comparison) -> Sentence | None:
         return None
     first = replaced[0][1].first_index
     same = {name: old.log.last_index for name, old in replaced if old.first_index == first}
+    term = comparison.standings[replaced[0][0]].log.term_at(first)
     return (
-        f"{_join(list(same))} discarded {_name_entries(first, max(same.values()))}, which differed from the "
-        "leader's log. The leader's entries have taken their place.",
+        f"{_join(list(same))} discarded {_name_entries(first, max(same.values()))}, and took the version of "
+        f"the leader of term {term}. A leader's log overwrites any entries that conflict with it.",
         "good",
     )
 
