@@ -84,6 +84,7 @@ class Mode(Generic[ControllerT_co]):
         animated_panes: Panes that change as time passes, such as charts. The reduced motion setting slows their
             updates.
         matrix_panes: Panes with a cell for each pair of nodes. They are updated less often in a large cluster.
+        scrolling_panes: Panes whose text moves with every write. They are updated slowly enough to be read.
         stylesheet: A Textual CSS file with the layout of the screens. The stylesheets of base classes are loaded too.
         actions: The mode's key bindings. This mode's controller runs them, even while another mode is current.
         topics: The headings under which the help screen lists actions, in display order. Each key is an `Action.group`.
@@ -96,6 +97,7 @@ class Mode(Generic[ControllerT_co]):
     panes: ClassVar[Mapping[str, str]] = {}
     animated_panes: ClassVar[frozenset[str]] = frozenset()
     matrix_panes: ClassVar[frozenset[str]] = frozenset()
+    scrolling_panes: ClassVar[frozenset[str]] = frozenset()
     stylesheet: ClassVar[Path | None] = None
     actions: ClassVar[Sequence[Action]] = ()
     topics: ClassVar[Mapping[str, str]] = {}

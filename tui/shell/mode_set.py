@@ -46,6 +46,7 @@ class ModeSet:
         self.actions = tuple(sorted(declared, key=lambda action: (groups.index(action.group), action.order)))
         self.animated_panes = frozenset(pane for mode in self.modes for pane in mode.animated_panes)
         self.matrix_panes = frozenset(pane for mode in self.modes for pane in mode.matrix_panes)
+        self.scrolling_panes = frozenset(pane for mode in self.modes for pane in mode.scrolling_panes)
         self._action_owners = {action.name: mode for mode in self.modes for action in mode.actions}
         self._screen_owners = _index_by_unique_name(
             "screen", ((name, mode) for mode in self.modes for name in mode.screens)

@@ -25,10 +25,12 @@ TIMER_TOLERANCE_S = 0.01  # tolerance for timer jitter, so that an early timer d
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_PERIOD_S = 0.5
 LARGE_CLUSTER_NODES = 20
+# Faster updates would blur the names of log entries, and repaint most of the screen in every frame.
+SCROLLING_PERIOD_S = 0.3
 
 
 class PaneThrottle:
-    """The default throttle, which slows only the matrices of large clusters. `now` returns the time in seconds."""
+    """The default throttle, for scrolling panes and the matrices of large clusters. `now` returns seconds."""
 
     def __init__(self, now: Callable[[], float], modes: ModeSet) -> None:
         self._modes = modes
@@ -53,6 +55,8 @@ class PaneThrottle:
 
     def period_s(self, pane: str, view: View) -> float:
         """Return the minimum time between updates of a pane, or 0 if it is not throttled."""
+        if pane in self._modes.scrolling_panes:
+            return SCROLLING_PERIOD_S
         many = (
             pane in self._modes.matrix_panes
             and isinstance(view, ClusterView)

@@ -88,3 +88,9 @@ async def test_throttled_update_is_eventually_shown(tmp_path: Path) -> None:
         await painted(pilot)
         text = "\n".join(strip.text for strip in app.screen._compositor.render_strips())
         assert "word 5" in text
+
+
+def test_raft_logs_and_their_sentence_are_slowed_together() -> None:
+    motion, view = PaneThrottle(lambda: 0.0, MODES), views.healthy()
+    assert motion.view_to_paint("raft_logs", view) is view
+    assert motion.view_to_paint("raftnarrator", replace(view, now_us=view.now_us + 1)) is view

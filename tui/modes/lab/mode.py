@@ -31,6 +31,8 @@ class LabMode(Mode["LabController"]):
     animated_panes = frozenset({"metrics", "leaders", "phichart"})
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
     matrix_panes = frozenset({"topology", "phi", "lag", "beliefs", "bands"})
+    # The sentence is among these so that it describes the same moment as the logs.
+    scrolling_panes = frozenset({"raft_logs", "raftnarrator"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
         "phinarrator": "tui.modes.lab.panes.detector.description",
