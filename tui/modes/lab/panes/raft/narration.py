@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from cluster.telemetry.quorum import QUORUM, cluster_status, count_voters
 from cluster.telemetry.view import ClusterView
+from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes import hints, narrator
 from tui.modes.lab.panes.narrator import Sentence
 from tui.modes.lab.panes.node_logs import compare_node_logs
@@ -21,8 +22,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     sentence = None if narrator.overrides_screen_narration(view) else _explain(view)
     if sentence is None:
         return narrator.rows(view, ui, width, height)
-    is_down = any(node.process == "down" for node in view.nodes.values())
-    step = hints.RESUME if view.frozen else hints.RESTART if is_down else hints.HEAL
+    needs_restart = not is_partitioned(view) and any(node.process == "down" for node in view.nodes.values())
+    step = hints.RESUME if view.frozen else hints.RESTART if needs_restart else hints.HEAL
     return narrator.render_sentence(sentence, hints.build_hints((step,), view, ui), view, ui, width, height)
 
 
