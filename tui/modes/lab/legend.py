@@ -86,7 +86,7 @@ LEGENDS: dict[str, Legend] = {
     },
     "raft": {
         "Logs": [
-            Symbol("term 2", "term.2", "the entries at the indexes above; each term has a color"),
+            Symbol("t2", "term.2", "term 2: the entries at the indexes above; each term has a color"),
             Symbol("x=1", "term.2", "one entry; a long key is shortened, as in put k3"),
             Symbol("✓", "good", "committed, as far as any node knows"),
             Symbol("✗", "bad", "overwritten, now or later: a different entry is committed"),

@@ -38,7 +38,7 @@ def _explain(view: ClusterView) -> Sentence | None:
         return None
     return (
         f"Leader {quorum.leader} appends each write to its log and sends it to the followers. "
-        f"It is committed once {quorum.voters.needed} of the {quorum.voters.total} voters have acknowledged it.",
+        f"A write is committed once {quorum.voters.needed} of the {quorum.voters.total} voters have acknowledged it.",
         "good",
     )
 
