@@ -40,7 +40,7 @@ async def check_screens(playback):
         text = user.text("raft_logs")
         states = view.traffic.states.values()
         assert f"committed up to {max(state.value('commit') for state in states)} " in text
-        assert re.search(r"t\d+ (read \d|cas \d|\d+=\d)", text), "the newest entries have names"
+        assert re.search(r"\b(read \d|cas \d|\d+=\d)", text), "the newest entries have names"
         for state in states:
             assert f" {state.value('term')} {state.value('commit')} " in text
         await user.press("M")

@@ -91,6 +91,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("✓", "good", "committed, as far as any node knows"),
             Symbol("✗", "bad", "overwritten, now or later: a different entry is committed"),
             Symbol("?", "warn", "differs from another log, and neither is committed"),
+            Symbol("↑", "good", "highest commit index, or the first index at which logs differ"),
         ],
         "Leaders": [
             Symbol("━ ╍", "leader", "leader active, leader paused", "= -"),
