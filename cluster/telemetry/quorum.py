@@ -124,7 +124,7 @@ def has_quorum_contact(view: ClusterView, leader: NodeState) -> bool:
     limit_us = 2 * view.lab.election_min_us if view.lab else 0
     return (
         is_running(view.nodes[leader.node])
-        and 0 <= leader.quorum_age_us <= limit_us
+        and leader.quorum_age_us <= limit_us
         and count_reachable_voters(view, leader.node).is_majority
     )
 

@@ -20,17 +20,17 @@ COMMON_KEYS = {
     "crash": "Kill the selected node.",
     "restart": "Restart a node that is down.",
     "rumour": "Start a rumor, and watch it spread.",
-    "heal-all": "Heal all faults.",
+    "heal-all": "End all faults.",
     "undo": "Undo your last fault.",
     "freeze": "Freeze or resume the whole lab.",
     "why-suspected": "Explain the last election or suspicion.",
     "instant-replay": "Replay the last event in slow motion.",
-    "inspect": "Show the selected node. ↑ and ↓ select another.",
+    "inspect": "Show the node that the arrow keys select.",
     "all-events": "List every event.",
     "next-pane": "Show the next pane.",
     "command": "Type any command.",
     "menu": "Open a drill, a talk or a real server.",
-    "quit": "Quit.",
+    "quit": "Leave the lab.",
 }
 # The scopes of every lab screen. The keys in the scope "lab-and-timeline" need no selected node, so they are also
 # active in the debugger's timeline tab.

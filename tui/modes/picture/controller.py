@@ -32,7 +32,7 @@ from tui.shell.reducer import StateChanged
 from tui.state import UiState
 
 FRAMES_PER_S: Final = 21  # slightly above 20, so that a late frame does not take the rate below that
-NOTHING_TO_REPLAY: Final = "no election, suspicion or rumor to replay: press p, g or n to cause one"
+NOTHING_TO_REPLAY: Final = "no election, suspicion, rumor or put to replay: press p, g or n to cause one"
 TRACING_WAS_OFF: Final = "tracing was off. It is on now: repeat the event, then press m"
 _FRAME_MAX_S: Final = 0.25  # after a stall, a film continues where it was
 

@@ -34,7 +34,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="m",
         group="look",
         label="Slow-mo",
-        description="Replay the selected or latest election, suspicion or rumor in slow motion. The lab keeps running.",
+        description="Replay the selected or latest election, suspicion, rumor or put in slow motion. The lab runs on.",
         keywords="instant replay",
     ),
     Action(

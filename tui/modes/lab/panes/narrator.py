@@ -343,8 +343,9 @@ def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_li
         ((source, target),) = blocked_links(view)
         blocked_text = f"messages from {source} to {target} are dropped"
     return (
-        f"Partial partition: {blocked_text}, but no node is isolated. "
-        f"{leader.node} is the leader in term {leader.term}.",
+        f"Partial partition: {blocked_text}. "
+        f"Leader {leader.node} (term {leader.term}) reaches {count_reachable_voters(view, leader.node)} voters "
+        "and can commit.",
         "warn",
     )
 

@@ -47,10 +47,7 @@ def describe_recent_leader_change(view: ClusterView, *, brief: bool = False) -> 
 def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list[_LeaderChange]:
     """Describe the gap or overlap between two consecutive leader terms. Return [] if there was neither."""
     if old.ended_us < new.began_us:
-        # A leader that is cut off keeps its role for an election timeout, which can be most of the outage.
-        gap = _format_lab_duration(view, old.stalled_us + lab_duration_us(view, old.ended_us, new.began_us))
-        description = f"no {'working ' if old.stalled_us else ''}leader for {gap}"
-        return [_LeaderChange(new.began_us, description, f"{new.node} {format_election(new.term)}")]
+        return [_LeaderChange(new.began_us, _describe_gap(view, old, new), f"{new.node} {format_election(new.term)}")]
     # A busy supervisor notices an exit late, so that the leader may have been dead before its successor's election.
     has_exited = ProcessChange(old.resigned_us, old.node, "down") in view.process_changes
     if old.resigned_us > new.began_us and old.node != new.node and not has_exited:
@@ -71,6 +68,21 @@ def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm
             )
         ]
     return []
+
+
+def _describe_gap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> str:
+    """Describe the whole outage that `new` ended, which can be much longer than the time without any leader."""
+    # A leader that is cut off keeps its role for an election timeout.
+    kind = "working leader" if old.stalled_us else "leader"
+    timeout_us = 2 * view.lab.election_min_us if view.lab else 0
+    for earlier in reversed(view.leader_terms[: view.leader_terms.index(old)]):
+        # A leader that worked for less than an election timeout did not end the outage before it.
+        if lab_duration_us(view, old.began_us, old.ended_us) - old.stalled_us >= timeout_us:
+            break
+        old = earlier
+        kind = "stable leader"
+    outage_us = old.stalled_us + lab_duration_us(view, old.ended_us, new.began_us)
+    return f"no {kind} for {_format_lab_duration(view, outage_us)}"
 
 
 def _format_lab_duration(view: ClusterView, duration_us: Micros) -> str:

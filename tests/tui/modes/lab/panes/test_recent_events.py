@@ -77,3 +77,13 @@ def test_exit_that_is_noticed_after_the_election_is_not_an_overlap() -> None:
     elected = e.RoleReported("n2", views.NOW, "leader", 9, "n2", "")
     exited = e.ProcessChanged(views.NOW + 6 * MS, "n3", "down", 0, 1, "SIGKILL")
     assert describe_recent_leader_change(fold_all(views.healthy(), [elected, exited])) == ""
+
+
+def test_short_lived_leader_does_not_end_an_outage() -> None:
+    events = [
+        e.ProcessChanged(views.NOW, "n3", "down", 0, 1, "SIGKILL"),
+        e.RoleReported("n5", views.NOW + 7 * SECOND, "leader", 9, "n5", ""),
+        e.RoleReported("n5", views.NOW + 7_021 * MS, "follower", 10, None, ""),
+        e.RoleReported("n1", views.NOW + 7_100 * MS, "leader", 10, "n1", ""),
+    ]
+    assert describe_recent_leader_change(fold_all(views.healthy(), events), brief=True) == "no stable leader for 7.1 s"
