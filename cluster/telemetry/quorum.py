@@ -98,8 +98,11 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
             return QuorumStatus(NO_WRITES, count_voters(view, connected), leader, f"no majority responds to {leader}")
     # A vote, like an entry, counts once it is on disk.
     writable = [voter for voter in connected if has_working_disk(view, voter)]
+    if not leader:  # the best-connected voter may be unable to campaign
+        connected = [voter for voter in running_voters(view) if voter in side]
+        writable = _largest_group_among(view, [voter for voter in connected if has_working_disk(view, voter)], blocked)
     if not (voters := count_voters(view, writable)).is_majority:
-        reason = _describe_disk_failure(view, [voter for voter in connected if voter not in writable])
+        reason = _describe_disk_failure(view, [voter for voter in connected if not has_working_disk(view, voter)])
         return QuorumStatus(NO_WRITES if leader else NO_LEADER, voters, leader, reason)
     if not leader:
         return QuorumStatus(NO_LEADER, voters)

@@ -30,7 +30,8 @@ from tui.state import UiState
 pytestmark = pytest.mark.exhaustive
 
 STEPS_PER_FRAME = 25
-QUICK_SEEDS = (0, 1, 2, 3, 61, 91)  # the last two lose the quorum during a membership change
+# These combine partitions with membership changes (0, 91) or hung disks (36, 61).
+QUICK_SEEDS = (0, 36, 61, 91)
 PAUSED_LEADER_WITHOUT_QUORUM = ("at 1 partition followers.1,followers.2 | rest for 3s", "at 2 pause leader 2s")
 
 

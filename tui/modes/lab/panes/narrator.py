@@ -266,7 +266,7 @@ def _narrate_leaderless(view: ClusterView) -> Sentence | None:
     if not quorum.voters.is_majority:
         return (
             f"No leader can be elected: {'only ' if quorum.voters.found else ''}{quorum.voters} voters can write "
-            f"their vote to disk, {quorum.voters.needed} needed.",
+            f"their vote to disk{' and reach a candidate' if blocked_links(view) else ''}, {quorum.voters.needed} needed.",
             "bad",
         )
     if (paused := current_leader(view)) is not None:

@@ -13,7 +13,9 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.quorum import (
+    NO_LEADER,
     blocked_links,
+    cluster_status,
     count_reachable_voters,
     count_voters,
     current_leader,
@@ -63,6 +65,8 @@ def explain_problems(view: ClusterView) -> list[list[StyledText]]:
         )
         if block
     ]
+    if not problems and (status := cluster_status(view)).reason:  # no entry is pending yet
+        problems = [[(f"Leader {status.leader} cannot commit: {status.reason}.", "bad")]]
     rejections = explain_vote_rejections(view)
     first = problems or [[(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
     return [*first, rejections] if rejections else first
@@ -112,6 +116,9 @@ def explain_missing_leader(view: ClusterView) -> list[StyledText]:
             f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"
         )
         lines.append((f"Votes must be persisted, but {writable_text}. A quorum is {quorum} of {total}.", "bad"))
+        return lines
+    if (status := cluster_status(view)).status == NO_LEADER and not status.voters.is_majority:
+        lines.append((f"No voter with a working disk reaches {quorum} of {total} such voters.", "bad"))
         return lines
     names = join_names(group)
     if leader is not None and leader.node not in group:
