@@ -254,7 +254,7 @@ class TimelineTab:
             self._shown_event_us = event.at_us
             self._debugger.select_step(timeline.find_step(event.at_us, event.topic))
             when = format_clock(event.at_us, view.lab.at_us)
-            self._show_notice(f"At {when}, {event.text.removeprefix('why ')}. Press end to follow the lab.")
+            self._show_notice(f"This happened at {when}. Press w to see {event.text}, or end to follow the lab.")
 
     async def _wait_for_trace(self) -> bool:
         """Wait up to `READ_ONLY_CLIENT_WAIT_S` for the trace to start, and return whether it did."""

@@ -57,10 +57,10 @@ def _summarize(node: Node, opinions: Sequence[Opinion]) -> list[Label]:
 
 def _count_states(node: Node, opinions: Sequence[Opinion]) -> list[Label]:
     """Return a line such as `2 say alive` for each state that servers report, suspicions first."""
-    stated = sorted((each for each in opinions if each.text.startswith("says ")), key=lambda each: not each.suspects)
+    counts = Counter((each.suspects, each.state) for each in opinions if each.state)
     labels = []
-    for state, number in Counter(each.text.split()[1] for each in stated).items():
-        style = _describe(node, next(each for each in stated if each.text.split()[1] == state), "").style
+    for (suspects, state), number in sorted(counts.items(), reverse=True):
+        style = _describe(node, Opinion("", state, suspects), "").style
         labels.append(Label((f"{number} {pluralize(number, 'says', 'say')} {state}", f"{number} {state}", ""), style))
     return labels
 

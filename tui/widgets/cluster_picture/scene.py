@@ -130,12 +130,14 @@ class Opinion(NamedTuple):
     Attributes:
         text: A value of φ, or a word such as "alive".
         level: φ as a share of the threshold, or None if the detector has no φ.
+        state: The state that a server reports, such as "alive", or "".
     """
 
     observer: str
     text: str
     suspects: bool = False
     level: float | None = None
+    state: str = ""
 
 
 class Scene(NamedTuple):

@@ -321,7 +321,7 @@ async def test_timeline_opens_on_the_last_election_once():
             return selection.selected_time_us(lab.debug_view, lab.app.store.ui)
 
         await lab.pilot.press("4")
-        await until(lab.pilot, lambda: f"{election.node} became leader. Press end" in lab.notice)
+        await until(lab.pilot, lambda: f"{election.node} became leader, or end" in lab.notice)
         assert selected_us() == election.at_us
         await lab.pilot.press("end", "1", "4")
         lab.play_until(16)

@@ -264,9 +264,10 @@ def _narrate_leaderless(view: ClusterView) -> Sentence | None:
     if quorum.status != NO_LEADER:
         return None
     if not quorum.voters.is_majority:
+        reach = " and reach a candidate" if blocked_links(view) else ""
         return (
             f"No leader can be elected: {'only ' if quorum.voters.found else ''}{quorum.voters} voters can write "
-            f"their vote to disk{' and reach a candidate' if blocked_links(view) else ''}, {quorum.voters.needed} needed.",
+            f"their vote to disk{reach}, {quorum.voters.needed} needed.",
             "bad",
         )
     if (paused := current_leader(view)) is not None:

@@ -54,7 +54,8 @@ class UserNodeSceneBuilder(SceneBuilder):
         name = self.view.name_of(observer)
         if opinion := node.opinions.get(peer):
             level = f" {format_phi(opinion.level_tenths)}" if opinion.level_tenths >= 0 else ""
-            return Opinion(name, f"says {opinion.state}{level}", suspects=opinion.state is not PeerState.ALIVE)
+            suspects = opinion.state is not PeerState.ALIVE
+            return Opinion(name, f"says {opinion.state}{level}", suspects=suspects, state=opinion.state)
         if self.view.servers or node.suspects is None:
             return None
         return Opinion(name, "suspects" if peer in node.suspects else "trusts", suspects=peer in node.suspects)
