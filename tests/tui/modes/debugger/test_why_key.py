@@ -323,6 +323,7 @@ async def test_timeline_opens_on_the_last_election_once():
         await lab.pilot.press("4")
         await until(lab.pilot, lambda: f"{election.node} became leader, or end" in lab.notice)
         assert selected_us() == election.at_us
-        await lab.pilot.press("end", "1", "4")
+        await lab.pilot.press("end", "1")
         lab.play_until(16)
+        await lab.pilot.press("4")
         await until(lab.pilot, lambda: selected_us() > 15 * SECOND)
