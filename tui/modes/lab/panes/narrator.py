@@ -264,9 +264,10 @@ def _narrate_leaderless(view: ClusterView) -> Sentence | None:
     if quorum.status != NO_LEADER:
         return None
     if not quorum.voters.is_majority:
+        reach = " and reach a candidate" if blocked_links(view) else ""
         return (
             f"No leader can be elected: {'only ' if quorum.voters.found else ''}{quorum.voters} voters can write "
-            f"their vote to disk, {quorum.voters.needed} needed.",
+            f"their vote to disk{reach}, {quorum.voters.needed} needed.",
             "bad",
         )
     if (paused := current_leader(view)) is not None:
@@ -343,8 +344,9 @@ def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_li
         ((source, target),) = blocked_links(view)
         blocked_text = f"messages from {source} to {target} are dropped"
     return (
-        f"Partial partition: {blocked_text}, but no node is isolated. "
-        f"{leader.node} is the leader in term {leader.term}.",
+        f"Partial partition: {blocked_text}. "
+        f"Leader {leader.node} (term {leader.term}) reaches {count_reachable_voters(view, leader.node)} voters "
+        "and can commit.",
         "warn",
     )
 
