@@ -42,7 +42,7 @@ class Footer(NamedTuple):
             priorities. A narrow footer first drops the keys with the largest priority numbers.
         hidden: The names of actions to omit because they would have no effect now.
         labels: Maps an action name to labels that replace the action's own label, longest first.
-        always_separated: Whether to keep the separators between groups even if fewer keys then fit.
+        always_separated: Whether to keep the separators between groups as long as the essential keys fit.
         disabled: The names of actions to draw grey because they would be rejected now.
     """
 
@@ -61,12 +61,14 @@ class ModeHelp(NamedTuple):
         hidden: Actions that are not listed.
         lists_commands: Whether a search also finds cluster commands that have no key.
         commands: The commands that the cluster accepts.
+        common: A one-line summary of each action that is also listed first, by name.
     """
 
     legend: Legend = {}
     hidden: Container[str] = ()
     lists_commands: bool = False
     commands: Sequence[Verb] = VERBS
+    common: Mapping[str, str] = {}
 
 
 class Mode(Generic[ControllerT_co]):
@@ -82,6 +84,7 @@ class Mode(Generic[ControllerT_co]):
         animated_panes: Panes that change as time passes, such as charts. The reduced motion setting slows their
             updates.
         matrix_panes: Panes with a cell for each pair of nodes. They are updated less often in a large cluster.
+        scrolling_panes: Panes whose text moves with every write. They are updated slowly enough to be read.
         stylesheet: A Textual CSS file with the layout of the screens. The stylesheets of base classes are loaded too.
         actions: The mode's key bindings. This mode's controller runs them, even while another mode is current.
         topics: The headings under which the help screen lists actions, in display order. Each key is an `Action.group`.
@@ -94,6 +97,7 @@ class Mode(Generic[ControllerT_co]):
     panes: ClassVar[Mapping[str, str]] = {}
     animated_panes: ClassVar[frozenset[str]] = frozenset()
     matrix_panes: ClassVar[frozenset[str]] = frozenset()
+    scrolling_panes: ClassVar[frozenset[str]] = frozenset()
     stylesheet: ClassVar[Path | None] = None
     actions: ClassVar[Sequence[Action]] = ()
     topics: ClassVar[Mapping[str, str]] = {}

@@ -31,6 +31,8 @@ class LabMode(Mode["LabController"]):
     animated_panes = frozenset({"metrics", "leaders", "phichart"})
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
     matrix_panes = frozenset({"topology", "phi", "lag", "beliefs", "bands"})
+    # The sentence is among these so that it describes the same moment as the logs.
+    scrolling_panes = frozenset({"raft_logs", "raftnarrator"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
         "phinarrator": "tui.modes.lab.panes.detector.description",
@@ -51,6 +53,7 @@ class LabMode(Mode["LabController"]):
         "narrator": "tui.modes.lab.panes.narrator",
         "pulse": "tui.modes.lab.panes.summary_bar",
         "raft_logs": "tui.modes.lab.panes.raft.logs",
+        "raftnarrator": "tui.modes.lab.panes.raft.narration",
         "progress": "tui.modes.lab.panes.raft.progress",
         "leaders": "tui.modes.lab.panes.raft.leader_timeline",
         "title": "tui.modes.lab.panes.title",
@@ -74,4 +77,4 @@ class LabMode(Mode["LabController"]):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.lab.legend import legend_for_screen
 
-        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer)
+        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer, common=keys.COMMON_KEYS)

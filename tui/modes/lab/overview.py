@@ -8,7 +8,7 @@ from typing import NamedTuple
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, quorum_statuses
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, cluster_status
 from cluster.telemetry.rumours import STARTUP_RUMOUR, quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
@@ -53,7 +53,7 @@ class Overview(NamedTuple):
         terms: The terms that are known.
         suspicions: By suspected peer. None if no running node reports its suspects.
         write_problem: Why the cluster cannot write, in a few words, or "".
-        has_roles, has_gossip: Whether the lab can show leaders, and a rumor.
+        has_roles, has_detector, has_gossip: Whether the lab can show leaders, suspicions, and a rumor.
     """
 
     states: dict[NodeId, str]
@@ -62,6 +62,7 @@ class Overview(NamedTuple):
     spread: Spread | None
     write_problem: str
     has_roles: bool = True
+    has_detector: bool = True
     has_gossip: bool = True
 
     def nodes_in_state(self, *states: str) -> list[NodeId]:
@@ -107,7 +108,5 @@ def _describe_rumour(view: ClusterView, rumour: Rumour) -> Spread:
 
 
 def _find_write_problem(view: ClusterView) -> str:
-    for side in quorum_statuses(view):
-        if side.status != NO_QUORUM:  # only one side can have a majority
-            return "election needed" if side.status == NO_LEADER else side.reason
-    return "no quorum"
+    quorum = cluster_status(view)
+    return quorum.reason or {NO_QUORUM: "no quorum", NO_LEADER: "election needed"}.get(quorum.status, "")

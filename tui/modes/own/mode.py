@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, ClassVar
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
 from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.lab.keys import COMMON_KEYS
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
 from tui.modes.own.timeline import keys as timeline_keys
@@ -52,6 +53,7 @@ class UserNodeMode(LabMode):
         "phi": "tui.modes.own.panes.suspicion",
         "pulse": "tui.modes.own.panes.pulse",
         "raft_logs": "tui.modes.own.panes.raft_logs",
+        "raftnarrator": "tui.modes.own.panes.raft_narration",
         "stderr": "tui.modes.own.panes.stderr",
         "topology": "tui.modes.own.panes.topology",
         "wave": "tui.modes.own.panes.spread",
@@ -70,7 +72,7 @@ class UserNodeMode(LabMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import legend
 
-        return ModeHelp(legend(ui, self.kind), lists_commands=not ui.observer, commands=self.verbs)
+        return ModeHelp(legend(ui, self.kind), lists_commands=not ui.observer, commands=self.verbs, common=COMMON_KEYS)
 
 
 class ServersMode(UserNodeMode):
@@ -108,7 +110,7 @@ class MembersMode(ServersMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import members_legend
 
-        return ModeHelp(members_legend(ui), lists_commands=not ui.observer, commands=self.verbs)
+        return super().help(ui)._replace(legend=members_legend(ui))
 
 
 class UserNodePictureMode(PictureMode):

@@ -14,17 +14,25 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.log_lines import LogLine, display_tag
-from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
+from cluster.telemetry.quorum import (
+    blocked_links,
+    current_leader,
+    has_quorum_contact,
+    quorum_size,
+    reachable_voters,
+    voters_of,
+)
 from cluster.telemetry.view import ClusterView, NodeView
-from tui.modes.lab.connectivity import fault_remaining_us, has_quorum_contact, is_partitioned, side_letter
+from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import group_lines
+from tui.modes.lab.panes.node_logs import compare_node_logs
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, node_glyph, state_name
 from tui.widgets.drawing.spans import clip, count, duration, fit, format_clock, join_names, width_of, wrap_to_rows
-from tui.widgets.log_cells import first_overwritten_index
+from tui.widgets.logs_picture.comparison import Fate
 
 LABEL_WIDTH = 11
 TWO_COLUMNS_WIDTH_MIN = 110
@@ -150,9 +158,9 @@ def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> Span:
     leader = current_leader(view)
     vote = f"voted for {'itself' if state.vote == node.node else state.vote}" if state.vote else "has not voted"
     if state.role == "leader":
-        stale = leader is not None and leader.term > state.term
-        if stale:
-            assert leader is not None, "a newer leader exists"
+        if leader is None:
+            return f"leader in term {state.term}. Stale: a majority is in a later term", "bad"
+        if leader.term > state.term:
             return f"leader in term {state.term}. Stale: {leader.node} is the leader in term {leader.term}", "bad"
         quorum_note = "" if has_quorum_contact(view, state) else ". Cannot reach a quorum or commit"
         return f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good"
@@ -170,8 +178,9 @@ def _describe_log(view: ClusterView, state: NodeState) -> Span:
     """Describe the log indexes, and the entries that are uncommitted or will be overwritten."""
     uncommitted = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
-    overwritten_from = first_overwritten_index(state, current_leader(view))
-    if overwritten_from is not None:
+    standing = compare_node_logs(view).standings.get(state.node)
+    if standing is not None and standing.fate is Fate.OVERWRITTEN:
+        overwritten_from = standing.diverges_at
         lost = state.last_index - overwritten_from + 1
         return (
             f"{text}; {count(lost, 'entry', 'entries')} from index {overwritten_from} will be overwritten",

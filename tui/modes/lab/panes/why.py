@@ -13,8 +13,13 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.quorum import (
+    NO_LEADER,
     blocked_links,
+    cluster_status,
+    count_reachable_voters,
+    count_voters,
     current_leader,
+    has_quorum_contact,
     has_working_disk,
     is_running,
     largest_voter_group,
@@ -23,11 +28,14 @@ from cluster.telemetry.quorum import (
     voters_of,
 )
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, is_partitioned, side_letter
+from tui.modes.lab.connectivity import faulty_links, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
 from tui.modes.lab.panes.narrator import narrate_overload, narrate_unstable_leadership
+from tui.modes.lab.panes.node_logs import compare_node_logs
 from tui.state import Row, UiState
+from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
+from tui.widgets.logs_picture.comparison import Fate
 
 # Older vote rejections are no longer relevant.
 REJECTION_AGE_MAX_US = 60_000_000
@@ -59,6 +67,8 @@ def explain_problems(view: ClusterView) -> list[list[StyledText]]:
         )
         if block
     ]
+    if not problems and (status := cluster_status(view)).reason:  # no entry is pending yet
+        problems = [[(f"Leader {status.leader} cannot commit: {status.reason}.", "bad")]]
     rejections = explain_vote_rejections(view)
     first = problems or [[(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
     return [*first, rejections] if rejections else first
@@ -96,30 +106,32 @@ def explain_missing_leader(view: ClusterView) -> list[StyledText]:
     lines: list[StyledText] = [(_leadership_question(view, leader), "bad")]
     lines += [(text, "") for text in _describe_unavailable_voters(view)]
     group = largest_voter_group(view, blocked)
-    quorum = quorum_size(view)
-    total = len(voters_of(view))
-    if len(group) < quorum:
+    connected = count_voters(view, group)
+    quorum = connected.needed
+    total = connected.total
+    if not connected.is_majority:
         lines.append((_describe_missing_quorum(view, group, quorum, total), "bad"))
         return lines
     writable = [voter for voter in group if has_working_disk(view, voter)]
-    if len(writable) < quorum:
+    if not count_voters(view, writable).is_majority:
         writable_text = (
             f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"
         )
         lines.append((f"Votes must be persisted, but {writable_text}. A quorum is {quorum} of {total}.", "bad"))
         return lines
+    if (status := cluster_status(view)).status == NO_LEADER and not status.voters.is_majority:
+        lines.append((f"No voter with a working disk reaches {quorum} of {total} such voters.", "bad"))
+        return lines
     names = join_names(group)
     if leader is not None and leader.node not in group:
         lines.append(
             (
-                f"{names} form a quorum ({len(group)} of {total}) and will elect a leader after an election timeout.",
+                f"{names} form a quorum ({connected}) and will elect a leader after an election timeout.",
                 "",
             )
         )
     else:
-        lines.append(
-            (f"{names} can elect a leader: {len(group)} of {total} voters are connected, {quorum} needed.", "")
-        )
+        lines.append((f"{names} can elect a leader: {connected} voters are connected, {quorum} needed.", ""))
     lines += _describe_candidates(view, group)
     return lines
 
@@ -160,6 +172,12 @@ def _describe_missing_quorum(view: ClusterView, voters: list[NodeId], quorum: in
     needed = f"a quorum is {quorum} of {voter_count}"
     if not voters:
         return f"No voter is running yet; {needed}." if not view.leader_terms else f"No voter is running; {needed}."
+    if view.group is not None and view.group.membership.is_joint:
+        membership = view.group.membership
+        return (
+            f"The membership change needs a majority of both {join_names(membership.outgoing)} (old) "
+            f"and {join_names(membership.voters)} (new)."
+        )
     if is_partitioned(view):
         sides = []
         for side, members in enumerate(view.sides):
@@ -206,10 +224,8 @@ def _describe_votes(view: ClusterView, candidate: NodeId, term: int, is_pre_vote
 
 
 def explain_stale_leaders(view: ClusterView) -> list[StyledText]:
-    """Describe running nodes that still act as leader although another node leads a newer term."""
-    leader = current_leader(view)
-    states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
-    stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
+    """Describe running nodes that still act as leader although the cluster has moved to a later term."""
+    stale = [node.state for name, node in view.nodes.items() if node.state and display_states(view)[name] == "stale"]
     if not stale:
         return []
     blocked = blocked_links(view)
@@ -274,7 +290,7 @@ def _explain_uncommitted_entry(view: ClusterView, leader: NodeState) -> list[Sty
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
     for cause, nodes in _group_by_cause(causes_by_node).items():
         lines.append((f"{join_names(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
-    if len(reachable_voters(view, blocked, leader.node)) < quorum:
+    if not count_reachable_voters(view, leader.node).is_majority:
         lines.append((_describe_entry_outlook(view, leader, blocked), "bad"))
     return lines
 
@@ -314,10 +330,13 @@ def _describe_entry_outlook(
             if newer is not None and newer.term > leader.term
             else ""
         )
-        return (
-            f"{leader.node} reaches {count(reachable, 'voter')}{successor_note}. "
-            f"{leader.node}'s uncommitted entries will be overwritten."
+        standing = compare_node_logs(view).standings.get(leader.node)
+        fate = (
+            f"entries from {standing.diverges_at} on will be"
+            if standing is not None and standing.fate is Fate.OVERWRITTEN
+            else "uncommitted entries may be"
         )
+        return f"{leader.node} reaches {count(reachable, 'voter')}{successor_note}. {leader.node}'s {fate} overwritten."
     return (
         f"{leader.node} reaches {reachable} of the {quorum_size(view)} voters it needs. The entry is pending, not lost."
     )

@@ -45,7 +45,7 @@ class UserNodeSceneBuilder(SceneBuilder):
         return Label((f"{redact_paths(view.lab.program)} · {workload}", workload), "text")
 
     def describe_detector(self) -> Label | None:
-        if self.view.has_members_probe or any(node.suspects is not None for node in self.view.nodes.values()):
+        if self.overview.has_detector:
             return Label((f"as each {node_noun(self.view)} reports",), "dim")
         return None
 
@@ -54,7 +54,8 @@ class UserNodeSceneBuilder(SceneBuilder):
         name = self.view.name_of(observer)
         if opinion := node.opinions.get(peer):
             level = f" {format_phi(opinion.level_tenths)}" if opinion.level_tenths >= 0 else ""
-            return Opinion(name, f"says {opinion.state}{level}", suspects=opinion.state is not PeerState.ALIVE)
+            suspects = opinion.state is not PeerState.ALIVE
+            return Opinion(name, f"says {opinion.state}{level}", suspects=suspects, state=opinion.state)
         if self.view.servers or node.suspects is None:
             return None
         return Opinion(name, "suspects" if peer in node.suspects else "trusts", suspects=peer in node.suspects)
