@@ -122,7 +122,7 @@ def _on_node_forgotten(view: ClusterView, event: events.NodeForgotten) -> Cluste
     for name, node in remaining.items():
         if node.state is not None:  # a paused or crashed node sends no newer state
             view = _replace_node(view, name, state=_without_unknown_nodes(view, node.state))
-    return with_connectivity(apply_sides(rumours.without_crashed_node(view, event.node), view.sides), event.at_us)
+    return with_connectivity(apply_sides(rumours.with_crash(view, event.node, event.at_us), view.sides), event.at_us)
 
 
 def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> ClusterView:
@@ -150,7 +150,7 @@ def _on_process_changed(view: ClusterView, event: events.ProcessChanged) -> Clus
             view = _replace_node(view, event.node, suspects=None)
     view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
-        view = rumours.without_crashed_node(view, event.node)
+        view = rumours.with_crash(view, event.node, event.at_us)
         view = _resign(view, event.node, event.at_us, event.reason)
     return view
 

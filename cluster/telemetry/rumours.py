@@ -1,8 +1,8 @@
 """Tracks the spread of rumours in a `ClusterView`.
 
-A rumour's spread is measured over the processes that exist when it starts. A paused or partitioned node delays it. A
+A rumour's spread time is measured over the processes that exist when it starts. A paused or partitioned node delays it. A
 node that crashes before it receives the rumour, or that starts later, does not count: it gets the rumour as part of
-catching up, which says nothing about the speed of gossip.
+catching up, which says nothing about the speed of gossip. The screens show every node, with the module `reach`.
 """
 
 from __future__ import annotations
@@ -20,6 +20,9 @@ from cluster.telemetry.view import RUMOURS_MAX, ClusterView, Rumour
 
 STARTUP_RUMOUR: Final = "lab started"
 _EVICTED_MAX: Final = NODES_MAX * RUMOURS_PER_NODE_MAX
+# How many processes of one node a rumour remembers. A node can restart without end, and only its last process matters
+# for the reach. The earlier ones explain who told whom.
+_PROCESSES_MAX: Final = 8
 
 
 def quote_rumour(text: str) -> str:
@@ -40,9 +43,15 @@ def is_new_rumour(view: ClusterView, event: RumourLearned) -> bool:
 def with_new_rumour(view: ClusterView, event: RumourLearned) -> ClusterView:
     """Add the rumour of which `event` is the first report, and evict the oldest one if there are too many."""
     waiting = tuple([name for name, node in view.nodes.items() if node.process != "down" and name != event.node])
+    # A report can arrive after the crash of the process that sent it.
+    crashes = {
+        name: (node.since_us,)
+        for name, node in view.nodes.items()
+        if node.process == "down" and node.since_us >= event.at_us
+    }
     rumours = (
         *view.rumours,
-        Rumour(event.key, event.origin, event.version, event.text, event.at_us, (event,), waiting),
+        Rumour(event.key, event.origin, event.version, event.text, event.at_us, (event,), waiting, crashes=crashes),
     )
     evicted = {_slot_name(rumour): (rumour.version, rumour.text) for rumour in rumours[:-RUMOURS_MAX]}
     return replace(
@@ -53,17 +62,31 @@ def with_new_rumour(view: ClusterView, event: RumourLearned) -> ClusterView:
 
 
 def with_receipt(view: ClusterView, event: RumourLearned) -> ClusterView:
-    """Record that a known rumour has reached a node, if that node counts."""
+    """Record that a known rumour has reached a node, unless the node's process already had it."""
     known = _find_rumour(view, event)
-    if known is None or event.node not in known.waiting:
+    if known is None or event.node not in view.nodes:
         return view
-    updated = replace(_without_node(known, event.node), learned=(*known.learned, event))
+    if event.node in known.waiting:
+        updated = replace(_without_node(known, event.node), learned=(*known.learned, event))
+    else:
+        earlier = [each for each in (*known.learned, *known.learned_late) if each.node == event.node]
+        if earlier and known.find_crash_us(event.node, earlier[-1].at_us) == known.find_crash_us(event.node, event.at_us):
+            return view
+        kept = [each for each in known.learned_late if each not in earlier[:-_PROCESSES_MAX]]
+        updated = replace(known, learned_late=(*kept, event))
     return replace(view, rumours=tuple([updated if rumour is known else rumour for rumour in view.rumours]))
 
 
-def without_crashed_node(view: ClusterView, node: NodeId) -> ClusterView:
-    """Stop waiting for any rumour to reach `node`."""
-    return replace(view, rumours=tuple([_without_node(rumour, node) for rumour in view.rumours]))
+def with_crash(view: ClusterView, node: NodeId, at_us: Micros) -> ClusterView:
+    """Record that `node` has lost every rumour, and no longer counts for the spread time."""
+    rumours = [
+        replace(
+            _without_node(rumour, node),
+            crashes=rumour.crashes | {node: (*rumour.crashes.get(node, ()), at_us)[-_PROCESSES_MAX:]},
+        )
+        for rumour in view.rumours
+    ]
+    return replace(view, rumours=tuple(rumours))
 
 
 def measure_spread_us(view: ClusterView, rumour: Rumour) -> Micros:

@@ -166,8 +166,10 @@ class Rumour(msgspec.Struct, frozen=True):
     """The spread of a test value by gossip. The module `rumours` says which nodes count.
 
     Attributes:
-        learned: The nodes that have received it, in that order.
-        waiting: The nodes that it has yet to reach. Once this is empty, the rumour is finished and never changes.
+        learned: The nodes that count and have received it, in that order.
+        waiting: The nodes that count and have yet to receive it. Once this is empty, `learned` never changes.
+        learned_late: The receipts of the processes that do not count.
+        crashes: The times of each node's latest crashes.
     """
 
     key: str
@@ -177,10 +179,15 @@ class Rumour(msgspec.Struct, frozen=True):
     began_us: Micros
     learned: tuple[RumourLearned, ...] = ()
     waiting: tuple[NodeId, ...] = ()
+    learned_late: tuple[RumourLearned, ...] = ()
+    crashes: dict[NodeId, tuple[Micros, ...]] = {}
 
-    @property
-    def node_count(self) -> int:
-        return len(self.learned) + len(self.waiting)
+    def __hash__(self) -> int:
+        return hash((self.began_us, len(self.learned), len(self.learned_late)))  # `crashes` is not hashable
+
+    def find_crash_us(self, node: NodeId, since_us: Micros) -> Micros | None:
+        """Return the time of the node's first crash since `since_us`, or None."""
+        return next((at_us for at_us in self.crashes.get(node, ()) if at_us >= since_us), None)
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):

@@ -19,6 +19,7 @@ from cluster.telemetry import events
 from cluster.telemetry.bounded import truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.reach import measure_reach
 from cluster.telemetry.rumours import is_new_rumour
 from cluster.telemetry.run_story import causes
 from cluster.telemetry.run_story.model import (
@@ -147,10 +148,10 @@ def _add_repair(story: Story, entry: Entry) -> Story:
 
 
 def _on_process(event: events.ProcessChanged, before: ClusterView, view: ClusterView) -> Story:
-    story = view.story
     node = event.node
     if view is before:
-        return story
+        return view.story
+    story = _update_waiting(view.story, view)
     if view.reset_us != before.reset_us:
         story = story.with_entry(Entry(ActionKind.COMMAND, event.at_us, "reset"))
         story = replace(story, election_cause=story.last_id)
@@ -159,7 +160,7 @@ def _on_process(event: events.ProcessChanged, before: ClusterView, view: Cluster
             # A crash ends a leader's term, however soon the node restarts.
             stops = [each.cause for each in story.active_obstacles if node in each.stopped | each.broken_disks]
             story = replace(story, election_cause=max(stops, default=ALONE))
-        return _update_waiting(story, view)
+        return story
     if event.state == "paused" or _is_stopped_by_fault(view, node):
         return story
     # The node runs again after an unexpected exit, or while its fault continues for other nodes.
@@ -314,8 +315,11 @@ def _on_suspicion(event: events.SuspicionChanged, before: ClusterView, view: Clu
 
 def _on_rumour(event: events.RumourLearned, before: ClusterView, view: ClusterView) -> Story:
     story = view.story
-    rumour = next((each for each in view.rumours if each.learned and each.learned[-1] is event), None)
-    if rumour is None:
+    rumour = next((each for each in view.rumours if event in (*each.learned[-1:], *each.learned_late[-1:])), None)
+    if rumour is None or view.rumours is before.rumours:
+        return story
+    # A restarted node receives every rumour again, which would bury the other effects of its restart.
+    if sum(each.node == event.node for each in (*rumour.learned, *rumour.learned_late)) > 1:
         return story
     text = truncate_line(event.text or event.key)
     if is_new_rumour(before, event):
@@ -334,7 +338,9 @@ def _identify_rumour(entry: Entry) -> tuple[Micros, NodeId, str] | None:
 
 def _update_waiting(story: Story, view: ClusterView) -> Story:
     waiting = {
-        (each.began_us, each.origin, truncate_line(each.text or each.key)): each.waiting for each in view.rumours
+        (each.began_us, each.origin, truncate_line(each.text or each.key)): reach.never_reached
+        for each in view.rumours
+        if not (reach := measure_reach(view, each)).is_withdrawn
     }
     for entry in story.entries:
         if (key := _identify_rumour(entry)) and entry.waiting != waiting.get(key, ()):
@@ -392,6 +398,7 @@ _HANDLERS: dict[type, Callable[[Any, ClusterView, ClusterView], Story]] = {
     events.OpsCounted: _on_operations,
     events.SuspicionChanged: _on_suspicion,
     events.RumourLearned: _on_rumour,
+    events.NodeForgotten: lambda event, before, view: _update_waiting(view.story, view),
     events.CheckStatusChanged: _on_check,
     events.AckedWritesVerified: _on_audit,
     events.NodeWarning: _on_warning,

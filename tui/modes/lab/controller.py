@@ -31,6 +31,7 @@ from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
 from tui.modes.lab.fault_menus import MENUS, menu_choices
 from tui.modes.lab.key_commands import command_of_key, find_unusable_actions
+from tui.modes.lab.overview import list_rumours
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.detector.window import keep_episode_reports
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
@@ -108,8 +109,8 @@ class LabController(Controller):
             "all-events": self._toggle_event_list,
             "order": self._cycle_order,
             "layout": lambda: store.dispatch(OptionCycled("layout")),
-            "older-rumour": lambda: store.dispatch(RumourSelected(1, len(store.view.rumours))),
-            "newer-rumour": lambda: store.dispatch(RumourSelected(-1, len(store.view.rumours))),
+            "older-rumour": lambda: store.dispatch(RumourSelected(1, len(list_rumours(store.view)))),
+            "newer-rumour": lambda: store.dispatch(RumourSelected(-1, len(list_rumours(store.view)))),
             "next-observer": lambda: self._move_chart_pair(observer_offset=1),
             "previous-observer": lambda: self._move_chart_pair(observer_offset=-1),
             "auto-pair": lambda: store.dispatch(r.StateChanged(replace(self._state, observer_node=""))),

@@ -5,10 +5,9 @@ from __future__ import annotations
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs import faults_of
 from tui.modes.lab.panes.gossip import lag, lag_table
-from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
-from tui.widgets.legend import NODE_STATE_MEANINGS, Legend, Symbol, symbols_from_table
+from tui.widgets.legend import NODE_STATE_MEANINGS, Legend, Symbol
 from tui.widgets.log_cells import COMMIT_MARK
 
 
@@ -21,16 +20,6 @@ def fault_symbols(lab: LabKind) -> list[Symbol]:
     return [*symbols.values(), Symbol("#2", "key", "fault number, as in :heal 2")]
 
 
-_RUMOUR_MEANINGS = {
-    "origin": "origin of the rumor",
-    "new": "received the rumor this round",
-    "knows": "received the rumor earlier",
-    "not": "has not received the rumor",
-    "cut": "partitioned from the origin",
-    "paused": "paused",
-    "dead": "down",
-    "uncounted": "not counted: started after the rumor, or crashed before receiving it",
-}
 _LAG_MEANINGS = {
     lag_table.OLD_KEYS: "observer has outdated data",
     lag_table.OLD_GENERATION: "observer has not seen a restart",
@@ -102,8 +91,13 @@ LEGENDS: dict[str, Legend] = {
     },
     "gossip": {
         "Rumor spread": [
-            *symbols_from_table(CELL_GLYPHS, _RUMOUR_MEANINGS),
-            Symbol("█┆", "axis", "nodes reached, nodes expected", "#|"),
+            Symbol("◉ ○", "good", "has the rumor, lacks it", "@ ."),
+            Symbol("━┳━▶", "good", "who told whom; a time counts from the rumor's start", "-+->"),
+            Symbol("╌╌▶", "dim", "path unknown: a node's report is missing", "..>"),
+            Symbol("(n2)", "dim", "passed the rumor on, and then lost it"),
+            Symbol("╌╌✗", "bad", "gossip that the partition stops", "..X"),
+            Symbol("━ ┄", "good", "nodes that have the rumor, and the number expected without faults", "- ."),
+            Symbol("╱╱", "axis", "omitted time", "//"),
         ],
         "Lag": [
             Symbol("·", "text", "up to date"),

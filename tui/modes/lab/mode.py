@@ -30,7 +30,7 @@ class LabMode(Mode["LabController"]):
     # The IDs of the panes that change on every frame.
     animated_panes = frozenset({"metrics", "leaders", "phichart"})
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
-    matrix_panes = frozenset({"topology", "phi", "lag", "beliefs", "bands"})
+    matrix_panes = frozenset({"topology", "phi", "lag"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
         "phinarrator": "tui.modes.lab.panes.detector.description",
@@ -39,10 +39,9 @@ class LabMode(Mode["LabController"]):
         "story": "tui.modes.lab.panes.story",
         "faultlist": "tui.modes.lab.panes.faults.fault_list",
         "journal": "tui.modes.lab.panes.faults.journal",
-        "bands": "tui.modes.lab.panes.gossip.membership",
-        "beliefs": "tui.modes.lab.panes.gossip.liveness",
+        "gossipnarrator": "tui.modes.lab.panes.gossip.description",
         "lag": "tui.modes.lab.panes.gossip.lag",
-        "wave": "tui.modes.lab.panes.gossip.rumour_rounds",
+        "wave": "tui.modes.lab.panes.gossip.picture",
         "inspector": "tui.modes.lab.panes.inspector",
         "metrics": "tui.modes.lab.panes.live.metrics",
         "nodes": "tui.modes.lab.panes.live.nodes",

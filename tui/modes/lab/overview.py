@@ -9,6 +9,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, cluster_status
+from cluster.telemetry.reach import measure_reach
 from cluster.telemetry.rumours import STARTUP_RUMOUR, quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
@@ -36,6 +37,8 @@ class Spread(NamedTuple):
         noun, name: As in "rumor" and "“deploy”". The name can be "".
         receipts: The sender and the delay, for each node that has it. The origin's sender is "".
         is_old: Whether it had reached every node before an active fault began.
+        has_shrunk: Whether a node that had it lacks it now.
+        is_withdrawn: As in `Reach`. No node is then shown as having or lacking it.
     """
 
     noun: str
@@ -43,6 +46,8 @@ class Spread(NamedTuple):
     receipts: dict[NodeId, tuple[NodeId, Micros]]
     waiting: tuple[NodeId, ...]
     is_old: bool = False
+    has_shrunk: bool = False
+    is_withdrawn: bool = False
 
 
 class Overview(NamedTuple):
@@ -70,13 +75,12 @@ class Overview(NamedTuple):
 
 def build_overview(view: ClusterView, ui: UiState) -> Overview:
     """Describe a lab of built-in nodes, with the rumor that the user has selected."""
-    rumours = [rumour for rumour in view.rumours if rumour.began_us >= view.reset_us]
-    index = min(ui.mode_state(LabState).rumour_index, len(rumours) - 1)
+    rumour = select_rumour(view, ui)
     return Overview(
         states=display_states(view),
         terms={name: node.state.term for name, node in view.nodes.items() if node.state and node.state.term},
         suspicions=_collect_suspicions(view),
-        spread=_describe_rumour(view, rumours[-1 - index]) if rumours else None,
+        spread=_describe_rumour(view, rumour) if rumour else None,
         write_problem=_find_write_problem(view),
     )
 
@@ -95,15 +99,26 @@ def _collect_suspicions(view: ClusterView) -> dict[NodeId, Suspicion] | None:
     }
 
 
+def list_rumours(view: ClusterView) -> list[Rumour]:
+    """Return the rumors since the last reset, oldest first."""
+    return [rumour for rumour in view.rumours if rumour.began_us >= view.reset_us]
+
+
+def select_rumour(view: ClusterView, ui: UiState) -> Rumour | None:
+    rumours = list_rumours(view)
+    return rumours[max(0, len(rumours) - 1 - ui.mode_state(LabState).rumour_index)] if rumours else None
+
+
 def _describe_rumour(view: ClusterView, rumour: Rumour) -> Spread:
-    receipts = {
-        each.node: ("" if each.node == each.origin else each.sender, lab_duration_us(view, rumour.began_us, each.at_us))
-        for each in rumour.learned
-    }
     name = "" if rumour.text == STARTUP_RUMOUR else quote_rumour(rumour.text)
-    arrived_us = max((each.at_us for each in rumour.learned), default=0)
-    is_old = not rumour.waiting and any(active.fault.at_us > arrived_us for active in view.faults.values())
-    return Spread("rumor", name, receipts, rumour.waiting, is_old)
+    reach = measure_reach(view, rumour)
+    if reach.is_withdrawn:
+        return Spread("rumor", name, {}, (), is_withdrawn=True)
+    held = [reach.deliveries[index] for index in reach.holders.values()]
+    receipts = {each.node: (each.sender, lab_duration_us(view, reach.began_us, each.at_us)) for each in held}
+    arrived_us = max((each.at_us for each in held), default=0)
+    is_old = not reach.never_reached and any(active.fault.at_us > arrived_us for active in view.faults.values())
+    return Spread("rumor", name, receipts, tuple(reach.missing), is_old, len(reach.missing) > len(reach.never_reached))
 
 
 def _find_write_problem(view: ClusterView) -> str:

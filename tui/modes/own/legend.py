@@ -9,8 +9,8 @@ from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.modes.lab.legend import LEGENDS as LAB_LEGENDS
 from tui.modes.lab.legend import PICTURE_SYMBOLS, REPLAY_SYMBOLS, fault_symbols
-from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.modes.lab.panes.live.phi import CELL_BY_CAUSE, MARK_BY_STATE
+from tui.modes.own.panes.spread import CELL_GLYPHS
 from tui.modes.own.view import UNRESPONSIVE_GLYPH
 from tui.modes.picture.legend import LINK_SYMBOLS
 from tui.state import UiState
@@ -106,7 +106,7 @@ _PROTOCOL_LEGENDS: dict[str, Legend] = {
     },
     "gossip": {
         "Value spread": [
-            *symbols_from_table({state: CELL_GLYPHS[state] for state in _SPREAD_MEANINGS}, _SPREAD_MEANINGS),
+            *symbols_from_table(CELL_GLYPHS, _SPREAD_MEANINGS),
             Symbol("≤", "axis", "at the latest: a truncated or unlogged message may have come first", "<"),
         ],
         "Suspicion": [

@@ -13,8 +13,9 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import Event, NodeState
 from cluster.telemetry.fold import fold
 from cluster.telemetry.quorum import current_leader
+from cluster.telemetry.reach import measure_reach
 from cluster.telemetry.view import EMPTY, ClusterView
-from tui.modes.lab.panes.gossip.liveness import collect_opinions
+from tui.modes.lab.panes.suspicion import current_reports
 from tui.widgets.drawing.node_glyphs import display_states
 
 Condition = Callable[[ClusterView], bool]
@@ -49,9 +50,9 @@ def has_detected_partition(view: ClusterView) -> bool:
     if len(view.sides) < 2 or "leader" not in display_states(view).values():
         return False
     return not any(
-        view.nodes[observer].side != view.nodes[opinions.subject].side
-        for opinions in collect_opinions(view)
-        for observer in opinions.seen_alive_by
+        peer.alive and view.nodes[peer.node].side != view.nodes[state.node].side
+        for state in current_reports(view)
+        for peer in state.peer_statuses
     )
 
 
@@ -81,7 +82,7 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
     """Check that the latest rumour reached every running node on one side of a detected partition, and no others."""
     if not view.rumours or not has_detected_partition(view):
         return False
-    informed = {receipt.node for receipt in view.rumours[-1].learned}
+    informed = set(measure_reach(view, view.rumours[-1]).holders)
     up = {name for name, node in view.nodes.items() if node.process == "up"}
     return any(informed == set(side) & up for side in view.sides)
 

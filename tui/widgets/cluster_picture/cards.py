@@ -35,7 +35,7 @@ def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: 
         for y in box.rows:
             canvas.put(box.columns.start, y, " " * len(box.columns), solid)
     else:
-        _draw_border(canvas, node, box)
+        draw_border(canvas, node, box)
     inside = box.columns[1:-1]
     large_rows = range(text_rows.start - LARGE_NAME_HEIGHT, text_rows.start)
     if large_rows.start in box.rows and not ascii:  # ASCII has no half blocks
@@ -55,7 +55,7 @@ def draw_tile(canvas: Canvas, node: Node, box: Box, *, is_quiet: bool = False) -
     """Draw the glyph of the node's role and its name. A box of several rows has a border."""
     columns = box.columns
     if len(box.rows) > 1:
-        _draw_border(canvas, node, box)
+        draw_border(canvas, node, box)
         columns = columns[1:-1]
     is_solid = not is_quiet and (node.claims_to_lead or node.state in ("good", "bad"))
     fill = "+inverse" if is_solid else ""
@@ -83,7 +83,7 @@ def _enlarge(name: str, width: int) -> list[str]:
     return rows if len(rows[0]) <= width else []
 
 
-def _draw_border(canvas: Canvas, node: Node, box: Box) -> None:
+def draw_border(canvas: Canvas, node: Node, box: Box) -> None:
     """Draw the border clockwise from its top left corner. The part that the timer has drained is faint."""
     left, right, top, bottom = box.columns[0], box.columns[-1], box.rows[0], box.rows[-1]
     cells = [
@@ -115,9 +115,7 @@ def draw_rumor_tag(canvas: Canvas, scene: Scene, node: Node, box: Box, *, has_li
     if node.lacks_rumor:
         tag = Label((f" ○ no {noun} ", f"○ no {noun}", " ○ no "), "warn")
     elif receipt is None:
-        tag = Label(
-            (" joined later ", "joined late", "newcomer", "new") if noun and node.state != "dead" else ("",), "dim"
-        )
+        return
     elif scene.is_rumor_old:
         tag = Label(plain, "good+tinted")
     elif not receipt.sender:

@@ -7,6 +7,7 @@ n1 ────┬─▶ n4 ────┬─▶ n9
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import lru_cache, partial
@@ -23,26 +24,36 @@ _BORDERED_HEIGHT = 3
 _SHUFFLES = 100  # a few milliseconds, in which almost every tree of 30 nodes is fitted into 12 rows
 
 
-@lru_cache(maxsize=8)
-def arrange_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tuple[Stage, range]:
+@lru_cache(maxsize=16)
+def arrange_tree(
+    deliveries: tuple[Pair, ...], tile_width: int, area: Box, shuffles: int = _SHUFFLES
+) -> tuple[Stage, range]:
     """Return the stage, and the first column of each hop. If the tree is too large, omit the latest deliveries.
 
-    `deliveries` has (sender, receiver) in the order of arrival. The sender of a root is "".
+    `deliveries` has (sender, receiver) in the order of arrival. The sender of a root is "". Without `shuffles`, the
+    branches keep that order.
     """
-    for kept in range(len(deliveries), 0, -1):
-        hops = {"": -1}
-        for sender, node in deliveries[:kept]:
-            hops[node] = hops[sender] + 1
-        pitch = (len(area.columns) + _ARROW_WIDTH) // (max(hops.values()) + 1)
-        row_lengths = range(1, (pitch - _ARROW_WIDTH + 1) // (tile_width + 1) + 1)
-        orders = _list_orders(deliveries[:kept], _SHUFFLES if kept == len(deliveries) else 0)
-        for row_length, order in product(row_lengths, orders):
-            rows = _assign_rows(order, row_length)
-            if max(rows.values()) < len(area.rows):
-                lefts = area.columns[::pitch][: max(hops.values()) + 1]
-                places = {node: (lefts[hops[node]], row) for node, row in rows.items()}
-                return _build_stage(deliveries[:kept], places, tile_width, pitch, area.rows), lefts
-    return Stage({}, (), lambda a, b: ()), range(0)
+    if whole := _fit_tree(deliveries, tile_width, area, shuffles):
+        return whole
+    kept = bisect(range(1, len(deliveries)), False, key=lambda n: not _fit_tree(deliveries[:n], tile_width, area, 0))
+    return _fit_tree(deliveries[:kept], tile_width, area, 0) or (Stage({}, (), lambda a, b: ()), range(0))
+
+
+def _fit_tree(deliveries: Sequence[Pair], tile_width: int, area: Box, shuffles: int) -> tuple[Stage, range] | None:
+    if not deliveries:
+        return None
+    hops = {"": -1}
+    for sender, node in deliveries:
+        hops[node] = hops[sender] + 1
+    pitch = (len(area.columns) + _ARROW_WIDTH) // (max(hops.values()) + 1)
+    row_lengths = range(1, (pitch - _ARROW_WIDTH + 1) // (tile_width + 1) + 1)
+    for row_length, order in product(row_lengths, _list_orders(deliveries, shuffles)):
+        rows = _assign_rows(order, row_length)
+        if max(rows.values()) < len(area.rows):
+            lefts = area.columns[::pitch][: max(hops.values()) + 1]
+            places = {node: (lefts[hops[node]], row) for node, row in rows.items()}
+            return _build_stage(deliveries, places, tile_width, pitch, area.rows), lefts
+    return None
 
 
 def _list_orders(deliveries: Sequence[Pair], shuffles: int) -> list[Sequence[Pair]]:

@@ -100,11 +100,13 @@ def _describe_spread(overview: Overview) -> Label:
     spread = overview.spread
     if spread is None:
         return Label(("○ no rumor yet" if overview.has_gossip else "○ no rumor to trace", "○ no rumor"), "dim")
+    if spread.is_withdrawn:
+        return Label((" ".join(filter(None, ("○ rumor", spread.name, "withdrawn"))), "○ rumor withdrawn", "○ withdrawn"), "dim")
     reached = len(spread.receipts)
     total = reached + len(spread.waiting)
     named = f"◉ {spread.noun} {spread.name}".rstrip()
     wordings = (
-        f"{named} reached {reached} of {total}",
+        f"{named} {'at' if spread.has_shrunk else 'reached'} {reached} of {total}",
         f"◉ {spread.noun} at {reached} of {total}",
         f"◉ {spread.noun} {reached}/{total}",
     )

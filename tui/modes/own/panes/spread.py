@@ -1,12 +1,11 @@
 """The GOSSIP pane for the `broadcast` workload: how one value spread, with a row for each node that received it.
 
-It shares its cells with the built-in lab's pane, but has no rounds or expected curve: the protocol is unknown.
+It has no expected curve, because the protocol is unknown.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import partial
 
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.freeze import lab_duration_us
@@ -14,13 +13,19 @@ from cluster.telemetry.spreads import Spread, find_origin
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import sorted_by_side
-from tui.modes.lab.panes.gossip.columns import lay_out_columns, render_column_headings
-from tui.modes.lab.panes.gossip.rumour_rounds import render_cells
+from tui.modes.lab.panes.gossip.columns import SIDE_SEPARATOR, ColumnLayout, align_in_column, lay_out_columns, nodes_by_column, render_column_headings
 from tui.modes.own.panes.nodes import format_latency
 from tui.modes.own.state import SpreadState
-from tui.state import Line, Row, UiState
-from tui.widgets.drawing.spans import fit, format_clock, join_names, wrap_to_rows
+from tui.state import Line, Row, Span, UiState
+from tui.widgets.drawing.spans import fit, format_clock, join_names, merge_spans, wrap_to_rows
 
+# Maps a node's state to (glyph, ASCII glyph, style). A column that several nodes share shows the first of their states.
+CELL_GLYPHS = {
+    "not": ("·", ".", "dim"),
+    "new": ("◐", "+", "candidate"),
+    "knows": ("●", "o", "follower"),
+    "origin": ("◉", "@", "leader"),
+}
 _TIME_WIDTH = 11
 _MESSAGE_WIDTH = 32
 _SHOWN_US = 2 * SECOND  # how long each value stays on screen, unless the user selects one
@@ -58,7 +63,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     body: list[Line] = []
     for position, (node, receipt) in enumerate(spread.items()):
         delay = format_latency(lab_duration_us(view, request.at_us, receipt.at_us))
-        cells = render_cells(layout, partial(_find_cell_state, list(spread)[: position + 1]), ascii=ui.ascii)
+        cells = _render_cells(layout, list(spread)[: position + 1], ascii=ui.ascii)
         transfer = f"  {receipt.sender}→{node} m{receipt.message_id} {receipt.type}"
         time = f"{'≤' if receipt.may_be_late else '+'}{delay} "
         body.append([(time.rjust(_TIME_WIDTH), "axis"), *cells, (mask_controls(transfer), "text")])
@@ -67,6 +72,18 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if len(body) > room:
         body = [[(f" … {len(body) - room + 1} earlier nodes", "dim")], *body[1 - room :]]
     return fit([title, *heading, *body, *summary], width, height, ascii=ui.ascii)
+
+
+def _render_cells(layout: ColumnLayout, reached: list[NodeId], *, ascii: bool) -> list[Span]:
+    cells: list[Span] = []
+    for index, side in enumerate(nodes_by_column(layout)):
+        if index:
+            cells.append((SIDE_SEPARATOR, "warn"))
+        for nodes in side:
+            states = {_find_cell_state(reached, node) for node in nodes}
+            shape, plain, style = next(look for state, look in CELL_GLYPHS.items() if state in states)
+            cells.append((align_in_column(plain if ascii else shape, layout.column_width), style))
+    return merge_spans(cells)
 
 
 def _find_cell_state(reached: list[NodeId], node: NodeId) -> str:

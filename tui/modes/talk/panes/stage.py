@@ -8,7 +8,7 @@ from cluster.causes.picture.clip import Flight
 from cluster.talks.scenes import Scene
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.detector import chart
-from tui.modes.lab.panes.gossip import rumour_rounds
+from tui.modes.lab.panes.gossip import curve
 from tui.modes.lab.panes.live import nodes
 from tui.modes.lab.panes.raft import logs
 from tui.modes.lab.state import CHART_SPANS_S, LabState
@@ -22,7 +22,7 @@ _SHORTEST_SPAN = CHART_SPANS_S.index(min(CHART_SPANS_S))  # a longer chart would
 LAB_PANES = {
     "nodes": nodes.rows,
     "logs": logs.rows,
-    "spread": rumour_rounds.rows,
+    "spread": curve.rows,
     "phi": chart.rows,
     "events": events.rows,
 }

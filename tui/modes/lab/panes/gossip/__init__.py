@@ -1,5 +1,4 @@
-"""The panes of the Gossip screen: rumor spread, liveness, lag and membership.
+"""The Gossip screen's picture of a rumor and of the membership, its sentence, and the lag matrix.
 
-A node is *informed* once gossip has brought it a rumor. A *round* is one gossip interval, counted from the start of the
-rumor.
+A *round* is one gossip interval. A *hop* is one delivery on the rumor's path from its origin.
 """

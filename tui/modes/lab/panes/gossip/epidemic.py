@@ -1,7 +1,4 @@
-"""Models of how fast a rumor spreads, which the gossip panes compare with the measured spread.
-
-The module provides the expected curve for push-pull gossip, and a lower bound on the rounds for push-only gossip.
-`fanout` is the number of peers that a node contacts per round.
+"""The expected spread of a rumor by push-pull gossip, in which a node contacts `fanout` peers per round.
 
 The curve is the mean-field form of the simple epidemic in Demers et al. 1987. Nodes gossip on independent timers, so a
 measured round is a time bucket of one gossip interval.
@@ -31,16 +28,3 @@ def expected_spread(node_count: int, fanout: int) -> tuple[float, ...]:
         miss_probability = max(0.0, 1 - informed / others) ** fanout * (1 - contact_probability) ** informed
         curve.append(informed + (node_count - informed) * (1 - miss_probability))
     return tuple(curve)
-
-
-def min_push_rounds(node_count: int, fanout: int) -> int:
-    """Return the minimum number of rounds for push-only gossip.
-
-    Each round multiplies the number of informed nodes by at most 1 + `fanout`.
-    """
-    rounds = 0
-    reached = 1
-    while reached < node_count and rounds < ROUNDS_MAX:
-        reached *= 1 + max(1, fanout)
-        rounds += 1
-    return rounds

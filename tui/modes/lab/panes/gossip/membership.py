@@ -1,109 +1,89 @@
-"""The MEMBERSHIP pane, which shows whether the nodes agree on which nodes are alive.
+"""Describes each *view* of the membership in one line: the nodes that share it, and the peers that they suspect.
 
-A node's *live set* is the set of nodes that it considers alive, including itself. A *band* is a group of nodes with the
-same live set, so a healthy cluster has one band. Bands are lettered by size: the largest is "a", the next is "b", and
-so on. A node that is not running, or has not reported its state recently, belongs to no band.
+Only running nodes have a view, because a paused node's last report is out of date.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from itertools import groupby
 
-from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.roster import current_observers
+from cluster.core.types import NodeId, node_number, sorted_by_number
+from cluster.telemetry.events import NodeState
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import sorted_by_side
-from tui.modes.lab.panes.gossip.columns import (
-    SIDE_SEPARATOR,
-    align_in_column,
-    lay_out_columns,
-    nodes_by_column,
-    render_column_headings,
-)
-from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import display_states, node_glyph
-from tui.widgets.drawing.spans import count, fit, join_names, merge_spans, wrap_to_rows
-from tui.widgets.log_cells import TERM_STYLE_COUNT
+from tui.modes.lab.panes.gossip.headings import render_rule
+from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
+from tui.state import Row, Span
+from tui.widgets.drawing.spans import count, width_of
 
-BAND_LETTERS = "abcdefghijklmnopqrstuvwxyz"
-LABEL_WIDTH = 7  # the row label
+_RANGE_LENGTH_MIN = 4  # three names are easier to read than "n1–n3"
+_NAMES_WIDTHS = (60, 30, 20, 12, 0)  # a list of names gets the first of these with which its line fits
 
 
-class Band(NamedTuple):
-    """A group of nodes (`members`) and the live set that they share."""
-
-    members: tuple[NodeId, ...]
-    live_set: tuple[NodeId, ...]
-
-
-def group_by_live_set(view: ClusterView) -> list[Band]:
-    """Return the bands, largest first. Ties go to the band with the lowest node number."""
-    members: dict[int, list[NodeId]] = {}
-    for name in sorted_by_number(current_observers(view)):
-        state = view.nodes[name].state
-        assert state is not None, "an observer has reported"
-        members.setdefault(state.membership_digest, []).append(name)
-    groups = sorted(members.values(), key=lambda group: -len(group))
-    return [Band(tuple(group), _live_set(view, group[0])) for group in groups]
-
-
-def _live_set(view: ClusterView, node: NodeId) -> tuple[NodeId, ...]:
-    state = view.nodes[node].state
-    assert state is not None, "an observer has reported"
-    return tuple(sorted_by_number([node, *(belief.node for belief in state.peer_statuses if belief.alive)]))
+def render_views(view: ClusterView, width: int, height: int) -> list[Row]:
+    """Return a rule and a line for each view, the most common first, in at most `height` rows."""
+    by_digest: dict[int, list[NodeState]] = defaultdict(list)
+    for state in current_reports(view):
+        by_digest[state.membership_digest].append(state)
+    groups = sorted(by_digest.values(), key=len, reverse=True)
+    summary = f"  {len(groups)} views of who is alive" if len(groups) > 1 else "  who is seen as alive"
+    title = (("MEMBERSHIP", "heading"), (summary, "warn" if len(groups) > 1 else "dim"))
+    lines = [render_rule(title, width, (("tab", "key"), (" lag matrix", "dim")))]
+    if not groups:
+        return [*lines, ((" No node is reporting.", "dim"),)]
+    shown = groups if len(groups) < height else groups[: height - 2]
+    observers = [_list_names(tuple(state.node for state in group), width // 4) for group in shown]
+    for names, group in zip(observers, shown, strict=True):
+        heading = (f" {names:{max(map(len, observers))}}  ", "title")
+        lines.append((heading, *_describe_view(view, group, width - len(heading[0]))))
+    if others := groups[len(shown) :]:
+        lines.append(((f" {count(sum(map(len, others)), 'more node')} with {len(others)} other views", "dim"),))
+    return lines
 
 
-def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return each node's band letter, then a description of each band."""
-    all_bands = group_by_live_set(view)
-    if not all_bands:
-        return fit([[("No node is reporting its membership view.", "dim")]], width, height, ascii=ui.ascii)
-    letter = {name: BAND_LETTERS[min(index, 25)] for index, band in enumerate(all_bands) for name in band.members}
-    heading_style = "good" if len(all_bands) == 1 else "warn"
-    text = "the same view" if len(all_bands) == 1 else f"{len(all_bands)} different views"
-    lines: list[Iterable[Span]] = [
-        *wrap_to_rows(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, heading_style, lines_max=2)
-    ]
-    if height >= 5:
-        lines += _render_band_letters(view, ui, letter, width)
-    all_nodes = set(view.nodes)
-    for index, band in enumerate(all_bands):
-        lines += _describe_band(BAND_LETTERS[min(index, 25)], index, band, all_nodes, width)
-    return fit(lines, width, height, ascii=ui.ascii)
+def _describe_view(view: ClusterView, group: Sequence[NodeState], width: int) -> list[Span]:
+    state = group[0]
+    alive = 1 + sum(peer.alive for peer in state.peer_statuses)
+    ending = "s" if len(group) == 1 else ""
+    seen = f"all {alive}" if alive == len(view.nodes) else f"{alive} of {len(view.nodes)}"
+    peers: dict[tuple[str, Span], list[NodeId]] = defaultdict(list)
+    for verb, truth, peer in _judge_peers(view, state):
+        peers[verb, truth].append(peer)
+    for names_width in _NAMES_WIDTHS:
+        spans = [(f"see{ending} {seen} alive", "" if peers else "good")]
+        for verb, items in groupby(sorted(peers.items(), reverse=True), key=lambda item: item[0][0]):
+            for index, ((_, (truth, style)), names) in enumerate(items):
+                spans.append((", " if index else f"; {verb}{ending} ", ""))
+                spans += [(_list_names(tuple(names), names_width), "title"), (f" ({truth})", style)]
+        if width_of(spans) <= width:
+            break
+    return spans
 
 
-def _render_band_letters(
-    view: ClusterView, ui: UiState, letter_by_node: dict[NodeId, str], width: int
-) -> list[list[Span]]:
-    """Return the column headings, which identify the nodes, and a row with each node's band letter."""
-    layout = lay_out_columns(view, sorted_by_side(view, view.nodes), max(4, width - LABEL_WIDTH))
-    states = display_states(view)
-    cells: list[Span] = []
-    for index, side in enumerate(nodes_by_column(layout)):
-        if index:
-            cells.append((SIDE_SEPARATOR, "warn"))
-        for nodes in side:
-            letters = {letter_by_node.get(node, "") for node in nodes}
-            # In a narrow pane several nodes share a column. "%" shows that their bands differ.
-            only = next(iter(letters)) if len(letters) == 1 else "%"
-            style = (
-                f"term.{BAND_LETTERS.index(only) % TERM_STYLE_COUNT}" if only in letter_by_node.values() else "faint"
-            )
-            text = only or node_glyph(states[nodes[0]], ui.ascii)
-            cells.append((align_in_column(text, layout.column_width), style if only else states[nodes[0]]))
-    return [*render_column_headings(layout, LABEL_WIDTH), [("view".ljust(LABEL_WIDTH), "axis"), *merge_spans(cells)]]
+def _judge_peers(view: ClusterView, state: NodeState) -> Iterator[tuple[str, Span, NodeId]]:
+    """Yield the opinion and the real state of each peer that is suspected, or that should be."""
+    suspects = convicted_peers(state)
+    groups = view.connectivity[-1].separated if view.connectivity else ()
+    separated = next((peers for nodes, peers in groups if state.node in nodes), frozenset())
+    for peer in (each.node for each in state.peer_statuses):
+        verb = "suspect" if peer in suspects else "still trust"
+        process = view.nodes[peer].process
+        if process in ("down", "paused"):
+            yield verb, (process, "dead" if process == "down" else "paused"), peer
+        elif peer in separated:
+            yield verb, ("cut off", "warn"), peer
+        elif peer in suspects:
+            yield verb, ("but reachable", "bad"), peer
 
 
-def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], width: int) -> list[Row]:
-    """Describe a band's members and the nodes missing from its live set. `index`, its rank, selects the colour."""
-    max_names = max(3, (width - 20) // 10)
-    missing = sorted_by_number(all_nodes - set(band.live_set))
-    verb = "sees" if len(band.members) == 1 else "see"
-    predicate = f"{verb} all {len(all_nodes)} alive"
-    if missing:
-        predicate = f"{verb} {len(band.live_set)} of {len(all_nodes)} alive; missing {join_names(missing, max_names)}"
-    text = f"{join_names(band.members, max_names)} {predicate}"
-    return wrap_to_rows(
-        text, width, "" if missing else "dim", prefix=f"{letter} ", prefix_style=f"term.{index % TERM_STYLE_COUNT}"
-    )
+@lru_cache(maxsize=128)
+def _list_names(nodes: tuple[NodeId, ...], width: int) -> str:
+    """Return `n1 n2 n5–n9`, or `7 nodes` if that is shorter and the names do not fit."""
+    parts: list[str] = []
+    for _, items in groupby(enumerate(sorted_by_number(nodes)), key=lambda item: node_number(item[1]) - item[0]):
+        run = [node for _, node in items]
+        parts += [f"{run[0]}–{run[-1]}"] if len(run) >= _RANGE_LENGTH_MIN else run
+    names = " ".join(parts)
+    return names if len(names) <= width else min(names, count(len(nodes), "node"), key=len)
