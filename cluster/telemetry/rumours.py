@@ -70,7 +70,9 @@ def with_receipt(view: ClusterView, event: RumourLearned) -> ClusterView:
         updated = replace(_without_node(known, event.node), learned=(*known.learned, event))
     else:
         earlier = [each for each in (*known.learned, *known.learned_late) if each.node == event.node]
-        if earlier and known.find_crash_us(event.node, earlier[-1].at_us) == known.find_crash_us(event.node, event.at_us):
+        if earlier and known.find_crash_us(event.node, earlier[-1].at_us) == known.find_crash_us(
+            event.node, event.at_us
+        ):
             return view
         kept = [each for each in known.learned_late if each not in earlier[:-_PROCESSES_MAX]]
         updated = replace(known, learned_late=(*kept, event))

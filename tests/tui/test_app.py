@@ -166,7 +166,7 @@ async def test_zoom_shows_only_the_focused_pane_until_escape() -> None:
     ("digit", "panes"),
     [
         ("2", {"raft_logs", "leaders", "progress", "why"}),
-        ("3", {"wave", "beliefs", "lag", "bands"}),
+        ("3", {"wave"}),
         ("6", {"faultlist", "journal"}),
     ],
 )

@@ -31,11 +31,12 @@ def finished(at_us=100, number=0):
         [process("n3", "down", LATE_US), process("n3", "up", LATE_US, 2), learned("n3", LATE_US)],
     ],
 )
-def test_finished_rumour_never_changes(later):
+def test_spread_time_of_a_finished_rumour_never_changes(later):
     view = fold_all(LAB, finished())
     (rumour,) = view.rumours
-    assert (rumour.waiting, rumour.node_count, measure_spread_us(LAB, rumour)) == ((), 3, 20)
-    assert fold_all(view, later).rumours == view.rumours
+    assert (rumour.waiting, len(rumour.learned), measure_spread_us(LAB, rumour)) == ((), 3, 20)
+    (after,) = fold_all(view, later).rumours
+    assert (after.learned, after.waiting) == (rumour.learned, ())
 
 
 @pytest.mark.parametrize("position", [0, 1, 2])
@@ -43,7 +44,7 @@ def test_node_that_crashes_before_the_rumour_arrives_does_not_count(position):
     events = finished()[:2]
     events.insert(position, process("n3", "down", 100))
     (rumour,) = fold_all(LAB, [*events, process("n3", "up", LATE_US, 2), learned("n3", LATE_US)]).rumours
-    assert (rumour.waiting, rumour.node_count, measure_spread_us(LAB, rumour)) == ((), 2, 10)
+    assert (rumour.waiting, len(rumour.learned), measure_spread_us(LAB, rumour)) == ((), 2, 10)
 
 
 def test_paused_node_delays_the_rumour():
@@ -66,7 +67,7 @@ def test_late_joiner_does_not_revive_an_evicted_rumour():
 
 def test_restarted_origin_starts_a_new_rumour_with_the_same_key_and_version():
     view = fold_all(LAB, [*finished(), *finished(LATE_US)])
-    assert [(rumour.began_us, rumour.node_count, rumour.waiting) for rumour in view.rumours] == [
+    assert [(rumour.began_us, len(rumour.learned), rumour.waiting) for rumour in view.rumours] == [
         (100, 3, ()),
         (LATE_US, 3, ()),
     ]

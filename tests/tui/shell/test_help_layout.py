@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from cluster.commands.verbs import VERBS
 from tests.tui.builders import MODES
 from tests.tui.row_text import joined_text, line_with, lines
-from tui.modes.lab.panes.gossip.rumour_rounds import CELL_GLYPHS
 from tui.modes.own.legend import members_legend
 from tui.modes.registry import load_user_node_modes
 from tui.shell import help_layout as help_pane
@@ -62,7 +61,6 @@ def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None
 @pytest.mark.parametrize(
     ("screen", "table"),
     [
-        ("gossip", CELL_GLYPHS),
         ("faults", {verb.verb: verb.fault for verb in VERBS if verb.fault}),
         ("live", NODE_GLYPHS),
         ("raft", NODE_GLYPHS),

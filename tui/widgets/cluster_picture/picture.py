@@ -18,7 +18,7 @@ from tui.widgets.cluster_picture.scene import Label, Link, Node, Scene
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import fit
 
-_WALL_TEXT = "PARTITION"
+WALL_TEXT = "PARTITION"
 _OPINIONS_TITLE = Label(("↑ SUSPECTED BY", "SUSPECTED BY", "SUSP. BY"), "heading")
 _CHIPS_TITLE = Label(("OTHER NODES", "OTHERS"), "heading")
 _CHIPS_CAPTION = Label(("◉ has the rumor  ○ lacks it  ? suspected", "◉ rumor  ? suspected", "? suspected"), "dim")
@@ -137,6 +137,6 @@ def _draw_walls(canvas: Canvas, layout: Layout) -> None:
 
 
 def draw_wall(canvas: Canvas, box: Box) -> None:
-    text = _WALL_TEXT if len(box.rows) >= len(_WALL_TEXT) else "✗"
+    text = WALL_TEXT if len(box.rows) >= len(WALL_TEXT) else "✗"
     for y, letter in zip(box.rows, text.center(len(box.rows)), strict=False):
         canvas.put(box.columns.start, y, letter.center(len(box.columns)), "cut+inverse")

@@ -24,22 +24,30 @@ _BORDERED_HEIGHT = 3
 _SHUFFLES = 100  # a few milliseconds, in which almost every tree of 30 nodes is fitted into 12 rows
 
 
-@lru_cache(maxsize=16)
-def arrange_tree(
-    deliveries: tuple[Pair, ...], tile_width: int, area: Box, shuffles: int = _SHUFFLES
-) -> tuple[Stage, range]:
+@lru_cache(maxsize=8)
+def arrange_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tuple[Stage, range]:
     """Return the stage, and the first column of each hop. If the tree is too large, omit the latest deliveries.
 
-    `deliveries` has (sender, receiver) in the order of arrival. The sender of a root is "". Without `shuffles`, the
-    branches keep that order.
+    `deliveries` has (sender, receiver) in the order of arrival. The sender of a root is "".
     """
-    if whole := _fit_tree(deliveries, tile_width, area, shuffles):
-        return whole
-    kept = bisect(range(1, len(deliveries)), False, key=lambda n: not _fit_tree(deliveries[:n], tile_width, area, 0))
-    return _fit_tree(deliveries[:kept], tile_width, area, 0) or (Stage({}, (), lambda a, b: ()), range(0))
+    return fit_tree(deliveries, tile_width, area, _SHUFFLES) or fit_first_deliveries(deliveries, tile_width, area)
 
 
-def _fit_tree(deliveries: Sequence[Pair], tile_width: int, area: Box, shuffles: int) -> tuple[Stage, range] | None:
+@lru_cache(maxsize=8)
+def fit_first_deliveries(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tuple[Stage, range]:
+    sizes = range(1, len(deliveries) + 1)
+    kept = bisect(sizes, False, key=lambda size: not fit_tree(deliveries[:size], tile_width, area, 0))
+    return fit_tree(deliveries[:kept], tile_width, area, 0) or (Stage({}, (), lambda a, b: ()), range(0))
+
+
+def count_hops(tile_width: int, columns: range) -> int:
+    """Return how many hops fit in `columns`, including the origin's."""
+    return (len(columns) + _ARROW_WIDTH) // (tile_width + _ARROW_WIDTH)
+
+
+@lru_cache(maxsize=32)
+def fit_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box, shuffles: int) -> tuple[Stage, range] | None:
+    """Arrange the whole tree, or return None. `shuffles` is the number of other orders of the branches to try."""
     if not deliveries:
         return None
     hops = {"": -1}
@@ -47,7 +55,9 @@ def _fit_tree(deliveries: Sequence[Pair], tile_width: int, area: Box, shuffles: 
         hops[node] = hops[sender] + 1
     pitch = (len(area.columns) + _ARROW_WIDTH) // (max(hops.values()) + 1)
     row_lengths = range(1, (pitch - _ARROW_WIDTH + 1) // (tile_width + 1) + 1)
-    for row_length, order in product(row_lengths, _list_orders(deliveries, shuffles)):
+    widest = max(Counter(hops.values()).values())
+    row_lengths = row_lengths[(widest - 1) // max(1, len(area.rows)) :]  # shorter rows cannot hold the widest hop
+    for row_length, order in product(row_lengths, _list_orders(deliveries, shuffles if row_lengths else 0)):
         rows = _assign_rows(order, row_length)
         if max(rows.values()) < len(area.rows):
             lefts = area.columns[::pitch][: max(hops.values()) + 1]

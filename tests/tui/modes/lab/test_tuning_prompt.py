@@ -11,7 +11,7 @@ from tests.tui.sample_heartbeats import MS, at, report, tuned, view_of
 from tests.tui.sample_raft_gossip import cut, healthy, spread
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import selected_pair
-from tui.modes.lab.panes.gossip.rumour_rounds import group_by_round
+from tui.modes.lab.panes.gossip.epidemic import expect_delays
 from tui.modes.lab.reducer import describe_undo
 from tui.modes.lab.state import LabState
 
@@ -100,6 +100,6 @@ def test_newer_fault_replaces_the_narration_of_a_tuning() -> None:
 
 def test_rumour_keeps_the_settings_with_which_it_started() -> None:
     view = spread(view_of([tuned(100, fanout=1, interval_us=500 * MS)]), {1: [("n1", "n3")]})
+    before = expect_delays(view, view.rumours[-1].began_us)
     view = fold_all(view, [tuned(5000, fanout=5)])
-    wave = group_by_round(view, view.rumours[-1])
-    assert (wave.fanout, wave.interval_us) == (1, 500 * MS)
+    assert expect_delays(view, view.rumours[-1].began_us) == before != expect_delays(view, view.now_us)

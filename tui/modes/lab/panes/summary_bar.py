@@ -101,7 +101,7 @@ def _describe_spread(overview: Overview) -> Label:
     if spread is None:
         return Label(("○ no rumor yet" if overview.has_gossip else "○ no rumor to trace", "○ no rumor"), "dim")
     if spread.is_withdrawn:
-        return Label((" ".join(filter(None, ("○ rumor", spread.name, "withdrawn"))), "○ rumor withdrawn", "○ withdrawn"), "dim")
+        return Label(("○ rumor withdrawn", "○ no rumor"), "dim")
     reached = len(spread.receipts)
     total = reached + len(spread.waiting)
     named = f"◉ {spread.noun} {spread.name}".rstrip()

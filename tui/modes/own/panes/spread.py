@@ -13,7 +13,14 @@ from cluster.telemetry.spreads import Spread, find_origin
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import sorted_by_side
-from tui.modes.lab.panes.gossip.columns import SIDE_SEPARATOR, ColumnLayout, align_in_column, lay_out_columns, nodes_by_column, render_column_headings
+from tui.modes.lab.panes.gossip.columns import (
+    SIDE_SEPARATOR,
+    ColumnLayout,
+    align_in_column,
+    lay_out_columns,
+    nodes_by_column,
+    render_column_headings,
+)
 from tui.modes.own.panes.nodes import format_latency
 from tui.modes.own.state import SpreadState
 from tui.state import Line, Row, Span, UiState

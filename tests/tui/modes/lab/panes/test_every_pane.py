@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 
 import pytest
@@ -41,8 +40,6 @@ PANES = (
     "topology",
     "story",
     "lag",
-    "beliefs",
-    "bands",
     "faultlist",
     "journal",
     "inspector",
@@ -107,8 +104,7 @@ def test_no_pane_is_ever_empty(name: str) -> None:
         assert any(text.strip() for row in rows for text, _ in row), (name, seen)
 
 
-@pytest.mark.parametrize("name", ["wave", "faultlist"])
-def test_observer_sees_no_operator_keys(name: str) -> None:
-    view = replace(sample.healthy(), rumours=(), faults={})
-    texts = [joined_text(pane_of(name)(view, UiState(observer=observer), 118, 12)) for observer in (False, True)]
-    assert [bool(re.search(r"press n|p partition", text)) for text in texts] == [True, False]
+def test_observer_sees_no_operator_keys() -> None:
+    view = replace(sample.healthy(), faults={})
+    texts = [joined_text(pane_of("faultlist")(view, UiState(observer=observer), 118, 12)) for observer in (False, True)]
+    assert ["p partition" in text for text in texts] == [True, False]

@@ -8,7 +8,7 @@ from cluster.telemetry.reach import Absence, Reach, measure_reach
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes import hints, narrator
-from tui.modes.lab.panes.gossip.curve import build_model
+from tui.modes.lab.panes.gossip.epidemic import expect_delays
 from tui.modes.lab.panes.narrator import Sentence
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, join_names
@@ -46,7 +46,10 @@ def describe_reach(view: ClusterView, reach: Reach) -> Sentence:
         origin = reach.deliveries[0].node
         if origin not in view.nodes:
             return f"The rumor was part of {origin}'s state, and is dropped because {origin} was forgotten.", ""
-        return f"The rumor's origin, {origin}, restarted without it. Each node drops it on seeing {origin}'s new state.", ""
+        return (
+            f"The rumor's origin, {origin}, restarted without it. Each node drops it on seeing {origin}'s new state.",
+            "",
+        )
     if not reach.holders:
         return "The rumor is lost: it was only in memory, and every node that had it has crashed.", "bad"
     if not reach.missing:
@@ -78,8 +81,5 @@ def _name(nodes: list[NodeId]) -> str:
 
 
 def _predict(view: ClusterView) -> str:
-    model = build_model(view, view.latest_event_us)
-    return (
-        f"Nodes gossip every {duration(model.interval_us)}. Without faults, a rumor should reach "
-        f"{count(len(view.nodes), 'node')} in about {count(model.rounds, 'round')}."
-    )
+    delay = duration(expect_delays(view, view.latest_event_us)[-1])
+    return f"Without faults, a rumor should reach {count(len(view.nodes), 'node')} in about {delay}."

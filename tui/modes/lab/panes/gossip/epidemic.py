@@ -1,30 +1,28 @@
-"""The expected spread of a rumor by push-pull gossip, in which a node contacts `fanout` peers per round.
+"""The expected spread of a rumor without faults, by the simple epidemic of Demers et al. 1987.
 
-The curve is the mean-field form of the simple epidemic in Demers et al. 1987. Nodes gossip on independent timers, so a
-measured round is a time bucket of one gossip interval.
+Each node contacts `fanout` random peers per round, on its own timer. A contact between a holder and another node
+delivers the rumor, whichever of the two started it (push-pull).
 """
 
 from __future__ import annotations
 
 from functools import lru_cache
+from itertools import accumulate
 
-ROUNDS_MAX = 64
-# The expected number of uninformed nodes never reaches 0, so the curve ends when that number falls to this value.
-UNINFORMED_CUTOFF = 0.5
+from cluster.core.types import Micros
+from cluster.telemetry.view import ClusterView
 
 
-@lru_cache(maxsize=64)
-def expected_spread(node_count: int, fanout: int) -> tuple[float, ...]:
-    """Return the expected number of informed nodes after round 0, 1, 2 and so on, until nearly all are informed.
+def expect_delays(view: ClusterView, at_us: Micros) -> tuple[Micros, ...]:
+    """Return when 1, 2, 3 and so on nodes should have a rumor that starts at `at_us`, by the settings of that time."""
+    assert view.lab is not None, "the lab has started"
+    tuning = view.tuning_at(at_us)
+    interval_us = view.lab.gossip_interval_us if tuning is None else tuning.interval_us
+    return _compute_delays(len(view.nodes), (tuning or view.lab).fanout, interval_us)
 
-    A node stays uninformed if none of the `fanout` peers it contacts is informed (pull), and no informed node contacts
-    it (push).
-    """
-    curve = [1.0]
-    others = max(1, node_count - 1)
-    contact_probability = min(1.0, fanout / others)
-    while curve[-1] < node_count - UNINFORMED_CUTOFF and len(curve) < ROUNDS_MAX:
-        informed = curve[-1]
-        miss_probability = max(0.0, 1 - informed / others) ** fanout * (1 - contact_probability) ** informed
-        curve.append(informed + (node_count - informed) * (1 - miss_probability))
-    return tuple(curve)
+
+@lru_cache(maxsize=8)
+def _compute_delays(node_count: int, fanout: int, interval_us: Micros) -> tuple[Micros, ...]:
+    contacts_per_pair = 2 * min(1, max(1, fanout) / max(1, node_count - 1))  # in one round
+    waits = (interval_us / (contacts_per_pair * held * (node_count - held)) for held in range(1, node_count))
+    return tuple(map(round, accumulate(waits, initial=0.0)))

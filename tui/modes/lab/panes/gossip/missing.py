@@ -13,7 +13,8 @@ from tui.widgets.cluster_picture.layout import Box
 from tui.widgets.cluster_picture.scene import Label, Node
 from tui.widgets.drawing.canvas import Canvas
 
-CARD_HEIGHT = 3
+HEADING = Label(("no rumor",), "warn+bold")
+_CARD_HEIGHT = 3
 _COLUMN_WIDTH_MIN = 15  # a card that says "○ n12 cut off"
 # Maps a reason to (glyph, words, style).
 _LOOKS = {
@@ -35,19 +36,19 @@ def measure_column(nodes: Sequence[Missing], height: int, width_max: int) -> int
     """Return the width that `draw_column` needs in `height` rows, as far as `width_max` allows."""
     if not nodes:
         return 0
-    name_rows = max(1, height - 1 - 2 * len({each.reason for each in nodes}) + 1)
+    name_rows = max(1, height - 2 * len({each.reason for each in nodes}))  # a group has a heading, and a partial row
     names_width = -(-len(nodes) // name_rows) * _measure_name(nodes)
     return max(_COLUMN_WIDTH_MIN, min(width_max, names_width))
 
 
 def draw_column(canvas: Canvas, nodes: Sequence[Missing], selected: NodeId, area: Box) -> None:
     """Draw a heading, and below it a card or a line for each node, or else the names under each reason."""
-    canvas.put(area.columns.start, area.rows.start, "no rumor", "warn+bold")
+    canvas.put(area.columns.start, area.rows.start, HEADING.wordings[0], HEADING.style)
     rows = area.rows[1:]
     if len(nodes) > len(rows):
         _draw_groups(canvas, nodes, selected, Box(area.columns, rows))
         return
-    has_cards = CARD_HEIGHT * len(nodes) <= len(rows)
+    has_cards = _CARD_HEIGHT * len(nodes) <= len(rows)
     for index, (node, reason, has_lost) in enumerate(nodes):
         glyph, words, style = _LOOKS[reason]
         x, y = area.columns.start, rows[index]

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.reach import measure_reach
+from cluster.core.types import NodeId
+from cluster.telemetry.reach import Reach, measure_reach
 from cluster.telemetry.rumours import quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.overview import list_rumours, select_rumour
@@ -19,7 +20,7 @@ _TREE_HEIGHT_MIN = 8  # the hops' headings, and two rows of cards
 _CURVE_HEIGHT_MIN = 5  # three levels and the time axis
 _CURVE_HEIGHT_MAX = 14
 _VIEWS_HEIGHT_MIN = 3  # the two sides of a partition
-_SMALL_CLUSTER_NODES = 5  # a larger tree needs the spare rows more than the curve does
+_LARGE_TREE_NODES = 10  # a smaller tree fits at 80x24, and leaves more rows to the curve
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -31,14 +32,14 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     # Keep the row of a second view free, so that a partition does not move the other parts.
     views += [()] * (_VIEWS_HEIGHT_MIN - len(views))
     free = height - len(views)
-    wanted = free * 7 // 15 if len(view.nodes) <= _SMALL_CLUSTER_NODES else free * 3 // 10
-    curve_height = min(max(_CURVE_HEIGHT_MIN, wanted), _CURVE_HEIGHT_MAX, free - _TREE_HEIGHT_MIN)
+    wanted = _CURVE_HEIGHT_MIN + (2 if len(view.nodes) < _LARGE_TREE_NODES else 1)
+    curve_height = min(max(wanted, free // 3), _CURVE_HEIGHT_MAX, free - _TREE_HEIGHT_MIN)
     if curve_height < _CURVE_HEIGHT_MIN:
         curve_height = 0
     reach = measure_reach(view, rumour)
     selected = ui.mode_state(LabState).selected_node
     lines = [
-        _render_title(view, ui, rumour, width),
+        _render_title(view, ui, rumour, _describe_sender(reach, selected), width),
         *render_tree(view, reach, selected, width, free - curve_height - 1),
         *(render_curve(view, reach, width, curve_height) if curve_height else ()),
         *views,
@@ -46,9 +47,17 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _render_title(view: ClusterView, ui: UiState, rumour: Rumour, width: int) -> Row:
+def _describe_sender(reach: Reach, selected: NodeId) -> str:
+    """Name the selected node's sender, if the tree is so large that it may omit the node."""
+    if len(reach.holders) < _LARGE_TREE_NODES or selected not in reach.holders:
+        return ""
+    sender = reach.deliveries[reach.holders[selected]].sender
+    return f": {sender} told {selected}" if sender else ""
+
+
+def _render_title(view: ClusterView, ui: UiState, rumour: Rumour, note: str, width: int) -> Row:
     name = clip(((f"RUMOR {quote_rumour(rumour.text or rumour.key)}", "heading"),), width // 2)
-    title = (*name, ("  who told whom", "dim"))
+    title = (*name, (f"  who told whom{note}", "dim"))
     rumours = list_rumours(view)
     if len(rumours) == 1:
         return render_rule(title, width)

@@ -14,21 +14,22 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.reach import UNKNOWN_SENDER, Reach
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.gossip.missing import Missing, draw_column, measure_column
+from tui.modes.lab.panes.gossip.missing import HEADING, Missing, draw_column, measure_column
 from tui.state import Row
 from tui.widgets.cluster_picture.cards import draw_border, put_centred
 from tui.widgets.cluster_picture.layout import Box
 from tui.widgets.cluster_picture.messages import Traffic
-from tui.widgets.cluster_picture.picture import draw_wall
+from tui.widgets.cluster_picture.picture import WALL_TEXT, draw_wall
 from tui.widgets.cluster_picture.scene import Label, Link, Node, Stroke
 from tui.widgets.cluster_picture.stage import Stage
-from tui.widgets.cluster_picture.tree import arrange_tree
+from tui.widgets.cluster_picture.tree import count_hops, fit_first_deliveries, fit_tree
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import duration
 
 _SIZE_MIN = (50, 3)  # two columns of missing nodes, the wall and the origin; the headings, a node and the counts
 _WALL_WIDTH = 3
 _BLOCKED_ARROW_WIDTH = 4
+_BLOCKED_ARROWS_MAX = 3  # more would hide the tree
 _HOP_WIDTH_MAX = 30  # the eye loses a longer arrow
 _DELAY_WIDTH = len("120 ms")
 _SHUFFLES = 8  # the tree is laid out again for every delivery, so it gets fewer attempts than a talk's
@@ -47,6 +48,7 @@ class _Tile(NamedTuple):
     hop: int
     delay: str
     style: str
+    note: str
 
 
 def render_tree(view: ClusterView, reach: Reach, selected: NodeId, width: int, height: int) -> list[Row]:
@@ -71,18 +73,23 @@ def _list_tiles(view: ClusterView, reach: Reach) -> tuple[_Tile, ...]:
     tiles: dict[int, _Tile] = {}
     for index in sorted(needed - {-1}):
         node, sender, parent, at_us, _ = deliveries[index]
-        style = "dim"
+        style, note = "dim", "" if reach.is_withdrawn else "lost it"
         if reach.holders.get(node) == index and not reach.is_withdrawn:
-            style = "paused" if view.nodes[node].process == "paused" else "good"
+            style, note = ("paused", "paused") if view.nodes[node].process == "paused" else ("good", "")
         delay = duration(lab_duration_us(view, reach.began_us, at_us)) if sender not in ("", UNKNOWN_SENDER) else ""
         parent_key, hop = (tiles[parent].key, tiles[parent].hop + 1) if index else ("", 0)
-        tiles[index] = _Tile(str(index), parent_key, node, sender, hop, delay, style)
+        tiles[index] = _Tile(str(index), parent_key, node, sender, hop, delay, style, note)
     return tuple(tiles.values())
 
 
 @lru_cache(maxsize=4)  # the picture changes only with a delivery, a fault or the selection
 def _draw(
-    tiles: tuple[_Tile, ...], near: tuple[Missing, ...], far: tuple[Missing, ...], selected: NodeId, width: int, height: int
+    tiles: tuple[_Tile, ...],
+    near: tuple[Missing, ...],
+    far: tuple[Missing, ...],
+    selected: NodeId,
+    width: int,
+    height: int,
 ) -> list[Row]:
     canvas = Canvas(width, height)
     rows = range(height)
@@ -96,6 +103,9 @@ def _draw(
         if nodes is far:
             wall = left - 1 - _WALL_WIDTH
             draw_wall(canvas, Box(range(wall, wall + _WALL_WIDTH), rows))
+            if height < len(WALL_TEXT):  # too low for its vertical label
+                canvas.put(wall, 0, WALL_TEXT, "cut+inverse")
+                canvas.put(wall + len(WALL_TEXT), 0, f" {HEADING.wordings[0]}", HEADING.style)
             right = wall - (1 if near else _BLOCKED_ARROW_WIDTH)
     stage = _draw_deliveries(canvas, tiles, selected, Box(range(1, right), rows))
     if wall is not None:
@@ -110,15 +120,18 @@ def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, a
     columns = area.columns[: _HOP_WIDTH_MAX * (1 + max(tile.hop for tile in tiles))]
     below = Box(columns, area.rows[1:])
     for tile_width in (label_width + 1 + _DELAY_WIDTH, max(label_width, _DELAY_WIDTH), label_width, name_width):
-        stage, lefts = _arrange(tiles, tile_width, below, _SHUFFLES)
-        if len(stage.boxes) == len(tiles):
+        if whole := fit_tree(_pair_keys(tiles), tile_width, below, _SHUFFLES):
+            stage, lefts = whole
             break
     else:
         below = Box(columns, area.rows[1:-1])
-        stage, lefts = _arrange(_put_path_first(tiles, selected), name_width, below, 0)
+        shallow = [tile for tile in _put_path_first(tiles, selected) if tile.hop < count_hops(name_width, columns)]
+        stage, lefts = fit_first_deliveries(_pair_keys(shallow), name_width, below)
         _count_omitted(canvas, [tile for tile in tiles if tile.key not in stage.boxes], lefts, area)
     for hop, x in enumerate(lefts):
-        canvas.put(x, area.rows.start, f"hop {hop}" if hop else "start", "heading")
+        number = f"{hop}+" if x == lefts[-1] and any(tile.hop > hop for tile in tiles) else str(hop)
+        heading = Label((f"hop {number}", number) if hop else ("start",))
+        canvas.put(x, area.rows.start, heading.fitted(min(lefts.step - 1, area.columns.stop + 1 - x)), "heading")
     shown = [tile for tile in tiles if tile.key in stage.boxes]
     for tile in shown:
         _draw_tile(canvas, tile, stage.boxes[tile.key], has_glyph=tile_width >= label_width, selected=selected)
@@ -130,8 +143,8 @@ def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, a
     return stage
 
 
-def _arrange(tiles: Sequence[_Tile], tile_width: int, area: Box, shuffles: int) -> tuple[Stage, range]:
-    return arrange_tree(tuple((tile.parent, tile.key) for tile in tiles), tile_width, area, shuffles)
+def _pair_keys(tiles: Sequence[_Tile]) -> tuple[tuple[str, str], ...]:
+    return tuple((tile.parent, tile.key) for tile in tiles)
 
 
 def _put_path_first(tiles: Sequence[_Tile], selected: NodeId) -> list[_Tile]:
@@ -147,7 +160,9 @@ def _count_omitted(canvas: Canvas, omitted: Sequence[_Tile], lefts: range, area:
     counts = Counter(min(tile.hop, len(lefts) - 1) for tile in omitted if tile.style != "dim")
     for hop, x in enumerate(lefts):
         if counts[hop]:
-            canvas.put(x, area.rows[-1], Label((f"+{counts[hop]} more", f"+{counts[hop]}")).fitted(lefts.step - 1), "good")
+            canvas.put(
+                x, area.rows[-1], Label((f"+{counts[hop]} more", f"+{counts[hop]}")).fitted(lefts.step - 1), "good"
+            )
 
 
 def _label(tile: _Tile) -> str:
@@ -160,20 +175,22 @@ def _draw_tile(canvas: Canvas, tile: _Tile, box: Box, *, has_glyph: bool, select
     y = box.rows[len(box.rows) // 2]
     label = _label(tile) if has_glyph else _label(tile).removeprefix("◉").replace(" ", "")
     has_delay = len(label) + _DELAY_WIDTH < len(inside)
-    text = label + (tile.delay if has_delay else "").rjust(len(inside) - len(label))
+    detail = tile.delay if has_border else tile.note.removesuffix(" it") or tile.delay
+    text = label + (detail if has_delay else "").rjust(len(inside) - len(label))
     if has_border:
         draw_border(canvas, Node(tile.node, tile.node, tile.style, Label()), box)
-        note = {"dim": "lost it", "paused": "paused"}.get(tile.style, "" if has_delay else tile.delay)
+        note = tile.note or ("" if has_delay else tile.delay)
         put_centred(canvas, inside, y + 1, Label((f" {note} ", note, "")).fitted(len(inside)) if note else "", "dim")
-    canvas.put(inside.start, y, text, tile.style if has_border else f"{tile.style}+tinted")
+    # Bare names are packed so closely that filled ones would merge.
+    is_filled = has_glyph and not has_border and tile.style != "dim"
+    canvas.put(inside.start, y, text, f"{tile.style}+inverse" if is_filled else tile.style)
     if tile.node == selected and tile.style != "dim":
         canvas.put(inside.start + label.index(tile.node), y, tile.node, "badge")
 
 
 def _draw_blocked_arrows(canvas: Canvas, tiles: Sequence[_Tile], stage: Stage, wall: int) -> None:
-    """Draw an arrow to the wall from each running holder that has nothing in its way."""
-    for tile in tiles:
-        if tile.style == "good" and (box := stage.boxes.get(tile.key)):
-            x, y = box.columns.stop, box.rows[len(box.rows) // 2]
-            if canvas.is_blank(x, y, wall - x):
-                canvas.put(x, y, "✗".rjust(wall - x, "╌"), "bad")
+    """Draw an arrow to the wall from the nearest running holders that have nothing in their way."""
+    boxes = [stage.boxes[tile.key] for tile in tiles if tile.style == "good" and tile.key in stage.boxes]
+    starts = sorted((box.columns.stop, box.rows[len(box.rows) // 2]) for box in boxes)
+    for x, y in [(x, y) for x, y in starts if canvas.is_blank(x, y, wall - x)][-_BLOCKED_ARROWS_MAX:]:
+        canvas.put(x, y, "✗".rjust(wall - x, "╌"), "bad")

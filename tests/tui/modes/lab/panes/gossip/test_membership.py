@@ -1,41 +1,42 @@
-"""Nodes with the same live set share a letter; those that cannot report have none."""
+"""One line for each view of the membership."""
 
 from __future__ import annotations
 
+from cluster.telemetry.fold import fold, fold_all
 from tests.tui import sample_raft_gossip as sample
-from tests.tui.row_text import line_with, lines
-from tui.modes.lab.panes.gossip import membership
-from tui.state import UiState
+from tests.tui.row_text import lines, style_of
+from tui.modes.lab.panes.gossip.membership import render_views
 
 
-def test_bands_are_sorted_by_size() -> None:
-    first, second = membership.group_by_live_set(sample.split_brain())
-    assert first.members == sample.SIDE_A
-    assert second.members == ("n4", "n9", "n10")
-    assert second.live_set == ("n4", "n9", "n10", "n11", "n12")
+def suspecting(view, observer, peer):
+    statuses = sample.beliefs(observer, view.nodes, [peer])
+    return sample.replace(view.nodes[observer].state, peer_statuses=statuses, membership_digest=int(peer[1:]))
 
 
-def test_the_strip_shows_letters_and_shapes_in_column() -> None:
-    rows = membership.rows(sample.split_brain(), UiState(), 80, 10)
-    assert lines(rows)[0] == "10 nodes report 2 different views"
-    assert line_with(rows[1:], "view").split() == ["view", *"aaaaaaa", "│", *"bbb", "‖", "✖"]
-    assert "n4, n9 and n10 see 5 of 12 alive; missing n1, n2, n3, n5, n6 and 2 more" in line_with(rows, "b n4")
+def test_converged_cluster_takes_one_line():
+    assert lines(render_views(sample.healthy(), 80, 4))[1:] == [" n1–n5  see all 5 alive"]
 
 
-def test_single_live_set_is_styled_good() -> None:
-    rows = membership.rows(sample.healthy(), UiState(), 80, 10)
-    assert rows[0] == (("5 nodes report the same view", "good"),)
-    assert lines(rows)[-1].endswith("see all 5 alive")
+def test_each_side_has_a_line_with_the_real_state_of_its_suspects():
+    assert lines(render_views(sample.split_brain(), 120, 4))[1:] == [
+        " n1 n2 n3 n5–n8  see 7 of 12 alive; suspect n11 (paused), n12 (down), n4 n9 n10 (cut off)",
+        " n4 n9 n10       see 5 of 12 alive; suspect n1 n2 n3 n5–n8 (cut off); still trust n11 (paused), n12 (down)",
+    ]
 
 
-def test_single_node_band_uses_singular() -> None:
-    assert lines(membership.rows(sample.healthy(1, 1), UiState(), 80, 10))[-1] == "a n1 sees all 1 alive"
+def test_false_suspicion_is_marked():
+    view = sample.healthy()
+    rows = render_views(fold(view, suspecting(view, "n1", "n2")), 80, 4)
+    assert lines(rows)[2] == " n1     sees 4 of 5 alive; suspects n2 (but reachable)"
+    assert style_of(rows, "but reachable") == "bad"
 
 
-def test_pooled_column_of_two_bands_has_no_letter() -> None:
-    view = sample.fifty()
-    state = view.nodes["n2"].state
-    assert state is not None
-    odd = sample.fold_all(view, [sample.replace(state, membership_digest=5)])
-    strip = line_with(membership.rows(odd, UiState(), 30, 10), "view ")
-    assert strip.count("%") == 1
+def test_views_that_do_not_fit_are_counted():
+    view = sample.healthy()
+    view = fold_all(view, [suspecting(view, "n1", "n2"), suspecting(view, "n2", "n3")])
+    assert lines(render_views(view, 80, 3))[1:] == [" n3 n4 n5  see all 5 alive", " 2 more nodes with 2 other views"]
+
+
+def test_stopped_nodes_have_no_view():
+    assert lines(render_views(sample.no_leader(), 80, 4))[1].startswith(" n1 n2  see")
+    assert lines(render_views(sample.fresh(), 80, 4))[1] == " No node is reporting."
