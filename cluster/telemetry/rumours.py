@@ -1,8 +1,8 @@
 """Tracks the spread of rumours in a `ClusterView`.
 
-A rumour's spread time is measured over the processes that exist when it starts. A paused or partitioned node delays it. A
-node that crashes before it receives the rumour, or that starts later, does not count: it gets the rumour as part of
-catching up, which says nothing about the speed of gossip. The screens show every node, with the module `reach`.
+A rumour's spread time is measured over the processes that exist when it starts. A paused or partitioned node delays it.
+A node that crashes before it receives the rumour, or that starts later, does not count: it gets the rumour as part of
+catching up, which says nothing about the speed of gossip. The screens count every node, with the module `reach`.
 """
 
 from __future__ import annotations

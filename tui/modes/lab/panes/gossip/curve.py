@@ -1,6 +1,6 @@
 """Charts how many nodes have a rumor, against the number that `epidemic` expects without faults.
 
-Gossip takes a few rounds, but a fault can last for minutes. So the time axis omits the time between *bursts* of changes.
+Gossip takes a few rounds, but a fault can last for minutes. So the axis omits the time between *bursts* of changes.
 """
 
 from __future__ import annotations
