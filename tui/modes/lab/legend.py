@@ -92,11 +92,11 @@ LEGENDS: dict[str, Legend] = {
     "gossip": {
         "Rumor spread": [
             Symbol("◉ ○", "good", "has the rumor, lacks it", "@ ."),
-            Symbol("━┳━▶", "good", "who told whom; a time counts from the rumor's start", "-+->"),
+            Symbol("━┳┣▶", "good", "who told whom, and how long after the start", "-++>"),
             Symbol("╌╌▶", "dim", "path unknown: a node's report is missing", "..>"),
             Symbol("(n2)", "dim", "passed the rumor on, and then lost it"),
             Symbol("╌╌✗", "bad", "gossip that the partition stops", "..X"),
-            Symbol("━ ┄", "good", "nodes that have the rumor, and the number expected without faults", "- ."),
+            Symbol("┏┛┃┓┗ ┄", "good", "nodes that have the rumor; the number expected without faults", "++|++ ."),
             Symbol("╱╱", "axis", "omitted time", "//"),
         ],
         "Lag": [

@@ -21,7 +21,7 @@ from tui.widgets.drawing.node_glyphs import display_states
 
 PANES = (
     *("nodes", "phi", "topology", "events", "metrics", "raft_logs", "leaders", "progress", "why"),
-    *("wave", "story", "lag", "gossipnarrator", "faultlist", "journal", "inspector", "pulse"),
+    *("wave", "story", "lag", "faultlist", "journal", "inspector", "pulse"),
 )
 SAMPLES = [pytest.param(build(), id=name) for name, build in views.ALL.items() if name not in ("empty", "frozen world")]
 
