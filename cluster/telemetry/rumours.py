@@ -44,7 +44,7 @@ def with_new_rumour(view: ClusterView, event: RumourLearned) -> ClusterView:
     """Add the rumour of which `event` is the first report, and evict the oldest one if there are too many."""
     waiting = tuple([name for name, node in view.nodes.items() if node.process != "down" and name != event.node])
     # A report can arrive after the crash of the process that sent it.
-    crashes = {
+    crashes: dict[NodeId, tuple[Micros, ...]] = {
         name: (node.since_us,)
         for name, node in view.nodes.items()
         if node.process == "down" and node.since_us >= event.at_us

@@ -184,7 +184,7 @@ class Rumour(msgspec.Struct, frozen=True):
     crashes: dict[NodeId, tuple[Micros, ...]] = {}
 
     def __hash__(self) -> int:
-        return hash((self.began_us, len(self.learned), len(self.learned_late)))  # `crashes` is not hashable
+        return self.began_us + len(self.learned) + len(self.learned_late)  # `crashes` is not hashable
 
     def find_crash_us(self, node: NodeId, since_us: Micros) -> Micros | None:
         """Return the time of the node's first crash since `since_us`, or None."""

@@ -15,7 +15,7 @@ REGENERATE_HINT = "review the diff; if the change is intended, run: python -m te
 CASES = [pytest.param(scene, size, id=golden_path(scene, size).stem) for scene in SCENES for size in scene.sizes]
 # Other states of screens that the default tier already renders. Their panes have unit tests.
 EXHAUSTIVE_SCENES = {
-    *("raft-progress", "raft-why", "gossip-lag", "gossip-bands", "detector-ascii", "journal"),
+    *("raft-progress", "raft-why", "gossip-lag", "detector-ascii", "journal"),
     *("run-course", "run-findings", "run-ascii", "console-pins", "console-severity", "console-service"),
     *("time", "time-open", "time-line", "time-search", "time-ascii", "time-message"),
 }

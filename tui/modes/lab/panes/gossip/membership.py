@@ -51,12 +51,13 @@ def _describe_view(view: ClusterView, group: Sequence[NodeState], width: int) ->
     peers: dict[tuple[str, Span], list[NodeId]] = defaultdict(list)
     for verb, truth, peer in _judge_peers(view, state):
         peers[verb, truth].append(peer)
+    spans: list[Span] = []
     for names_width in _NAMES_WIDTHS:
         spans = [(f"see{ending} {seen} alive", "" if peers else "good")]
         for verb, items in groupby(sorted(peers.items(), reverse=True), key=lambda item: item[0][0]):
-            for index, ((_, (truth, style)), names) in enumerate(items):
+            for index, ((_, (fact, style)), names) in enumerate(items):
                 spans.append((", " if index else f"; {verb}{ending} ", ""))
-                spans += [(_list_names(tuple(names), names_width), "title"), (f" ({truth})", style)]
+                spans += [(_list_names(tuple(names), names_width), "title"), (f" ({fact})", style)]
         if width_of(spans) <= width:
             break
     return spans

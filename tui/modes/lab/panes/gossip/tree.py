@@ -119,7 +119,8 @@ def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, a
     label_width = max(len(_label(tile)) for tile in tiles)
     columns = area.columns[: _HOP_WIDTH_MAX * (1 + max(tile.hop for tile in tiles))]
     below = Box(columns, area.rows[1:])
-    for tile_width in (label_width + 1 + _DELAY_WIDTH, max(label_width, _DELAY_WIDTH), label_width, name_width):
+    detail_width = max(_DELAY_WIDTH, *(len(tile.note) for tile in tiles))
+    for tile_width in (label_width + 1 + detail_width, max(label_width, detail_width), label_width, name_width):
         if whole := fit_tree(_pair_keys(tiles), tile_width, below, _SHUFFLES):
             stage, lefts = whole
             break
@@ -174,16 +175,14 @@ def _draw_tile(canvas: Canvas, tile: _Tile, box: Box, *, has_glyph: bool, select
     inside = box.columns[1:-1] if has_border else box.columns
     y = box.rows[len(box.rows) // 2]
     label = _label(tile) if has_glyph else _label(tile).removeprefix("◉").replace(" ", "")
-    has_delay = len(label) + _DELAY_WIDTH < len(inside)
-    detail = tile.delay if has_border else tile.note.removesuffix(" it") or tile.delay
-    text = label + (detail if has_delay else "").rjust(len(inside) - len(label))
+    detail = tile.delay if has_border else tile.note or tile.delay
+    has_detail = len(label) + max(_DELAY_WIDTH, len(detail)) < len(inside)
+    text = label + (detail if has_detail else "").rjust(len(inside) - len(label))
     if has_border:
         draw_border(canvas, Node(tile.node, tile.node, tile.style, Label()), box)
-        note = tile.note or ("" if has_delay else tile.delay)
+        note = tile.note or ("" if has_detail else tile.delay)
         put_centred(canvas, inside, y + 1, Label((f" {note} ", note, "")).fitted(len(inside)) if note else "", "dim")
-    # Bare names are packed so closely that filled ones would merge.
-    is_filled = has_glyph and not has_border and tile.style != "dim"
-    canvas.put(inside.start, y, text, f"{tile.style}+inverse" if is_filled else tile.style)
+    canvas.put(inside.start, y, text, tile.style if has_border else f"{tile.style}+tinted+bold")
     if tile.node == selected and tile.style != "dim":
         canvas.put(inside.start + label.index(tile.node), y, tile.node, "badge")
 
