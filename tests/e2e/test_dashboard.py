@@ -95,6 +95,23 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
 
 
 @pytest.mark.exhaustive
+def test_gossip_screen_shows_a_restarted_node_receiving_the_rumor(terminal: OpenTerminal) -> None:
+    t = terminal(80, 24)
+    t.start("live", "--nodes", "3")
+    t.until(QUORUM_OF_THREE, "rumor (at|reached) 3 of 3")
+    t.press("3", ":", *"crash", "Space", *"n3", "Enter")
+    t.until("✖ n3 down", "lost it")
+    t.press("n")
+    t.until("RUMOR 1 ", r"◉ n1 .*▶│◉ n2", "2 of 3 nodes have the rumor: n3 is down")
+    t.press("r")
+    t.until("RUMOR 1 ", "▶│◉ n3", "rumor.* 3 of 3", "All 3 nodes have the rumor", gone="✖ n3")
+    t.press("Tab")
+    t.until("LAG +heartbeats behind", gone="who told whom")
+    t.press("q", "q")
+    assert "over 0" in t.wait_for_exit()
+
+
+@pytest.mark.exhaustive
 def test_timeline_tab_shows_an_election_live_and_in_the_replay(terminal: OpenTerminal, runtime: Path) -> None:
     recording = str(runtime / "traced.flt")
     t = terminal(120, 36)
