@@ -7,6 +7,7 @@ n1 ────┬─▶ n4 ────┬─▶ n9
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from functools import lru_cache, partial
@@ -29,20 +30,40 @@ def arrange_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tu
 
     `deliveries` has (sender, receiver) in the order of arrival. The sender of a root is "".
     """
-    for kept in range(len(deliveries), 0, -1):
-        hops = {"": -1}
-        for sender, node in deliveries[:kept]:
-            hops[node] = hops[sender] + 1
-        pitch = (len(area.columns) + _ARROW_WIDTH) // (max(hops.values()) + 1)
-        row_lengths = range(1, (pitch - _ARROW_WIDTH + 1) // (tile_width + 1) + 1)
-        orders = _list_orders(deliveries[:kept], _SHUFFLES if kept == len(deliveries) else 0)
-        for row_length, order in product(row_lengths, orders):
-            rows = _assign_rows(order, row_length)
-            if max(rows.values()) < len(area.rows):
-                lefts = area.columns[::pitch][: max(hops.values()) + 1]
-                places = {node: (lefts[hops[node]], row) for node, row in rows.items()}
-                return _build_stage(deliveries[:kept], places, tile_width, pitch, area.rows), lefts
-    return Stage({}, (), lambda a, b: ()), range(0)
+    return fit_tree(deliveries, tile_width, area, _SHUFFLES) or fit_first_deliveries(deliveries, tile_width, area)
+
+
+@lru_cache(maxsize=8)
+def fit_first_deliveries(deliveries: tuple[Pair, ...], tile_width: int, area: Box) -> tuple[Stage, range]:
+    sizes = range(1, len(deliveries) + 1)
+    kept = bisect(sizes, False, key=lambda size: not fit_tree(deliveries[:size], tile_width, area, 0))
+    return fit_tree(deliveries[:kept], tile_width, area, 0) or (Stage({}, (), lambda a, b: ()), range(0))
+
+
+def count_hops(tile_width: int, columns: range) -> int:
+    """Return how many hops fit in `columns`, including the origin's."""
+    return (len(columns) + _ARROW_WIDTH) // (tile_width + _ARROW_WIDTH)
+
+
+@lru_cache(maxsize=32)
+def fit_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box, shuffles: int) -> tuple[Stage, range] | None:
+    """Arrange the whole tree, or return None. `shuffles` is the number of other orders of the branches to try."""
+    if not deliveries:
+        return None
+    hops = {"": -1}
+    for sender, node in deliveries:
+        hops[node] = hops[sender] + 1
+    pitch = (len(area.columns) + _ARROW_WIDTH) // (max(hops.values()) + 1)
+    row_lengths = range(1, (pitch - _ARROW_WIDTH + 1) // (tile_width + 1) + 1)
+    widest = max(Counter(hops.values()).values())
+    row_lengths = row_lengths[(widest - 1) // max(1, len(area.rows)) :]  # shorter rows cannot hold the widest hop
+    for row_length, order in product(row_lengths, _list_orders(deliveries, shuffles if row_lengths else 0)):
+        rows = _assign_rows(order, row_length)
+        if max(rows.values()) < len(area.rows):
+            lefts = area.columns[::pitch][: max(hops.values()) + 1]
+            places = {node: (lefts[hops[node]], row) for node, row in rows.items()}
+            return _build_stage(deliveries, places, tile_width, pitch, area.rows), lefts
+    return None
 
 
 def _list_orders(deliveries: Sequence[Pair], shuffles: int) -> list[Sequence[Pair]]:
