@@ -22,7 +22,7 @@ pytestmark = pytest.mark.exhaustive
 
 STEPS = 6_000
 STEPS_PER_FRAME = 25
-SEEDS = (0, 7)
+SEEDS = (0, 7, 10)
 
 
 class Cell(NamedTuple):
@@ -78,7 +78,14 @@ class Truth:
                     break
                 self.held[name][index, log.term_at(index)] = log.slice(index, index)[0]
             for index in range(len(self.committed) + 1, raft.commit + 1):
-                self.committed[index] = log.term_at(index)
+                self.committed[index] = self._find_committed_term(log, index)
+
+    def _find_committed_term(self, log, index):
+        """One step can commit an entry and compact it."""
+        if index >= log.first_index:
+            return log.term_at(index)
+        terms = {term for entries in self.held.values() for each, term in entries if each == index}
+        return max(term for term in terms if term <= log.term_at(log.first_index - 1))
 
 
 def check_claims(truth, cells, text):
