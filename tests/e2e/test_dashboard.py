@@ -338,7 +338,7 @@ def test_write_is_replayed_and_a_stopped_supervisor_is_reported(terminal: OpenTe
     t.press("m")
     t.until("Replaying the write of 'city'")
     t.press("Space", "End")
-    t.until(r"n\d commits entry")
+    t.until(r"n\d commits entry", "put city=Oslo")
     t.press("Escape")
     t.until(QUORUM_OF_THREE)
     supervisor = t.supervisor()

@@ -149,6 +149,7 @@ class Clip:
         if self.focus.protocol != RAFT or not self.is_slow_motion:
             return []
         exchanges = [each for each in list_exchanges(trace, last_step, first_step) if each.uses_one_key]
+        exchanges = [each for each in exchanges if self.focus.key in ("", each.key)]
         return exchanges if len(exchanges) <= _REQUESTS_MAX else []
 
     def _list_requests(self) -> Iterator[_Message]:

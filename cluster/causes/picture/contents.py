@@ -41,6 +41,11 @@ class Exchange(NamedTuple):
         """False for housekeeping, such as opening a session or a checker's scan."""
         return isinstance(unwrap_operation(self.request), Put | Get | Cas | Delete)
 
+    @property
+    def key(self) -> str:
+        operation = unwrap_operation(self.request)
+        return operation.key if isinstance(operation, Put | Get | Cas | Delete) else ""
+
     def describe_request(self) -> str:
         """Return `put x=1` or `get x`."""
         operation = unwrap_operation(self.request)

@@ -74,7 +74,7 @@ def clip_write(run: Footage, key: str, value: str, until_step: int) -> Clip | No
                 if later.node == turn.node and run.trace.int_value(turn.node, "commit", later.step) >= index
             )
             # It has no margins, which would add the workload's writes.
-            return Clip(_narrow(run, turn.at_us, next(commits_us, turn.at_us + _ROUTINE_US)), Focus())
+            return Clip(_narrow(run, turn.at_us, next(commits_us, turn.at_us + _ROUTINE_US)), Focus(key=key))
     return None
 
 

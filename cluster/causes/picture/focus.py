@@ -93,6 +93,7 @@ class Focus(msgspec.Struct, frozen=True):
         peer: For `SUSPICION`, the node that the others monitor.
         rumour: For `RUMOUR`, any node's report of the rumor, or None if there is no rumor.
         is_detailed: Whether a picture of `RAFT` is detailed. That needs a simulated run, which records the replies.
+        key: For `RAFT`, the key whose requests are drawn, or "" for all keys.
     """
 
     rumour_noun: ClassVar[str] = "rumor"
@@ -101,6 +102,7 @@ class Focus(msgspec.Struct, frozen=True):
     peer: NodeId = ""
     rumour: RumourReceived | None = None
     is_detailed: bool = False
+    key: str = ""
 
     @property
     def shows_details(self) -> bool:
