@@ -59,6 +59,11 @@ class Truth:
     def can_commit(self, node):
         return node in self.leaders and self.has_majority(node, self.reached_by(node) - self.broken_disks)
 
+    def has_connected_majority(self):
+        """Accept any node's configuration, because they differ during a membership change."""
+        groups = [self.reached_by(node) - self.broken_disks for node in self.running - self.broken_disks]
+        return any(self.has_majority(node, group) for node, raft in self.rafts.items() if raft for group in groups)
+
     def can_be_elected(self, nodes):
         voters = {node for node in self.running - self.broken_disks if self.rafts[node]}
         ends = {node: (self.rafts[node].state.log.last_term, self.rafts[node].state.log.last_index) for node in voters}
@@ -140,7 +145,9 @@ def check_truth(frame, truth):
             assert all(map(truth.can_commit, frame.leaders))
         if "NO QUORUM" in heading:
             assert not truth.can_be_elected(nodes)
-    if frame.says("elect a new leader|starts an election"):
+    if frame.says("starts? an election"):  # it can still fail, if the best-connected voters have short logs
+        assert truth.has_connected_majority()
+    if frame.says("elect a new leader"):
         assert truth.can_be_elected(truth.running), "no election can succeed"
     if frame.says("No leader can be elected|no other can be elected") and "hang" not in frame.bar:
         assert not truth.can_be_elected(truth.running)

@@ -273,7 +273,7 @@ def _narrate_leaderless(view: ClusterView) -> Sentence | None:
     if (paused := current_leader(view)) is not None:
         return (
             f"Leader {paused.node} (term {paused.term}) is paused. "
-            "Without its heartbeats, the followers elect a new leader.",
+            "Without its heartbeats, the followers start an election.",
             "warn",
         )
     return "No leader. The first voter whose election timeout expires starts an election.", "warn"
