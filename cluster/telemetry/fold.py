@@ -244,6 +244,7 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
     return replace(
         view,
         group=event,
+        committed_group=event if event.is_committed else view.committed_group,
         lab=replace(view.lab or lab, voters=membership.voters, quorum=len(membership.voters) // 2 + 1),
     )
 

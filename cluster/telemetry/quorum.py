@@ -158,19 +158,28 @@ def quorum_size(view: ClusterView) -> int:
     return len(voters_of(view)) // 2 + 1
 
 
-def _voter_sets(view: ClusterView) -> tuple[tuple[NodeId, ...], ...]:
-    outgoing = view.group.membership.outgoing if view.group else ()
-    return (voters_of(view), outgoing) if outgoing else (voters_of(view),)
+def _voter_sets(view: ClusterView, nodes: Collection[NodeId]) -> tuple[tuple[NodeId, ...], ...]:
+    """Return the sets of voters of the newest configuration that one of `nodes` has in its log."""
+    group = view.group
+    if group is None:
+        return (voters_of(view),)
+    if not group.is_committed and view.committed_group is not None and group.node not in nodes:
+        states = (node.state for name, node in view.nodes.items() if name in nodes)
+        if not any(state is not None and state.last_index >= group.index for state in states):
+            return view.committed_group.membership.voter_sets
+    return (voters_of(view), group.membership.outgoing) if group.membership.is_joint else (voters_of(view),)
 
 
 def count_voters(view: ClusterView, nodes: Collection[NodeId]) -> Tally:
     """Count the voters among `nodes`. Joint consensus needs two majorities, so count the one that is harder to get."""
-    tallies = (Tally(len({*voters}.intersection(nodes)), len(voters)) for voters in _voter_sets(view))
+    tallies = (Tally(len({*voters}.intersection(nodes)), len(voters)) for voters in _voter_sets(view, nodes))
     return min(tallies, key=lambda tally: tally.found - tally.needed)
 
 
 def running_voters(view: ClusterView) -> list[NodeId]:
-    voters = dict.fromkeys(voter for voters in _voter_sets(view) for voter in voters)
+    """Return the running nodes that vote in the newest configuration, or in the committed one."""
+    voter_sets = (*_voter_sets(view, view.nodes), *_voter_sets(view, ()))
+    voters = dict.fromkeys(voter for voters in voter_sets for voter in voters)
     return [voter for voter in voters if voter in view.nodes and is_running(view.nodes[voter])]
 
 

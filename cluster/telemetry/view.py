@@ -309,6 +309,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     now_us: Micros = 0
     nodes: dict[NodeId, NodeView] = {}
     group: MembershipReported | None = None  # the newest cluster membership that a leader reported
+    committed_group: MembershipReported | None = None  # the newest of those that is committed
     plan: FaultPlan = FaultPlan()  # the combined effect of the active link, clock and disk faults
     sides: tuple[tuple[NodeId, ...], ...] = ()  # the nodes on each side of a partition; one side if there is none
     faults: dict[int, FaultView] = {}  # the active faults, by ID

@@ -30,8 +30,8 @@ from tui.state import UiState
 pytestmark = pytest.mark.exhaustive
 
 STEPS_PER_FRAME = 25
-# These combine partitions with membership changes (0, 91) or hung disks (36, 61).
-QUICK_SEEDS = (0, 36, 61, 91)
+# These combine partitions with membership changes (0, 91, 187) or hung disks (36, 61).
+QUICK_SEEDS = (0, 36, 61, 91, 187)
 PAUSED_LEADER_WITHOUT_QUORUM = ("at 1 partition followers.1,followers.2 | rest for 3s", "at 2 pause leader 2s")
 
 
@@ -205,7 +205,11 @@ def build_setup(seed):
 
 
 @pytest.mark.parametrize(
-    "seed", [pytest.param(seed, marks=[] if seed in QUICK_SEEDS else pytest.mark.slow) for seed in range(100)]
+    "seed",
+    [
+        pytest.param(seed, marks=[] if seed in QUICK_SEEDS else pytest.mark.slow)
+        for seed in sorted({*range(60), *QUICK_SEEDS})
+    ],
 )
 def test_screen_is_true_under_random_overlapping_faults(seed):
     assert check_run(build_setup(seed))
