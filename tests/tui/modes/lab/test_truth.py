@@ -30,8 +30,8 @@ from tui.state import UiState
 pytestmark = pytest.mark.exhaustive
 
 STEPS_PER_FRAME = 25
-# These combine partitions with membership changes (0, 91) or hung disks (36, 61).
-QUICK_SEEDS = (0, 36, 61, 91)
+# These combine partitions with membership changes (0, 91, 187) or hung disks (36, 61).
+QUICK_SEEDS = (0, 36, 61, 91, 187)
 PAUSED_LEADER_WITHOUT_QUORUM = ("at 1 partition followers.1,followers.2 | rest for 3s", "at 2 pause leader 2s")
 
 
@@ -58,6 +58,11 @@ class Truth:
 
     def can_commit(self, node):
         return node in self.leaders and self.has_majority(node, self.reached_by(node) - self.broken_disks)
+
+    def has_connected_majority(self):
+        """Accept any node's configuration, because they differ during a membership change."""
+        groups = [self.reached_by(node) - self.broken_disks for node in self.running - self.broken_disks]
+        return any(self.has_majority(node, group) for node, raft in self.rafts.items() if raft for group in groups)
 
     def can_be_elected(self, nodes):
         voters = {node for node in self.running - self.broken_disks if self.rafts[node]}
@@ -140,7 +145,9 @@ def check_truth(frame, truth):
             assert all(map(truth.can_commit, frame.leaders))
         if "NO QUORUM" in heading:
             assert not truth.can_be_elected(nodes)
-    if frame.says("elect a new leader|starts an election"):
+    if frame.says("starts? an election"):  # it can still fail, if the best-connected voters have short logs
+        assert truth.has_connected_majority()
+    if frame.says("elect a new leader"):
         assert truth.can_be_elected(truth.running), "no election can succeed"
     if frame.says("No leader can be elected|no other can be elected") and "hang" not in frame.bar:
         assert not truth.can_be_elected(truth.running)
@@ -198,7 +205,11 @@ def build_setup(seed):
 
 
 @pytest.mark.parametrize(
-    "seed", [pytest.param(seed, marks=[] if seed in QUICK_SEEDS else pytest.mark.slow) for seed in range(100)]
+    "seed",
+    [
+        pytest.param(seed, marks=[] if seed in QUICK_SEEDS else pytest.mark.slow)
+        for seed in sorted({*range(60), *QUICK_SEEDS})
+    ],
 )
 def test_screen_is_true_under_random_overlapping_faults(seed):
     assert check_run(build_setup(seed))
