@@ -10,7 +10,6 @@ from cluster.telemetry.quorum import (
     current_leader,
     has_quorum_contact,
     largest_voter_group,
-    leader_of_side,
     quorum_size,
     reachable_voters,
 )
@@ -20,7 +19,7 @@ from tui.widgets.drawing.node_glyphs import display_states
 
 def test_the_present_leader_is_that_of_the_highest_term() -> None:
     view = sample.split_brain()
-    leader, stale = current_leader(view), leader_of_side(view, 1)
+    leader, stale = current_leader(view), view.nodes["n4"].state
     assert leader is not None
     assert stale is not None
     assert (leader.node, leader.term) == ("n3", 8)
