@@ -69,7 +69,7 @@ def render_strips(
         )
     ]
     if entries_per_cell > 1:
-        long = f", max of {entries_per_cell}"
+        long = f" (a cell shows the highest of {entries_per_cell})"
         short = f" 1:{entries_per_cell}"
         lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
     for name in names:

@@ -24,12 +24,14 @@ _NAMES_WIDTHS = (60, 30, 20, 12, 0)  # a list of names gets the first of these w
 
 def render_views(view: ClusterView, width: int, height: int) -> list[Row]:
     """Return a rule and a line for each view, the most common first, in at most `height` rows."""
-    by_digest: dict[int, list[NodeState]] = defaultdict(list)
+    # Nodes on different sides need separate lines even for the same view, because different peers are cut off.
+    by_view: dict[tuple[int, frozenset[NodeId]], list[NodeState]] = defaultdict(list)
     for state in current_reports(view):
-        by_digest[state.membership_digest].append(state)
-    groups = sorted(by_digest.values(), key=len, reverse=True)
-    summary = f"  {len(groups)} views of who is alive" if len(groups) > 1 else "  who is seen as alive"
-    title = (("MEMBERSHIP", "heading"), (summary, "warn" if len(groups) > 1 else "dim"))
+        by_view[state.membership_digest, _find_cut_off_peers(view, state.node)].append(state)
+    groups = sorted(by_view.values(), key=len, reverse=True)
+    view_count = len({digest for digest, _ in by_view})
+    summary = f"  {view_count} views of who is alive" if view_count > 1 else "  who is seen as alive"
+    title = (("MEMBERSHIP", "heading"), (summary, "warn" if view_count > 1 else "dim"))
     lines = [render_rule(title, width, (("tab", "key"), (" lag matrix", "dim")))]
     if not groups:
         return [*lines, ((" No node is reporting.", "dim"),)]
@@ -63,11 +65,15 @@ def _describe_view(view: ClusterView, group: Sequence[NodeState], width: int) ->
     return spans
 
 
+def _find_cut_off_peers(view: ClusterView, node: NodeId) -> frozenset[NodeId]:
+    groups = view.connectivity[-1].separated if view.connectivity else ()
+    return next((peers for nodes, peers in groups if node in nodes), frozenset())
+
+
 def _judge_peers(view: ClusterView, state: NodeState) -> Iterator[tuple[str, Span, NodeId]]:
     """Yield the opinion and the real state of each peer that is suspected, or that should be."""
     suspects = convicted_peers(state)
-    groups = view.connectivity[-1].separated if view.connectivity else ()
-    separated = next((peers for nodes, peers in groups if state.node in nodes), frozenset())
+    separated = _find_cut_off_peers(view, state.node)
     for peer in (each.node for each in state.peer_statuses):
         verb = "suspect" if peer in suspects else "still trust"
         process = view.nodes[peer].process

@@ -24,6 +24,16 @@ def test_each_side_has_a_line_with_the_real_state_of_its_suspects():
     ]
 
 
+def test_sides_that_still_share_a_view_have_separate_lines():
+    view = sample.healthy()
+    left, right = frozenset({"n1", "n2", "n3", "n4"}), frozenset({"n5"})
+    cut = sample.replace(sample.split_brain().connectivity[-1], separated=((left, right), (right, left)))
+    assert lines(render_views(sample.replace(view, connectivity=(cut,)), 80, 4))[1:] == [
+        " n1–n4  see all 5 alive; still trust n5 (cut off)",
+        " n5     sees all 5 alive; still trusts n1–n4 (cut off)",
+    ]
+
+
 def test_false_suspicion_is_marked():
     view = sample.healthy()
     rows = render_views(fold(view, suspecting(view, "n1", "n2")), 80, 4)
