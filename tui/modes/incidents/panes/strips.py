@@ -69,9 +69,9 @@ def render_strips(
         )
     ]
     if entries_per_cell > 1:
-        long = f" (a cell shows the highest of {entries_per_cell})"
-        short = f" 1:{entries_per_cell}"
-        lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
+        notes = (f" (a cell shows the highest of {entries_per_cell})", f", max of {entries_per_cell}")
+        fitting = (note for note in notes if width_of(lines[0]) + len(note) <= width)
+        lines[0].append((next(fitting, f" 1:{entries_per_cell}"), "dim"))
     for name in names:
         cells = _render_strip(column, strips[name], entries_per_cell)
         lines.append(

@@ -36,7 +36,7 @@ def test_entries_are_shades_and_marks_are_glyphs() -> None:
 def test_pooled_entries_show_the_maximum_and_a_heading_note() -> None:
     run = sketch({"levels": "0000" * 9 + "0900", "marked": [0]}, {"levels": "0" * 20})
     shown = strips.render_strips(run, LEFT + 21, 3)
-    assert "highest of 2" in lines(shown)[0]
+    assert "max of 2" in lines(shown)[0]
     assert drawn(run, 20, 3) == ["◆" + "·" * 17 + "█·", "·" * 10]
     assert style_of(shown, "█") == "bad"
 
