@@ -464,6 +464,8 @@ class LabController(Controller):
     def send(self, text: str) -> None:
         """Send a command without confirmation."""
         self._last_command = text
+        if text.lower().startswith(("rumor", "rumour")):  # show the new rumor, even if an older one was selected
+            self._store.dispatch(r.StateChanged(replace(self._state, rumour_index=0)))
         self._dashboard.submit(text)
 
     # ---- prompts ----------------------------------------------------------------------------------------------------

@@ -37,7 +37,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     },
 )
 # The keys that matter more on the Gossip screen.
-_GOSSIP_PRIORITIES = {"detector": 1, "tune": 2, "rumour": 3}
+_GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3}
 _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},

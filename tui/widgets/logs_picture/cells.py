@@ -81,7 +81,7 @@ def _word_cell(grid: Grid, log: Log, column: range, *, is_narrow: bool) -> tuple
 
 def write_note(standing: Standing, width: int) -> Span:
     """Say what is wrong with a log, if that fits into `width` cells."""
-    wordings: tuple[str, ...] = ()
+    wordings: tuple[str, ...] = (standing.node.obstacle,) if standing.node.obstacle else ()
     if standing.behind:
         lag = f"{standing.behind} behind"
         cause = f": {standing.node.obstacle}" if standing.node.obstacle else ""

@@ -362,3 +362,9 @@ def test_dot_without_previous_command_reports_error() -> None:
     dashboard = Bench().press("full_stop")
     assert dashboard.sent == []
     assert len(dashboard.said) == 1
+
+
+def test_starting_a_rumor_selects_it_instead_of_an_older_one() -> None:
+    bench = Bench(screen="gossip", rumour_index=1)
+    assert bench.press("n").sent[0].startswith("rumo")
+    assert bench.store.ui.mode_state(LabState).rumour_index == 0

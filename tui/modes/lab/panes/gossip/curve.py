@@ -74,7 +74,7 @@ def _draw(
     columns = range(_AXIS_WIDTH, width - _END_WIDTH)
     delays = [delay_us for delay_us, _ in changes]
     node_count = len(expected)
-    lowest = min(1, *(number for _, number in changes))
+    lowest = 0 if is_withdrawn else min(1, *(number for _, number in changes))
 
     def find_y(number: int) -> int:
         # Only the whole cluster reaches the top row, however few nodes are missing.
@@ -88,13 +88,15 @@ def _draw(
     for burst in _place_bursts(delays, max(MS, expected[-1]), columns):
         if burst.start_us:  # a row can stand for several numbers
             canvas.put(burst.columns.start - len(f" {held} "), find_y(held), f" {held} ", "title")
-            held = changes[bisect_right(delays, burst.start_us) - 1][1]  # differs if a burst has been omitted
         _label_burst(canvas, burst, axis_y)
         for index, x in enumerate(burst.columns):
             delay_us = burst.start_us + burst.length_us * index / len(burst.columns)
             canvas.put_cell((x, find_y(bisect_right(expected, delay_us))), "┄", "dim")
             before, held = held, changes[bisect_right(delays, delay_us) - 1][1]
             _draw_step(canvas, x, find_y(before), find_y(held))
+    if is_withdrawn:  # the nodes do not report when they drop it
+        _draw_step(canvas, columns[-1], find_y(held), find_y(0))
+        held = 0
     canvas.put(columns.stop + 1, find_y(held), "withdrawn" if is_withdrawn else f"{held} of {node_count}", "title")
     canvas.put(columns.stop + 1, axis_y, "" if is_withdrawn else "now", "axis")
     key: Row = (("━", "good"), (" actual  ┄ expected", "dim"))

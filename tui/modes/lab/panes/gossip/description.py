@@ -46,10 +46,7 @@ def describe_reach(view: ClusterView, reach: Reach) -> Sentence:
         origin = reach.deliveries[0].node
         if origin not in view.nodes:
             return f"The rumor was part of {origin}'s state, and is dropped because {origin} was forgotten.", ""
-        return (
-            f"The rumor's origin, {origin}, restarted without it. Each node drops it on seeing {origin}'s new state.",
-            "",
-        )
+        return f"The rumor is gone: it was part of {origin}'s state, and {origin} restarted with an empty one.", ""
     if not reach.holders:
         return "The rumor is lost: it was only in memory, and every node that had it has crashed.", "bad"
     if not reach.missing:

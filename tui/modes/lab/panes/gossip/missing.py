@@ -21,7 +21,7 @@ _LOOKS = {
     Absence.CUT_OFF: ("○", "cut off", "follower"),
     Absence.DOWN: ("✖", "down", "dead"),
     Absence.PAUSED: ("‖", "paused", "paused"),
-    Absence.NO_SOURCE: ("○", "waiting", "follower"),
+    Absence.NO_SOURCE: ("○", "no source", "follower"),
     Absence.NOT_YET: ("○", "not yet", "follower"),
 }
 

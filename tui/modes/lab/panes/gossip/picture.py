@@ -62,5 +62,5 @@ def _render_title(view: ClusterView, ui: UiState, rumour: Rumour, note: str, wid
     if len(rumours) == 1:
         return render_rule(title, width)
     keys = ("{ }" if ui.mode == "REPLAY" else "[ ]", "key")
-    position = (f"rumor {rumours.index(rumour) + 1} of {len(rumours)}  ", "dim")
-    return render_rule(title, width, (position, keys, (" select", "dim")), (position, keys), (keys,))
+    age = ("newest  " if rumour is rumours[-1] else "not the newest  ", "dim")
+    return render_rule(title, width, (age, keys, (" other rumors", "dim")), (age, keys), (keys,))

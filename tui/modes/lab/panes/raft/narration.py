@@ -76,7 +76,7 @@ def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Sent
     origin = f" (term {terms.pop()})" if len(terms) == 1 else ""
     return (
         f"Uncommitted {entries}{origin} on {names} will be overwritten: "
-        f"{rival} has committed a different entry {index} (term {rival_term}).",
+        f"{rival} has a different, committed entry {index} (term {rival_term}).",
         "warn",
     )
 

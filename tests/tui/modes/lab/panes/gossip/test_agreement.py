@@ -26,7 +26,7 @@ WORDS = {
     "cut off": "cut off by the partition",
     "down": "down",
     "paused": "paused",
-    "waiting": "for a paused node",
+    "no source": "for a paused node",
     "not yet": "not received it yet",
 }
 
@@ -85,7 +85,7 @@ def find_truth(hosts, cuts):
             return "paused" if node in alive else "down"
         if holders and node not in flood(holders):
             return "cut off"
-        return "not yet" if node in flood(holders & running) else "waiting"
+        return "not yet" if node in flood(holders & running) else "no source"
 
     return holders, {node: explain(node) for node in hosts if node not in holders}
 
@@ -126,7 +126,7 @@ def check_frame(view, hosts, senders, cuts):
         assert hosts["n1"].epoch > 1
         assert "n1" not in holders
         assert (read_tree(tree), drawn_missing, card_row) == ({}, {}, "")
-        assert "origin, n1, restarted" in sentence
+        assert "n1 restarted with an empty one" in sentence
         return {"withdrawn"}
     total = f"{len(holders)} of {len(hosts)}"
     assert re.search(rf"rumor.* {total}", bar)

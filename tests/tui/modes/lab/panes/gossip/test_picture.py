@@ -71,11 +71,16 @@ def test_curve_omits_the_time_in_which_nothing_changes():
 def test_rumors_are_selected_newest_first():
     view = sample.spread(sample.spread(sample.healthy(), {}, text="older"), {}, origin="n1", text="newer")
     titles = [lines(picture.rows(view, ui_state(rumour_index=index), 80, 18))[0] for index in (0, 1, 9)]
-    found = [re.search(r"“(\w+)”.*rumor (\d) of 2", title).groups() for title in titles]
-    assert found == [("newer", "2"), ("older", "1"), ("older", "1")]
+    found = [re.search(r"“(\w+)”.*─ (.*newest)", title).groups() for title in titles]
+    assert found == [("newer", "newest"), ("older", "not the newest"), ("older", "not the newest")]
 
 
 @pytest.mark.parametrize(("observer", "hint"), [(False, " Press n to start a rumor."), (True, "")])
 def test_without_a_rumor_the_sentence_predicts_its_spread(observer, hint):
     text = joined_text(description.rows(sample.healthy(), UiState(observer=observer), 120, 2))
     assert text.strip() == f"Without faults, a rumor should reach 5 nodes in about 55 ms.{hint}"
+
+
+def test_curve_of_a_withdrawn_rumor_ends_at_zero():
+    rows = curve._draw(((0, 1), (20_000, 2), (30_000, 3)), (0, 20_000, 40_000), True, 80, 7)
+    assert line_with(rows, "withdrawn").lstrip().startswith("0 ┤")
