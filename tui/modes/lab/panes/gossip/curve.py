@@ -77,8 +77,8 @@ def _draw(
     lowest = 0 if is_withdrawn else min(1, *(number for _, number in changes))
 
     def find_y(number: int) -> int:
-        # Only the whole cluster reaches the top row, however few nodes are missing.
-        level = round((number - lowest) * (axis_y - 1) / max(1, node_count - lowest))
+        # The top and the bottom row have a label, so only those exact numbers may be drawn in them.
+        level = max(number > lowest, round((number - lowest) * (axis_y - 1) / max(1, node_count - lowest)))
         return 0 if number >= node_count else max(1, axis_y - 1 - level)
 
     labels = {find_y(number): f"{number} ┤" for number in (lowest, node_count)}
