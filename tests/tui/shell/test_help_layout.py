@@ -101,7 +101,7 @@ def test_legend_explains_every_symbol_on_the_golden_screens(scenes: str, ui: UiS
 
 def test_legend_belongs_to_the_current_screen() -> None:
     raft, run = UiState(screen="raft"), UiState(screen="run")
-    assert line_with(legend_rows(raft, "", 72), "commit index").startswith("┃")
+    assert line_with(legend_rows(raft, "", 72), "commit index").startswith("↑")
     assert line_with(legend_rows(run, "", 72), "ledger").startswith("┃")
     assert line_with(legend_rows(replace(run, ascii=True), "", 72), "ledger").startswith("|")
     assert "commit index" not in joined_text(legend_rows(run, "", 72))

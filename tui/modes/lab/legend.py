@@ -81,6 +81,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("✗", "bad", "overwritten, now or later: a different entry is committed"),
             Symbol("?", "warn", "differs from another log, and neither is committed"),
             Symbol("↑", "good", "highest commit index, or the first index at which logs differ"),
+            Symbol("└", "dim", "the entries that the node above had before they were overwritten"),
         ],
         "Leaders": [
             Symbol("━ ╍", "leader", "leader active, leader paused", "= -"),

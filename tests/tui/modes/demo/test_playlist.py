@@ -175,7 +175,8 @@ def test_question_answers_and_labels_are_complete(slug, width, height):
     demo = view.incident.demo
     question = " ".join(" ".join(render(stage, view, "question", width, height - BARS_HEIGHT)).split())
     assert all(text in question for text in (demo.summary, demo.question, demo.correct_answer, *demo.wrong_answers))
-    assert " ".join(render(stage, view, "lesson", width, height - BARS_HEIGHT)).count(demo.headline_number.title) >= 2
+    lesson = " ".join(render(stage, view, "lesson", width, height - BARS_HEIGHT))
+    assert len(re.findall(re.escape(demo.headline_number.title).replace(r"\(s\)", "s?"), lesson)) >= 2
 
 
 @pytest.mark.exhaustive(keep=2)

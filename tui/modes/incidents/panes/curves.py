@@ -25,7 +25,7 @@ from scenarios.watch.run_view import RunView, Sample
 from tui.state import Row, Span
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
-from tui.widgets.drawing.spans import clip, duration, group_digits
+from tui.widgets.drawing.spans import clip, duration, group_digits, width_of
 
 CHART_HEIGHT_MAX = 8
 CHART_HEIGHT_MIN = 2  # a title, and one row of the curve
@@ -242,7 +242,10 @@ class _LargeChart:
         legend = self._draw_layers(curve, samples, groups, positive, limit)
         if limit and limit * len(positive) < curve.full / 2:  # its line has moved up to the first row's edge
             legend.append(("  (not to scale below the limit)", "dim"))
-        self._put_row(1, rows[0], [(curve.title.removesuffix(":"), "title"), *legend])
+        title = [(curve.title.removesuffix(":"), "title"), *legend]
+        while len(title) > 1 and width_of(title) >= self.canvas.width:
+            title.pop()
+        self._put_row(1, rows[0], title)
         for y, value in ((rows[-1], -curve.depth), (positive[0], 0), (positive[-1], curve.full)):
             self.canvas.put(0, y, f"{_format_value(value):>{self._left - 1}}", "axis")
         if limit:

@@ -160,7 +160,7 @@ def serve(gateways: list[str]) -> RunView:
 def test_only_a_value_above_the_limit_crosses_its_line() -> None:
     levels = run({1: 200, 6: 201, 11: 6_000, 16: 0}, 21, view=CHART)
     assert draw_large(levels, levels) == [
-        " tokens",
+        " tokens  (not to scale below the limit)",
         " 6 000" + " " * 21 + "█" * 10,
         " " * 27 + "█" * 10,
         " " * 27 + "█" * 10,
@@ -198,7 +198,7 @@ def test_faults_and_steps_are_marked_once_they_have_happened() -> None:
 def test_count_is_stacked_by_a_field() -> None:
     both = serve(["b"] * 6 + ["a"] * 2)
     lines = draw_large(both, both, height=6, ascii=True)
-    assert lines[0] == " served  # a  % b"
+    assert lines[0] == " served  # a  % b  @ mixed"
     assert [line[-1] for line in lines[1:5]] == ["%", "%", "%", "#"]
     # A group has the same glyph in both runs.
     assert [line[-1] for line in draw_large(serve(["b"] * 8), both, height=6, ascii=True)[1:5]] == ["%"] * 4
