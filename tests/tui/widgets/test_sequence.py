@@ -52,7 +52,7 @@ def test_short_picture_keeps_the_harm_its_fault_and_the_current_step_and_counts_
     steps[2] = Step(2, "PAUSED", receiver="a", tone="paused")
     steps[20] = replace(steps[20], tone="harm")
     text = "\n".join(draw(steps, (60, 6)))
-    assert all(part in text for part in ("PAUSED", "✖ step 20.", "5/30"))
+    assert all(part in text for part in ("PAUSED", "✖ step 20.", "25 more"))
     assert "step 9." in "\n".join(draw(steps, (60, 6), happened_count=10))
 
 
