@@ -85,8 +85,8 @@ def test_every_frame_has_closed_borders(tmp_path: Path, columns: int, lines: int
         terminal.wait_for("SUSPECTED BY")
         for key, word, gone in (
             ("2", "RAFT", "SUSPECTED BY"),
-            ("3", "GOSSIP", "RAFT"),
-            ("6", "FAULTS", "GOSSIP"),
+            ("3", "MEMBERSHIP", "RAFT"),
+            ("6", "FAULTS", "MEMBERSHIP"),
             ("1", "SUSPECTED BY", "JOURNAL"),
         ):
             terminal.type(key)
