@@ -29,7 +29,7 @@ class LabScreen(ModeScreen):
         if name == self.SUMMARY_BAR_ID:
             text = f"No data for {ui.silent_s} s: this screen is out of date"
             return fit([[(text.center(width), "badge.warn")]], width, height)
-        text = "The lab's supervisor is stopped or overloaded. Commands stay pending, and run when it continues."
+        text = "The supervisor is stopped, overloaded or disconnected. Pending commands run only if it recovers."
         return fit(wrap_narration(text, "warn", ui, width, height), width, height, ascii=ui.ascii)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
