@@ -101,7 +101,7 @@ _PROTOCOL_LEGENDS: dict[str, Legend] = {
     "raft": {
         "Logs": LAB_LEGENDS["raft"]["Logs"],
         "Leaders": LAB_LEGENDS["raft"]["Leaders"],
-        "Nodes": [*_NODE_SYMBOLS, _SELECTION_SYMBOL, Symbol("╳", "bad", "partition between the rows above and below")],
+        "Nodes": [*_NODE_SYMBOLS, _SELECTION_SYMBOL],
         "Checker": _CHECKER_SYMBOLS,
     },
     "gossip": {
