@@ -28,6 +28,7 @@ from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_record_files, verify
 from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates
+from scenarios.watch.picture.builder import list_run_events
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.marks import slow_except
@@ -174,6 +175,16 @@ def test_picture_agrees_with_the_records_and_the_oracle(card: IncidentSpec, real
     assert card.view.picture is not None
     for variant in VARIANTS:
         check_picture(card, Path(real_runs.outcome(card.slug, variant).run_dir))
+
+
+@pytest.mark.exhaustive
+def test_picture_names_the_promoted_redis_from_a_record_of_its_own(real_runs: RealRuns) -> None:
+    slug = "split-brain-scheduler"
+    run = apply_updates(
+        RunView(), load_updates(load_incident(slug).spec, Path(real_runs.outcome(slug, "broken").run_dir))
+    )
+    grants = [event.step for event in list_run_events(run) if event.step.record.startswith("picture/")]
+    assert "redis2" in {step.sender for step in grants}
 
 
 @pytest.mark.slow
