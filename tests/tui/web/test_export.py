@@ -230,8 +230,9 @@ async def test_playlist_goes_from_the_question_to_the_lesson(playlist_url, brows
     await advance_to("w1 is paused")
     await wait_for_text(page, "lock, token 2")
     await page.keyboard.press(",")
-    picture = await page.text_content("#rows")
-    assert ("lock expires" in picture, "lock, token 2" in picture) == (True, False)  # exactly one step back
+    # The screen is painted in the next animation frame, so the key's effect is not there at once.
+    await expect(page.locator("#rows")).not_to_contain_text("lock, token 2", timeout=TIMEOUT_MS)
+    assert "lock expires" in await page.text_content("#rows")  # exactly one step back
     await advance_to("10 customers were charged twice")
     await wait_for_text(page, "charge again")
     await advance_to("Which change fixes the failure?")
