@@ -45,7 +45,7 @@ def list_talks(ctx: click.Context) -> Iterable[str]:
 
 
 def list_systems(ctx: click.Context) -> Iterable[str]:
-    from scenarios.drill.servers.definition import SYSTEMS
+    from scenarios.drill.servers.systems import SYSTEMS
 
     return SYSTEMS
 

@@ -197,7 +197,7 @@ class Application:
         return Request(operation, order, began_s, self._clock(), f"no response within {timeout_ms} ms"), False
 
     async def _write(self, order: int, *, is_retry: bool) -> tuple[Request, bool]:
-        value = self._ledger.place(order)
+        value = self._ledger.place(order, self.deployment.value_suffix)
         if is_retry and not self.deployment.settings["idempotency"]:
             self._ledger.add_key(order)
         key = self._ledger.list_keys(order)[-1]

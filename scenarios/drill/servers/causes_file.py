@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import random
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import Any, Literal
 
 import msgspec
@@ -22,11 +24,14 @@ from cluster.text.schema import SchemaCheck
 from scenarios.drill.engine.server_outcome import Diagnostic
 from scenarios.drill.servers.alerts import BUILT_IN_ALERTS
 from scenarios.drill.servers.deployment import FIRST_RELEASE, Release, parse_settings
+from scenarios.drill.servers.extension import extend_document
 from scenarios.drill.servers.operations import USAGES
 from scenarios.drill.servers.requirements import Requirement
+from scenarios.drill.servers.systems import SYSTEMS, find_shipped_files, normalize_system
 from scenarios.spec.causes import RANDOM_CAUSE
 
 INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds
+RUNBOOK_FILE = "RUNBOOK"  # in the trainee's home directory
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
@@ -114,6 +119,8 @@ class ShellTable(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
+    extends: str = ""
+    runbook: str = ""
     service: str = "Order store"
     summary: str = ""
     roles: dict[str, str] = {}
@@ -128,7 +135,7 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     health: dict[str, HealthCheck] = {}
     failover: FailoverTable | None = None
     alert: dict[str, ProbeAlert] = {}
-    cause: dict[str, ServerCause]
+    cause: dict[str, ServerCause] = {}
 
     @property
     def families(self) -> list[str]:
@@ -141,12 +148,13 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
 
 def read_causes_file(path: str, seed: int) -> CausesFile:
     """Return the file with the values of `[vary]` that `seed` selects. Raise `UsageError` if it is invalid."""
-    try:
-        document = parse_toml(read_text(path, SERVER_FILE_BYTES_MAX))
-    except DocumentError as error:
-        raise UsageError(f"{error.location(path)}: invalid TOML: {error.reason}") from None
-    if errors := SchemaCheck(document, CausesFile, errors_max=1).errors:
-        raise ServerFileError(path, *errors[0])
+    document = _read_document(path)
+    if "extends" in document:
+        if (system := normalize_system(document["extends"])) not in SYSTEMS:
+            reason = f"expected {', '.join(SYSTEMS)}, not {quote(document['extends'])}{did_you_mean(system, SYSTEMS)}"
+            raise ServerFileError(path, "extends", reason)
+        _, shipped_path = find_shipped_files(system)
+        document = extend_document(_read_document(shipped_path), document)
     file = msgspec.convert(document, CausesFile)
     values: dict[str, str] = {}
     for key, candidates in file.vary.items():
@@ -155,6 +163,36 @@ def read_causes_file(path: str, seed: int) -> CausesFile:
             raise ServerFileError(path, f"vary.{key}", "expected at least one value for each name")
         values.update(zip(names, random.Random(f"{seed}/{key}").sample(candidates, len(names)), strict=True))
     return fill_placeholders(file, values, path)
+
+
+def _read_document(path: str) -> dict[str, Any]:
+    try:
+        document = parse_toml(read_text(path, SERVER_FILE_BYTES_MAX))
+    except DocumentError as error:
+        raise UsageError(f"{error.location(path)}: invalid TOML: {error.reason}") from None
+    if errors := SchemaCheck(document, CausesFile, errors_max=1).errors:
+        raise ServerFileError(path, *errors[0])
+    return document
+
+
+def list_own_causes(path: str) -> tuple[str, ...]:
+    """Return the names of the causes that a file defines, without those of the drill that it extends."""
+    return tuple(_read_document(path).get("cause", ()))
+
+
+def read_runbook(file: CausesFile, path: str) -> str:
+    """Return the text of the runbook that the causes file at `path` names, or "" if it names none."""
+    if not file.runbook:
+        return ""
+    if "://" in file.runbook:
+        raise ServerFileError(path, "runbook", "expected the path of a text file; save the page as one")
+    try:
+        text = read_text(str(Path(path).absolute().parent / os.path.expanduser(file.runbook)), SERVER_FILE_BYTES_MAX)
+    except UsageError as error:
+        raise ServerFileError(path, "runbook", str(error)) from None
+    if not text.strip():
+        raise ServerFileError(path, "runbook", f"{quote(file.runbook)} is empty")
+    return text
 
 
 def fill_placeholders(file: CausesFile, values: Mapping[str, str], path: str) -> CausesFile:
@@ -263,6 +301,8 @@ def _find_release_errors(releases: Sequence[Release], earlier: Sequence[Release]
         versions.add(release.version.lower())
         if release.bad_value and not _BAD_VALUE.fullmatch(release.bad_value):
             yield f"{key}.bad_value", "expected one word or number"
+        if release.new_field and not _BAD_VALUE.fullmatch(release.new_field):
+            yield f"{key}.new_field", "expected one word"
         yield from _find_unknown_placeholder(f"{key}.notes", release.notes)
         try:
             parse_settings(release.settings)

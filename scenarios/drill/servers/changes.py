@@ -1,22 +1,31 @@
-"""Chooses the entries of a server drill's CHANGES pane."""
+"""Chooses the entries of a server drill's change log, and their order."""
 
 from __future__ import annotations
 
 import random
+from typing import NamedTuple
 
 from scenarios.drill.servers.definition import ServerDrill
 
 CHANGES_SHOWN = 3
+CHANGE_GAP_S = 1.5  # the console shows whole seconds, so two changes that are this far apart never share a time
 
 
-def list_changes(drill: ServerDrill) -> list[str]:
-    """Mix the cause's change and releases with harmless ones. Neither their order nor their number gives it away."""
+class ChangePlan(NamedTuple):
+    """The cause's own entries, and the harmless ones before and after them, each in the order of time."""
+
+    earlier: list[str]
+    own: list[str]
+    later: list[str]
+
+
+def plan_changes(drill: ServerDrill) -> ChangePlan:
+    """Surround the cause's entries with harmless ones. Neither their order nor their number gives the cause away."""
     rng = random.Random(f"{drill.seed}/{drill.cause_name}/changes")
     deployments = [release.change for release in drill.cause.releases]
-    own = [text for text in dict.fromkeys([drill.cause.change, *deployments]) if text]
-    earlier = [release.change for release in drill.file.releases] if deployments else []
-    others = [text for text in drill.file.other_changes if text not in (*earlier, *deployments)]
-    texts = [*own, *rng.sample(others, len(others))][: max(CHANGES_SHOWN, len(own))]
-    rng.shuffle(texts)
-    in_order = iter(deployments)
-    return [next(in_order) if text in deployments else text for text in texts]
+    own = [text for text in dict.fromkeys([*deployments, drill.cause.change]) if text]
+    history = [release.change for release in drill.file.releases] if deployments else []
+    others = [text for text in drill.file.other_changes if text not in (*history, *own)]
+    harmless = rng.sample(others, len(others))[: max(0, CHANGES_SHOWN - len(own))]
+    later_count = rng.randrange(CHANGES_SHOWN)  # so the newest of three entries is the trigger in a third of the drills
+    return ChangePlan(harmless[later_count:], own, harmless[:later_count])

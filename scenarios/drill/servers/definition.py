@@ -22,7 +22,6 @@ from zlib import crc32
 import msgspec
 from msgspec.structs import replace
 
-import cluster
 from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -39,8 +38,17 @@ from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
 from scenarios.drill.servers.application import APPLICATION, OBJECTIVE
-from scenarios.drill.servers.causes_file import CausesFile, ServerCause, mask_texts, read_causes_file
+from scenarios.drill.servers.causes_file import (
+    RUNBOOK_FILE,
+    CausesFile,
+    ServerCause,
+    list_own_causes,
+    mask_texts,
+    read_causes_file,
+    read_runbook,
+)
 from scenarios.drill.servers.requirements import check_precondition, explain_unavailable, find_missing_key
+from scenarios.drill.servers.systems import CAUSES_SUFFIX, SLUG_SUFFIX, SYSTEMS, find_shipped_files, normalize_system
 from scenarios.drill.trainee.actions import SERVER_FAMILY
 from scenarios.spec.causes import RANDOM_CAUSE
 from scenarios.spec.diagnoses import Diagnosis
@@ -49,14 +57,13 @@ from scenarios.spec.evidence import DetailQuestion
 from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo
 from scenarios.spec.processes import ProcessSpec
 
-SYSTEMS: Final = ("postgres", "redis", "etcd", "patroni")
 BASELINE_BATCHES: Final = 2
 RECOVERY_TARGET_S: Final = 300.0  # typing commands takes longer than choosing from a menu
-_CAUSES_SUFFIX: Final = ".causes.toml"
-_SLUG_SUFFIX: Final = "-drill"
 _CODE: Final = re.compile(r"([1-9][0-9]{0,3})-[0-9a-f]{6}")
 # The numbers of causes in 0.7.0, where only some seeds drew or offered the restores. These values never change.
 _SEEDED_CAUSE_COUNTS: Final = {"postgres-drill": 10, "redis-drill": 8, "etcd-drill": 8, "patroni-drill": 5}
+# The numbers in 0.8.0, where they have grown since. A given seed with `--family` or `--cause` sees only those causes.
+_CODED_CAUSE_COUNTS: Final = {"postgres-drill": 16}
 _RESTORE_SEEDS: Final = range(71_000, 75_000)
 _RESTORES: Final = {"postgres-drill": "deleted_rows", "redis-drill": "damaged_aof", "etcd-drill": "lost_majority"}
 # A script for 0.5.0 can depend on the cause that its seed picks, and on that cause's letter in the menu. These are the
@@ -79,6 +86,8 @@ class ServerDrill(msgspec.Struct, frozen=True):
         unavailable: Why this machine cannot run a cause, by the cause's name.
         family: The family of causes that the trainee asked for, or "".
         code: Empty if the drill is the one that its seed had in 0.7.0.
+        own_causes: If the file extends a shipped drill, the causes that it defines itself.
+        runbook: The text of the file's runbook, or "".
     """
 
     source: str
@@ -91,6 +100,13 @@ class ServerDrill(msgspec.Struct, frozen=True):
     unavailable: dict[str, str]
     family: str = ""
     code: str = ""
+    own_causes: tuple[str, ...] = ()
+    runbook: str = ""
+
+    @property
+    def drawn_causes(self) -> list[str]:
+        """The causes from which a seed picks, including those that this machine cannot run."""
+        return _list_drawn_causes(self.file, self.family, self.own_causes)
 
     @property
     def cause(self) -> ServerCause:
@@ -122,7 +138,10 @@ def load_server_drill(
     server_path, causes_path = find_files(source)
     file = read_causes_file(causes_path, seed)
     name = re.sub("[^a-z0-9]+", "-", Path(server_path).stem.lower()).strip("-")[:40] or "server"
-    slug = name.removesuffix(_SLUG_SUFFIX) + _SLUG_SUFFIX
+    slug = name.removesuffix(SLUG_SUFFIX) + SLUG_SUFFIX
+    server_path = _choose_server_file(server_path, file)
+    own_causes = list_own_causes(causes_path) if file.extends else ()
+    runbook = read_runbook(file, causes_path)
     is_shipped = not source.endswith(".toml")
     family = _match_family(family, file)
     requested = _match_cause(cause, file, seed, causes_path)
@@ -132,8 +151,9 @@ def load_server_drill(
     seeded = list(file.cause)[: _SEEDED_CAUSE_COUNTS[slug] if is_shipped else None]
     given_code = _CODE.fullmatch(cause)
     has_code = bool(given_code or family or is_new_seed or requested not in ("", *seeded))
-    if given_code or not has_code:
-        count = int(given_code[1]) if given_code else len(seeded)
+    coded = list(file.cause)[: _CODED_CAUSE_COUNTS.get(slug) if is_shipped else None]
+    if given_code or not (is_new_seed or requested not in ("", *coded)):
+        count = int(given_code[1]) if given_code else len(coded if has_code else seeded)
         file = replace(file, cause=dict(list(file.cause.items())[:count]))
     servers = load_server_file(server_path, WORKLOADS, file.param)
     _check_servers(servers, file, causes_path)
@@ -144,7 +164,7 @@ def load_server_drill(
         for name, each in file.cause.items()
         if (reason := explain_unavailable(each.requires) or check_precondition(each.precondition, search_path))
     }
-    candidates = [requested] if requested else file.list_family(family)
+    candidates = [requested] if requested else _list_drawn_causes(file, family, own_causes)
     names = [name for name in candidates if name not in unavailable]
     if not names:
         subject = f"the cause {cause}" if requested else "the drill"
@@ -156,31 +176,37 @@ def load_server_drill(
 
     options = UserNodeOptions(command=(), python_path=user_python_path())
     lab = build_server_spec(server_path, workload="lin-kv", rate=0, seed=seed, params=file.param, options=options)
-    drill = ServerDrill(source, slug, seed, file, cause, lab, search_path, unavailable, family, code)
+    drill = ServerDrill(
+        source, slug, seed, file, cause, lab, search_path, unavailable, family, code, own_causes, runbook
+    )
     return replace(drill, file=mask_texts(file, drill.list_passwords()))
 
 
-def normalize_system(source: str) -> str:
-    """Return a system's name as `SYSTEMS` spells it, such as `postgres` for `PostgreSQL`."""
-    return source.strip().lower().removesuffix(_SLUG_SUFFIX).replace("postgresql", "postgres")
-
-
 def find_files(source: str) -> tuple[str, str]:
-    """Return the paths of the server file and of the causes file. `source` may name either."""
+    """Return the paths of the server file, which need not exist, and of the causes file. `source` may name either."""
     name = normalize_system(source)
     if name in SYSTEMS:
-        source = str(Path(cluster.__file__).parent / "examples" / f"{name}{_SLUG_SUFFIX}.toml")
+        return find_shipped_files(name)
     if not source.endswith(".toml"):
         raise UsageError(
             f"--servers: expected {', '.join(SYSTEMS)} or a .toml file{did_you_mean(name[:40], SYSTEMS)}; "
             "a drill runs only on servers that faultline starts"
         )
-    stem = os.path.expanduser(source).removesuffix(_CAUSES_SUFFIX).removesuffix(".toml")
-    paths = f"{stem}.toml", f"{stem}{_CAUSES_SUFFIX}"
-    for path in paths:
-        if not os.path.exists(path):
-            raise UsageError(f"{path} does not exist; a drill needs NAME.toml and NAME{_CAUSES_SUFFIX} side by side")
-    return paths
+    stem = os.path.expanduser(source).removesuffix(CAUSES_SUFFIX).removesuffix(".toml")
+    if not os.path.exists(causes_path := f"{stem}{CAUSES_SUFFIX}"):
+        raise UsageError(f"{causes_path} does not exist; a drill's causes must be in a file named NAME{CAUSES_SUFFIX}")
+    return f"{stem}.toml", causes_path
+
+
+def _choose_server_file(path: str, file: CausesFile) -> str:
+    if os.path.exists(path):
+        return path
+    if not file.extends:
+        raise UsageError(
+            f"{path} does not exist; a drill needs NAME.toml beside NAME{CAUSES_SUFFIX}, "
+            'unless that file begins with a line such as extends = "postgres"'
+        )
+    return find_shipped_files(normalize_system(file.extends))[0]
 
 
 def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str) -> None:
@@ -198,6 +224,12 @@ def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str) -> N
     for name in file.roles:
         if name not in groups:
             raise ServerFileError(causes_path, f"roles.{name}", f"no such server table{did_you_mean(name, groups)}")
+
+
+def _list_drawn_causes(file: CausesFile, family: str, own_causes: Sequence[str]) -> list[str]:
+    """Prefer the causes that a file adds. The shipped ones would crowd them out, and only serve as wrong diagnoses."""
+    names = file.list_family(family)
+    return [name for name in names if name in own_causes] or names
 
 
 def _list_seeded_causes(slug: str, names: list[str], seed: int, *, is_scripted: bool) -> list[str]:
@@ -305,7 +337,9 @@ def _describe_service(drill: ServerDrill) -> ServiceOverview:
     for group in dict.fromkeys(server.group for server in servers):
         names = tuple(server.name for server in servers if server.group == group)
         components.append(Component(name=group, processes=names, role=drill.file.roles.get(group, "")))
-    return ServiceOverview(name=drill.file.service, summary=drill.file.summary, components=tuple(components))
+    runbook = f" To read your team's runbook, run `less {RUNBOOK_FILE}` in the shell." if drill.runbook else ""
+    summary = f"{drill.file.summary}{runbook}".strip()
+    return ServiceOverview(name=drill.file.service, summary=summary, components=tuple(components))
 
 
 def plan_server_drill(

@@ -67,12 +67,14 @@ class Release(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         bad_value: What the release writes instead of each order's value. With "", it fixes that bug.
+        new_field: A word that this release and later ones add to each order's value. Such an order is valid.
     """
 
     version: str
     notes: str
     settings: dict[str, str] = {}
     bad_value: str | None = None
+    new_field: str = ""
 
     @property
     def change(self) -> str:
@@ -123,13 +125,15 @@ class Deployment:
     def _resolve(self) -> None:
         self.settings: dict[str, int] = {name: setting.default for name, setting in SETTINGS.items()}
         self.sources = dict.fromkeys(SETTINGS, "default")
-        self.bad_value = ""
+        self.bad_value = self.value_suffix = ""
         for release in self.releases[: self.releases.index(self.running) + 1]:
             values = parse_settings(release.settings)
             self.settings |= values
             self.sources |= dict.fromkeys(values, f"release {release.version}")
             if release.bad_value is not None:
                 self.bad_value = release.bad_value
+            if release.new_field:
+                self.value_suffix += f"+{release.new_field}"
         self.settings |= self._overrides
         self.sources |= dict.fromkeys(self._overrides, "app set")
 

@@ -10,7 +10,7 @@ import asyncio
 import random
 import shutil
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from functools import partial
 from math import inf
@@ -39,10 +39,9 @@ from scenarios.drill.servers.added_impact import Period, find_added_outages
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.application import APPLICATION, FAILED_SHARE_MAX, Application, Request
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, ServerCause, fill_placeholders
-from scenarios.drill.servers.changes import list_changes
+from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
 from scenarios.drill.servers.command_log import CommandLog
-from scenarios.drill.servers.definition import ServerDrill
-from scenarios.drill.servers.deployment import Release
+from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
 from scenarios.drill.servers.ledger import Ledger
@@ -81,6 +80,7 @@ class ServerDriver:
         self._observations: dict[float, BatchObservation] = {}  # by the batch's start
         self._between_batches: BatchObservation | None = BatchObservation()
         self._injection_s = (inf, inf)
+        self._triggered_s = inf  # later than the injection's start if an innocent release comes first
         self._audited_s = inf
         self._host_stalls: list[Period] = []
         self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
@@ -137,7 +137,7 @@ class ServerDriver:
         infrastructure = list_infrastructure(self._drill.servers)
         if not file.releases and shutil.which(APPLICATION, path=self._drill.search_path):
             infrastructure.remove(APPLICATION)  # the file's scripts may mean the user's own program
-        shell = workspace.keep_used_firewalls(file)
+        shell = workspace.attach_runbook(workspace.keep_used_firewalls(file), self._drill.runbook)
         folder = workspace.create_workspace(run_dir, shell, servers, self._drill.search_path, infrastructure)
         self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request, file.releases)
         self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
@@ -166,6 +166,7 @@ class ServerDriver:
             error = next((request.error for request in reversed(requests) if request.error), "its requests are slow")
             raise EnvironmentFailed(f"the application fails before the incident: {error}") from None
         self._observer.begin_batch(self._journal.now_s())
+        self._run_in_background(self._log_earlier_changes())
 
     def _run_in_background(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         self._background.append(self._tasks.create_task(work))
@@ -319,13 +320,13 @@ class ServerDriver:
         fault = workspace.build_client_command(self._lab.session.run_dir, "fault")
         return f"fault() {{ {fault}; }}; CAUSE={self._drill.cause_name}; set -e; {script}"
 
-    async def _run_hidden(self, key: str, script: str, releases: Sequence[Release] = ()) -> None:
-        """Deploy `releases` and run a script of the cause. Withhold the log lines that would reveal the script."""
+    async def _run_hidden(self, key: str, script: str) -> None:
+        """Run a script of the cause. Withhold the log lines that would reveal the script."""
         hide = self._drill.cause.hide
         self._observer.hidden = hide
         with self._application.deployment.excuse_changes():
-            for release in releases:
-                self._application.deployment.deploy(release)
+            if key == "inject":
+                await self._roll_out_changes()
             result = await self._run_cause_script(script)
         if result.exit_code:
             raise EnvironmentFailed(escape_line(f"cause.{self._drill.cause_name}.{key} failed: {result.describe()}"))
@@ -334,10 +335,9 @@ class ServerDriver:
         self._observer.hidden = ""
 
     async def _inject_cause(self) -> None:
-        began_s = self._journal.now_s()
+        began_s = self._triggered_s = self._journal.now_s()
         self._injection_s = self._ledger.onset_s = began_s, inf
-        self._log_changes(began_s)
-        await self._run_hidden("inject", self._drill.cause.inject, self._drill.cause.releases)
+        await self._run_hidden("inject", self._drill.cause.inject)
         self._injection_s = began_s, self._journal.now_s()
         if loses_writes_s := self._drill.cause.loses_writes_s:
             self._ledger.doomed_s = began_s - loses_writes_s, self._injection_s[1]
@@ -371,11 +371,39 @@ class ServerDriver:
         await self._application.audit()
         self._ledger.write_off()  # even after a partial restore, which must not be worse than none
 
-    def _log_changes(self, at_s: float) -> None:
-        texts = list_changes(self._drill)
-        self.changes = tuple(Change(at_s, "ops", escape_line(text)) for text in texts)
+    async def _log_earlier_changes(self) -> None:
+        """Spread the harmless changes that precede the trigger over the baseline."""
+        texts = plan_changes(self._drill).earlier
+        rng = random.Random(f"{self._drill.seed}/change times")
+        share_s = BASELINE_BATCHES * self._batch_s / max(1, len(texts))
         for text in texts:
-            self._observer.add_event(measurements.CHANGE_LOG, at_s, "INFO", text, "applied")
+            wait_s = rng.uniform(0.1, 0.9) * share_s  # not at the edges, where two changes would share a time
+            await asyncio.sleep(wait_s)
+            self._log_change(text)
+            await asyncio.sleep(share_s - wait_s)
+
+    async def _roll_out_changes(self) -> None:
+        """Deploy the cause's releases and log its change, one at a time. The remaining harmless changes follow."""
+        plan = plan_changes(self._drill)
+        releases = {release.change: release for release in self._drill.cause.releases}
+        for index, text in enumerate(plan.own):
+            await asyncio.sleep(CHANGE_GAP_S if index else 0)
+            if text == self._drill.cause.change or not index:
+                self._triggered_s = self._journal.now_s()
+            self._log_change(text)
+            if text in releases:
+                self._application.deployment.deploy(releases[text])
+        self._run_in_background(self._log_later_changes(plan.later))
+
+    async def _log_later_changes(self, texts: list[str]) -> None:
+        for text in texts:
+            await asyncio.sleep(CHANGE_GAP_S)
+            self._log_change(text)
+
+    def _log_change(self, text: str) -> None:
+        at_s = self._journal.now_s()
+        self.changes += (Change(at_s, "ops", escape_line(text)),)
+        self._observer.add_event(measurements.CHANGE_LOG, at_s, "INFO", text, "applied")
 
     def _start_probe(self, name: str) -> None:
         def add_result(result: shells.ScriptResult) -> None:
@@ -414,9 +442,7 @@ class ServerDriver:
         if self._monitor.has_fired_since(self._drill.cause.alert, began_s):
             truth = replace(truth, alert=self._drill.cause.alert)
         if is_onset:
-            truth = replace(
-                truth, faults=(InjectedFault(self._injection_s[0] - began_s, "the root cause was injected"),)
-            )
+            truth = replace(truth, faults=(InjectedFault(self._triggered_s - began_s, "the root cause was injected"),))
         verdict = "FAIL" if is_onset or truth.alert else self._judge(requests, failed)
         meets_objective = 0 < len(failed) <= FAILED_SHARE_MAX * len(requests)
         return BatchResult(

@@ -31,7 +31,7 @@ _RETRY_PAUSE_S = 2.0
 _WRITE_PAUSE_S = 0.2
 _TEST_WRITES_MAX = 5  # a responder may try a few writes by hand, under unused numbers such as order-1
 # A retry may store order-1234 again as order-1234-2. Other keys, such as a responder's test write, are not orders.
-_STORED_ORDER = re.compile(r'"?(?P<key>order-(?P<number>\d{1,99})(-\d+)?)"?([\s|]+(?P<value>.*))?')
+_STORED_ORDER = re.compile(r'"?(?P<key>order-(?P<number>\d{1,99})(-\d+)?)"?([\s|]+"?(?P<value>.*?)"?)?')
 
 ScriptRunner = Callable[[str, float], Awaitable[ScriptResult]]  # takes a script and its timeout
 

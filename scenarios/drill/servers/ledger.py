@@ -63,11 +63,11 @@ class Ledger:
     def awaited(self) -> list[int]:
         return [number for number, order in self._orders.items() if self._is_awaited(order)]
 
-    def place(self, number: int) -> str:
+    def place(self, number: int, suffix: str = "") -> str:
         """Record that an order is about to be sent, and return its value. A retry gets the same value."""
         # The responder knows the drill's seed, so the value must not depend on it.
         value = secrets.choice(_RANDOM_VALUES) if self._has_random_values else number
-        return self._values.setdefault(number, str(value))
+        return self._values.setdefault(number, f"{value}{suffix}")
 
     def value_of(self, number: int) -> str:
         return self._values.get(number, str(number))

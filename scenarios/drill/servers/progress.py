@@ -9,7 +9,8 @@ import msgspec
 
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.definition import SYSTEMS, ServerDrill, find_files, load_server_drill, normalize_system
+from scenarios.drill.servers.definition import ServerDrill, find_files, load_server_drill
+from scenarios.drill.servers.systems import SYSTEMS, normalize_system
 
 
 class Progress(msgspec.Struct, frozen=True):
@@ -52,7 +53,7 @@ def _list_causes(system: str, drills: Sequence[SavedDrill]) -> list[str]:
 def load_next_drill(source: str, history: Sequence[SavedDrill], seed: int, family: str = "") -> ServerDrill:
     """Load the cause that the trainee most needs to practise, with a new `seed`. `history` is in time order."""
     drill = load_server_drill(source, seed, family=family, is_new_seed=True)
-    names = [name for name in drill.file.list_family(drill.family) if name not in drill.unavailable]
+    names = [name for name in drill.drawn_causes if name not in drill.unavailable]
     wanted = list_next_causes(names, [past for past in history if past.log.plan.slug == drill.slug])
     return load_server_drill(source, seed, random.Random(seed).choice(wanted), family=family, is_new_seed=True)
 

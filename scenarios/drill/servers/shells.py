@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import shlex
 import signal
 import sys
@@ -23,6 +24,9 @@ TIMED_OUT: Final = 124  # the exit code that timeout(1) uses
 PROBE_INTERVAL_S = 3
 PROBE_TIMEOUT_S = 10
 _FINDING_CHARS_MAX = 300
+_MESSAGE_LINES_MAX = 12  # enough for an error of PostgreSQL with its statement, detail, hint and context
+_ERROR = re.compile(r"\b(error|fatal|panic)\b", re.IGNORECASE)
+_CONTINUATION = re.compile(r"\s|\^|(LINE \d+|DETAIL|HINT|QUERY|CONTEXT):|PL/pgSQL |SQL (statement|function) ")
 _OUTPUT_BYTES_MAX = 16 * 1024
 IMPORT_ROOT: Final = str(Path(__file__).resolve().parents[3])
 _SEED_FILE = "drill-seed"
@@ -35,14 +39,25 @@ class ScriptResult(NamedTuple):
     lines: list[str]
 
     def describe(self) -> str:
-        return ": ".join((f"exit {self.exit_code}", *self.lines[-1:]))
+        return ": ".join(filter(None, (f"exit {self.exit_code}", self.last_message)))
+
+    @property
+    def last_message(self) -> str:
+        """The last line of output. If that only continues an error, as a line with `^` does, the whole error."""
+        for index in reversed(range(len(self.lines))):
+            if _CONTINUATION.match(self.lines[index]):
+                continue
+            if _ERROR.search(self.lines[index]):
+                return " ".join(word for line in self.lines[index:] if line.strip(" ^~") for word in line.split())
+            break
+        return self.lines[-1].strip() if self.lines else ""
 
     @property
     def finding(self) -> str:
-        """What a failed check found, which is its last line of output; "" if it succeeded."""
+        """What a failed check found, which is its last message; "" if it succeeded."""
         if not self.exit_code:
             return ""
-        line = self.lines[-1].strip() if self.lines else f"the check exited with {self.exit_code}, without output"
+        line = self.last_message or f"the check exited with {self.exit_code}, without output"
         return escape_line(line if len(line) <= _FINDING_CHARS_MAX else f"{line[:_FINDING_CHARS_MAX]}…")
 
 
@@ -140,7 +155,7 @@ async def repeat_script(run_dir: Path, script: str, on_result: Callable[[ScriptR
         exec 2>/dev/null
         while :; do
             output=$(eval {shlex.quote(script)} 2>&1)
-            printf '%d %.{_OUTPUT_BYTES_MAX}s\\n' $? "$(tail -n 1 <<<"$output")"
+            printf '%d %.{_OUTPUT_BYTES_MAX}s\\n' $? "$(tail -n {_MESSAGE_LINES_MAX} <<<"$output" | tr '\\n' '\\r')"
             sleep {PROBE_INTERVAL_S}
         done"""
     while True:  # the trainee may kill the loop
@@ -152,7 +167,7 @@ async def repeat_script(run_dir: Path, script: str, on_result: Callable[[ScriptR
                         line = await process.stdout.readline()
                     exit_code, _, text = line.decode(errors="replace").strip().partition(" ")
                     if exit_code.isdecimal():  # bash prints a warning first if the locale is missing
-                        on_result(ScriptResult(int(exit_code), text.splitlines()))
+                        on_result(ScriptResult(int(exit_code), [part for part in text.splitlines() if part.strip()]))
             except TimeoutError:
                 on_result(ScriptResult(TIMED_OUT, [f"the probe got no response within {PROBE_TIMEOUT_S} s"]))
         await asyncio.sleep(PROBE_INTERVAL_S)

@@ -23,7 +23,7 @@ from cluster.telemetry.servers import ServerInfo
 from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_controls
 from scenarios.drill.servers.application import APPLICATION
-from scenarios.drill.servers.causes_file import CausesFile, ShellTable
+from scenarios.drill.servers.causes_file import RUNBOOK_FILE, CausesFile, ShellTable
 from scenarios.drill.servers.guard import FOLDER_NAME, SOCKET_NAME
 from scenarios.drill.servers.operations import ACTIONS, INFRASTRUCTURE_USAGES, USAGES
 from scenarios.drill.servers.shells import IMPORT_ROOT
@@ -113,6 +113,14 @@ def keep_used_firewalls(file: CausesFile) -> ShellTable:
     return (
         replace(file.shell, programs=dict.fromkeys([*used, "sudo"], "") | file.shell.programs) if used else file.shell
     )
+
+
+def attach_runbook(shell: ShellTable, text: str) -> ShellTable:
+    """Put the runbook, if there is one, into the home directory, and name it in `help`."""
+    if not text:
+        return shell
+    help_text = f"{shell.help.rstrip()}\nYour team's runbook: less {RUNBOOK_FILE}"
+    return replace(shell, file=shell.file | {RUNBOOK_FILE: escape_controls(text)}, help=help_text)
 
 
 def create_workspace(

@@ -61,8 +61,8 @@ def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_j
 
     causes = []
     first = load_server_drill(path, seed, cause)
-    skipped = {} if cause else first.unavailable
-    for name in [cause] if cause else [name for name in first.file.cause if name not in skipped]:
+    skipped = {} if cause else {name: why for name, why in first.unavailable.items() if name in first.drawn_causes}
+    for name in [cause] if cause else [name for name in first.drawn_causes if name not in skipped]:
         drill = load_server_drill(path, seed, name)
         is_valid, text = True, "it has no wrong_repair"
         if drill.cause.wrong_repair or not wrong_repairs:

@@ -19,7 +19,8 @@ from scenarios.catalog import CatalogEntry, command_argument, list_entries, load
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.resumable import is_active_checkpoint
 from scenarios.drill.report.saved_drill import read as read_drill
-from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
+from scenarios.drill.servers.definition import load_server_drill
+from scenarios.drill.servers.systems import SYSTEMS
 from scenarios.records.outcome import variant_name
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
 from tui.cli.drill.choice import DEFAULT_LEVEL, find_missing_backend

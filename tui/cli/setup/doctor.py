@@ -318,7 +318,8 @@ def _check_native_runtime() -> Finding:
 
 
 def _check_server_drills() -> Finding:
-    from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
+    from scenarios.drill.servers.definition import load_server_drill
+    from scenarios.drill.servers.systems import SYSTEMS
 
     obstacles = {}
     unavailable: list[str] = []  # one reason for each cause, whose name would reveal an answer

@@ -2,6 +2,7 @@
 
 import os
 import tomllib
+from itertools import chain
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -11,10 +12,11 @@ import cluster
 from cluster.processes.valkey import find_embedded_valkey
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS, read_causes_file
-from scenarios.drill.servers.changes import list_changes
-from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
+from scenarios.drill.servers.changes import plan_changes
+from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.proof import prove_cause
 from scenarios.drill.servers.requirements import explain_unavailable
+from scenarios.drill.servers.systems import SYSTEMS
 from tests.programs import needs
 from tests.scenarios.drill.servers.responder import Responder
 
@@ -197,6 +199,6 @@ async def test_retry_storm_outlasts_its_trigger_and_a_restart_until_the_retries_
 def test_changes_list_a_causes_releases_in_order_and_no_earlier_one(seed):
     file = read_shipped("postgres", seed)
     name = "duplicate_orders"
-    changes = list_changes(SimpleNamespace(seed=seed, file=file, cause_name=name, cause=file.cause[name]))
+    changes = [*chain(*plan_changes(SimpleNamespace(seed=seed, file=file, cause_name=name, cause=file.cause[name])))]
     assert [text.split(":")[0] for text in changes if "deploy app" in text] == ["deploy app 5.13", "deploy app 5.14"]
     assert len(changes) == 3
