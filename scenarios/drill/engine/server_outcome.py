@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 import msgspec
 
 
@@ -66,6 +68,33 @@ class Inspection(msgspec.Struct, frozen=True):
     failover: FailoverResult | None = None
 
 
+class TrialResult(msgspec.Struct, frozen=True, kw_only=True):
+    """What happened when faultline repeated the incident's trigger, after the drill.
+
+    Attributes:
+        trigger: What was repeated, as a noun phrase such as "a 4 s stall".
+        verdict: "unknown" if the trigger could not run, or if the host may have caused the failures.
+        finding: What the service did, such as "the service recovered in 2 s", or why the verdict is unknown.
+    """
+
+    trigger: str
+    verdict: Literal["passed", "failed", "unknown"]
+    finding: str
+
+
+class Leftover(msgspec.Struct, frozen=True):
+    """A change that was still in place at the end. At most one of each kind is charged.
+
+    Attributes:
+        text: A clause such as "app 5.13 was innocent, and is still rolled back".
+        is_charged: Whether the change was needless, and costs points.
+    """
+
+    kind: Literal["release", "setting", "primary", "server"]
+    text: str
+    is_charged: bool = False
+
+
 class Diagnostic(msgspec.Struct, frozen=True, kw_only=True):
     """A command that helps to find the cause, what to notice in its output, and a regular expression for that."""
 
@@ -81,8 +110,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         source: The value of `--servers`.
         acknowledged: The number of acknowledged writes.
         unverified: How many of them the final audit could not read.
-        is_cause_gone: The result of the cause's check at the end; None if the drill stopped without it.
-        cause_finding: What that check found, if it failed.
+        is_cause_gone: The result of the cause's check and trial at the end; None if there is no result.
+        cause_finding: What the check found, if it failed.
         diagnostics, repair, other_repair, wrong_repair: Commands, which are only displayed.
         alert, alert_periods: The probe alert by which the cause pages, if any, and when it fired.
         inspection: None if the drill stopped early, and in format 5.
@@ -90,6 +119,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         added_outages: Empty before format 7.
         first_recovery_s: When the first streak of clean batches began, if any. None before format 7.
         cause_code, family: The `--cause` and `--family` that repeat the drill, if it needs them. Empty before format 8.
+        trial: None if the cause has no trial, or if it did not run.
+        leftovers: The charged ones come first. None if the drill stopped early, and before format 9.
     """
 
     source: str
@@ -112,6 +143,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     diagnostics: tuple[Diagnostic, ...] = ()
     cause_code: str = ""
     family: str = ""
+    trial: TrialResult | None = None
+    leftovers: tuple[Leftover, ...] | None = None
 
     @property
     def incident_periods(self) -> tuple[Outage, ...]:

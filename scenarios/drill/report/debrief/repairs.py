@@ -8,7 +8,14 @@ from math import inf
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.server_outcome import AddedOutage, DataLoss, FailoverResult, Inspection, ServerOutcome
+from scenarios.drill.engine.server_outcome import (
+    AddedOutage,
+    DataLoss,
+    FailoverResult,
+    Inspection,
+    ServerOutcome,
+    TrialResult,
+)
 from scenarios.drill.scoring.rules import servers
 from scenarios.drill.trainee.actions import Verb
 
@@ -58,6 +65,20 @@ def describe_failover(result: FailoverResult) -> str:
     return f"if {result.server} died now, {lost} of {orders} would be lost{unread}"
 
 
+def describe_trial(result: TrialResult) -> str:
+    if result.verdict == "unknown":
+        return f"no result for {result.trigger}: {result.finding}"
+    return f"after {result.trigger}, {result.finding}"
+
+
+def describe_cause(outcome: ServerOutcome) -> str:
+    """Say whether the cause is gone, and how that is known."""
+    unknown = "unknown" if outcome.trial else "not checked"
+    state = {True: "removed", False: "still present at the end", None: unknown}[outcome.is_cause_gone]
+    finding = describe_trial(outcome.trial) if outcome.trial else outcome.cause_finding
+    return f"{state}: {finding}" if finding else state
+
+
 def _list_notable_outages(outcome: ServerOutcome) -> tuple[AddedOutage, ...]:
     """Name no command for brief errors, which may only have coincided with it."""
     return outcome.added_outages if outcome.added_downtime_s > servers.FREE_DOWNTIME_S else ()
@@ -74,8 +95,9 @@ def list_final_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
     for outage in _list_notable_outages(log.servers):
         yield "outage", _describe_added_outage(outage)
     yield "data", describe_data(log)
-    state = {True: "removed", False: "still present at the end", None: "not checked"}[log.servers.is_cause_gone]
-    yield "cause", ": ".join(filter(None, (state, log.servers.cause_finding)))
+    yield "cause", describe_cause(log.servers)
+    for leftover in log.servers.leftovers or ():
+        yield "needless" if leftover.is_charged else "changed", leftover.text
     yield from _list_inspection_findings(log.servers)
 
 

@@ -6,10 +6,12 @@ from msgspec.structs import replace
 
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.scoring.rules.penalties import PENALTY_POINTS
 from scenarios.drill.scoring.score import IMPACT_PART, RECOVERY_PART, Deduction, Reason, Score
 
 DATA_LOSS_SCORE_MAX = 40
 DAMAGE_SCORE_MAX = 70
+LEFTOVER_POINTS = PENALTY_POINTS[Reason.HARMFUL_CHANGE]  # nobody has tested the service with such a change
 # A restart takes a few seconds, and a switchover by Patroni or Sentinel up to 10.
 FREE_DOWNTIME_S = 15
 # As a total outage is worse than most incidents, a minute of it costs all the impact points.
@@ -24,7 +26,7 @@ def added_impact_deduction(outcome: ServerOutcome, max_points: float, points_lef
 
 
 def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
-    """Add the penalties for a cause that is still present, for lost writes, and for a damaged cluster."""
+    """Add the penalties for a cause that is still present, needless changes, lost writes and a damaged cluster."""
     score = replace(score, correct_details=score.correct_details[:1])  # the others are alternative wordings
     if score.recovered and outcome.is_cause_gone is False:
         earned = score.parts[IMPACT_PART] + score.parts[RECOVERY_PART]
@@ -32,6 +34,9 @@ def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
             earned /= 2
         text = "impact and recovery points halved: only a mitigation, because the cause is still present"
         score = _deduct(score, Reason.CAUSE_REMAINS, earned / 2, text)
+    for leftover in outcome.leftovers or ():
+        if leftover.is_charged:
+            score = _deduct(score, Reason.NEEDLESS_CHANGE, LEFTOVER_POINTS, f"needless change: {leftover.text}")
     if outcome.lost_by_trainee:
         text = f"{format_count(outcome.lost_by_trainee, 'acknowledged write')} lost: capped at {DATA_LOSS_SCORE_MAX}"
         score = _deduct(score, Reason.DATA_LOSS, _exact_total(score) - DATA_LOSS_SCORE_MAX, text)
