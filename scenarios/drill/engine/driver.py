@@ -116,4 +116,4 @@ class Servers(Protocol):
         """Wait until the submitted commands have ended."""
 
     async def conclude(self, *, inspects: bool = True) -> None:
-        """Complete `outcome` after the last batch. With `inspects`, run the health checks and the failover test."""
+        """Complete `outcome` after the last batch. Without `inspects`, run only the audit and the cause's check."""

@@ -170,5 +170,10 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         return sum(loss.count for loss in self.losses if not loss.is_from_cause)
 
     @property
+    def is_repair_unverified(self) -> bool:
+        """Whether the trial had no result, and no other check found a flaw."""
+        return self.trial is not None and self.is_cause_gone is None and not (self.lost_by_trainee or self.is_damaged)
+
+    @property
     def is_safely_repaired(self) -> bool:
         return bool(self.is_cause_gone) and not self.lost_by_trainee and not self.is_damaged

@@ -32,7 +32,9 @@ def measure_attempt(drill: SavedDrill, latest: SavedDrill) -> Attempt:
     meter = ImpactMeter.for_drill(log, spec_for_reports(drill).drill)
     latest_meter = ImpactMeter.for_drill(latest.log, spec_for_reports(latest).drill)
     caveats = {
-        "unsafe repair": drill.score.recovered and log.servers is not None and not log.servers.is_safely_repaired,
+        "unverified repair" if log.servers and log.servers.is_repair_unverified else "unsafe repair": (
+            drill.score.recovered and log.servers is not None and not log.servers.is_safely_repaired
+        ),
         "extra fault": log.has_injected_fault,
         "unscored batches": any(batch.affected and batch.invalid for batch in log.batches),
         "other responders": (drill.trainee, {*log.responders}) != (latest.trainee, {*latest.log.responders}),

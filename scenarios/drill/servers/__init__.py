@@ -4,6 +4,8 @@
 - The *application* stores numbered *orders* in the servers, and reads them back. Its failed requests page the trainee.
 - An *audit* reads every acknowledged order, to find the ones that were lost.
 - *Damage* is a failed health check: a weakness that the service's requests do not show, such as a missing replica.
+- A *trial* repeats the incident's trigger after the drill, to see whether the repair holds.
+- A *leftover* is a change that is still in place at the end. A needless one costs points.
 - A *probe* is a script behind an alert, for an incident in which no request fails.
 - The *operations* are the shell's commands that control the servers, such as `status` and `restart`.
 """

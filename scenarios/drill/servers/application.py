@@ -103,6 +103,7 @@ class Application:
         self._on_request = on_request
         self._audit_due = asyncio.Event()
         self._attempt_count = 0
+        self._order_numbers = count(_FIRST_ORDER)
         self._in_progress: dict[asyncio.Task[None], Request] = {}
         self.audit_errors: dict[int, str] = {}
         self.deployment = Deployment(releases)
@@ -111,6 +112,14 @@ class Application:
         self.is_up = True
         self.on_retry: Callable[[Request], None] = lambda attempt: None
         self.on_load: Callable[[Load], None] = lambda load: None
+
+    def copy(self, clock: Callable[[], float], on_request: Callable[[Request], None]) -> Application:
+        """Return an idle application with the same release and settings, whose orders stay out of this ledger."""
+        copy = Application(self._lab, self._ledger.copy_present(), clock, on_request)
+        copy.deployment = self.deployment
+        copy.is_up = self.is_up
+        copy._order_numbers = self._order_numbers
+        return copy
 
     def start(self) -> None:
         if not self.is_up:
@@ -138,7 +147,7 @@ class Application:
         async with asyncio.TaskGroup() as self._tasks:
             self._tasks.create_task(self._run_requested_audits())
             self._tasks.create_task(self._measure_load())
-            for order in count(_FIRST_ORDER):
+            for order in self._order_numbers:
                 self._accept("write", order)
                 await asyncio.sleep(_REQUEST_INTERVAL_S)
                 # Customers keep asking for a missing order, so that even one of them breaks the objective.

@@ -21,12 +21,13 @@ from cluster.text.patterns import compile_pattern
 from cluster.text.schema import SchemaCheck
 from scenarios.drill.engine.server_outcome import Diagnostic
 from scenarios.drill.servers.alerts import BUILT_IN_ALERTS
-from scenarios.drill.servers.deployment import FIRST_RELEASE, Release, parse_settings
+from scenarios.drill.servers.deployment import FIRST_RELEASE, SETTINGS, Release, parse_settings
 from scenarios.drill.servers.operations import USAGES
 from scenarios.drill.servers.requirements import Requirement
 from scenarios.spec.causes import RANDOM_CAUSE
 
 INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds
+PRIMARY = "primary"  # in `relevant`, it allows a failover
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
@@ -51,6 +52,13 @@ _SHOWN_KEYS = {
 } - {"detail"}
 
 
+class Trial(msgspec.Struct, frozen=True, kw_only=True):
+    """A script that repeats a cause's trigger, and a noun phrase for it."""
+
+    trigger: str
+    script: str
+
+
 class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     """A `[cause.NAME]` table. `prepare`, `inject` and `check` are scripts, and the repairs are lists of commands."""
 
@@ -63,8 +71,10 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     inject: str = ""
     hide: str = ""
     alert: str = ""
-    check: str
+    check: str = ""
+    trial: Trial | None = None
     waives: tuple[str, ...] = ()
+    relevant: tuple[str, ...] | None = None
     diagnostics: tuple[Diagnostic, ...] = ()
     repair: tuple[str, ...]
     other_repair: tuple[str, ...] = ()
@@ -92,6 +102,10 @@ class HealthCheck(msgspec.Struct, frozen=True, kw_only=True):
 
 class OrdersTable(msgspec.Struct, frozen=True, kw_only=True):
     random_values: bool = False
+    list: str = ""
+
+
+class SettingsTable(msgspec.Struct, frozen=True, kw_only=True):
     list: str = ""
 
 
@@ -125,6 +139,7 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     param: dict[str, str] = {}
     shell: ShellTable = ShellTable()
     orders: OrdersTable = OrdersTable()
+    settings: SettingsTable = SettingsTable()
     health: dict[str, HealthCheck] = {}
     failover: FailoverTable | None = None
     alert: dict[str, ProbeAlert] = {}
@@ -234,9 +249,16 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
         if name not in (*file.health, INVENTED_ORDERS):
             yield "waives", f"no [health] table is named {quote(name)}{did_you_mean(name, file.health)}"
     yield from _find_release_errors(cause.releases, file.releases or [FIRST_RELEASE])
-    for key in ("diagnosis", *([] if cause.releases else ["inject"]), "check", "repair"):
+    for key in ("diagnosis", *([] if cause.releases else ["inject"]), *([] if cause.trial else ["check"]), "repair"):
         if not "".join(getattr(cause, key)).strip():
             yield key, "the value is empty or missing"
+    if cause.trial is not None:
+        yield from _find_empty_values("trial", cause.trial)
+        yield from _find_unknown_placeholder("trial.trigger", cause.trial.trigger)
+    known = (*SETTINGS, PRIMARY, *(release.version for release in (*file.releases, *cause.releases)))
+    for name in cause.relevant or ():
+        if name not in known:
+            yield "relevant", f"unknown name {quote(name)}; choose from {', '.join(known)}"
     if cause.family and not _IDENTIFIER.fullmatch(cause.family):
         yield "family", "expected a word such as restore, in lower case"
     if bool(cause.wrong_repair) != bool(cause.why_wrong):

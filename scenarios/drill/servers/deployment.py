@@ -109,6 +109,7 @@ class Deployment:
 
     Attributes:
         releases: Those that were ever deployed, the oldest first.
+        released_settings: The settings without those from `app set`.
         sources: Where each setting's value comes from.
     """
 
@@ -130,6 +131,7 @@ class Deployment:
             self.sources |= dict.fromkeys(values, f"release {release.version}")
             if release.bad_value is not None:
                 self.bad_value = release.bad_value
+        self.released_settings = dict(self.settings)
         self.settings |= self._overrides
         self.sources |= dict.fromkeys(self._overrides, "app set")
 

@@ -31,7 +31,7 @@ from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.recovery import first_recovery_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.server_outcome import AddedOutage, Damage, Inspection, ServerOutcome
+from scenarios.drill.engine.server_outcome import AddedOutage, Damage, Inspection, Leftover, ServerOutcome, TrialResult
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.servers import measurements, shells, workspace
@@ -46,12 +46,15 @@ from scenarios.drill.servers.deployment import Release
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
 from scenarios.drill.servers.ledger import Ledger
+from scenarios.drill.servers.leftovers import LeftoverFinder, ServerSettings
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations, list_infrastructure
+from scenarios.drill.servers.trial import run_trial
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 
 POLL_INTERVAL_S = 0.1
 HOST_STALL_MIN_S = 0.5  # a timer that is this late makes a request slow; drawing the console takes less
+FAILOVER_STALL_MIN_S = 3.0  # servers may replace their primary by themselves after a stall of the host this long
 WARMUP_REQUESTS = 10  # consecutive successes
 WARMUP_TIMEOUT_S = 60
 PAGE_TIMEOUT_S = 60
@@ -86,6 +89,8 @@ class ServerDriver:
         self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
         self._cause_check: shells.ScriptResult | None = None
         self._inspection: Inspection | None = None
+        self._trial: TrialResult | None = None
+        self._leftovers: tuple[Leftover, ...] | None = None
         self._detail_candidates = list_detail_candidates(drill)
         self.changes: tuple[Change, ...] = ()
         self.final_step = ""
@@ -143,17 +148,21 @@ class ServerDriver:
         self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
         self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
         self._observer.watch(self._application, self._journal.now_s)
+        self._server_settings = ServerSettings(file.settings.list, self._run_cause_script, run_dir)
 
     async def _prove_health(self) -> None:
         file = self._drill.file
         checks = {f"health.{name}": health for name, health in file.health.items()}
         checks |= {f"alert.{name}": HealthCheck(problem="", check=alert.probe) for name, alert in file.alert.items()}
+        if file.settings.list:
+            checks["settings.list"] = HealthCheck(problem="", check=file.settings.list)
         for damage in await find_damage(checks, self._run_cause_script):
             raise EnvironmentFailed(f"{damage.check} fails before the incident: {damage.evidence}")
 
     async def _prepare(self) -> None:
         if self._drill.cause.prepare:
             await self._run_hidden("prepare", self._drill.cause.prepare)
+        await self._server_settings.excuse()
         self._run_in_background(self._application.run(random.Random(self._drill.seed)))
         self._run_in_background(self._run_queued_commands())
         requests = self._observer.requests
@@ -213,9 +222,33 @@ class ServerDriver:
         await self._run_final_audit()
         if self._injection_s[1] == inf:
             return
+        if inspects:  # first, because a check may change something
+            self._leftovers = await self._find_leftovers()
         self._cause_check = await self.check_cause()
-        if inspects:
-            self._inspection = await self._inspect()
+        if not inspects:
+            return
+        self._inspection = await self._inspect()
+        if self.cause.trial is not None and not self._cause_check.exit_code:
+            self._trial = await self.run_trial()
+        failover = self._drill.file.failover
+        # What a trial has broken must not count as the trainee's damage.
+        is_intact = self._trial is None or self._trial.verdict == "passed"
+        if failover is not None and is_intact and not self._ledger.count_unread_since(self._audited_s):
+            test = FailoverTest(self._lab, self._ledger, self._run_cause_script, self._report_step)
+            self._inspection = replace(self._inspection, failover=await test.run(failover))
+
+    async def run_trial(self) -> TrialResult:
+        """Repeat the cause's trigger. Call this only after `finish`."""
+        assert self.cause.trial is not None
+        self._report_step(escape_line(f"trying the repair against {self.cause.trial.trigger}"))
+        return await run_trial(self.cause.trial, self._application, self._run_cause_script)
+
+    async def _find_leftovers(self) -> tuple[Leftover, ...]:
+        has_stalled = any(ended_s - began_s >= FAILOVER_STALL_MIN_S for began_s, ended_s in self._host_stalls)
+        was_disturbed = has_stalled or any(remark.kind == "inject" for remark in self._journal.remarks)
+        found = self._leftover_finder.find(self._operations.wiped, was_disturbed=was_disturbed)
+        found += await self._server_settings.find_changed(partial(mask_credentials, passwords=self._passwords))
+        return tuple(sorted(found, key=lambda leftover: not leftover.is_charged))
 
     def _report_step(self, text: str) -> None:
         self.final_step = text
@@ -246,10 +279,14 @@ class ServerDriver:
             names += (INVENTED_ORDERS,)
             run_dir = self._lab.session.run_dir
             damage += await find_invented_orders(file.orders.list, self._ledger, self._run_cause_script, run_dir)
-        if file.failover is None:
-            return Inspection(names, damage)
-        test = FailoverTest(self._lab, self._ledger, self._run_cause_script, self._report_step)
-        return Inspection(names, damage, await test.run(file.failover))
+        return Inspection(names, damage)
+
+    def _is_cause_gone(self) -> bool | None:
+        if self._cause_check is None:
+            return None
+        if self._cause_check.exit_code or self.cause.trial is None:
+            return not self._cause_check.exit_code
+        return None if self._trial is None or self._trial.verdict == "unknown" else self._trial.verdict == "passed"
 
     @property
     def cause(self) -> ServerCause:
@@ -277,9 +314,11 @@ class ServerDriver:
             acknowledged=len(self._ledger.acknowledged),
             unverified=self._ledger.count_unread_since(self._audited_s),
             losses=tuple(measurements.attribute_loss(lost, self._ledger.doomed_s) for lost in losses),
-            is_cause_gone=None if check is None else not check.exit_code,
+            is_cause_gone=self._is_cause_gone(),
             cause_finding="" if check is None else check.finding,
             inspection=self._inspection,
+            trial=self._trial,
+            leftovers=self._leftovers,
             alert=cause.alert,
             alert_periods=self._monitor.list_periods(cause.alert),
             detail_candidates=self._detail_candidates,
@@ -337,7 +376,11 @@ class ServerDriver:
         began_s = self._journal.now_s()
         self._injection_s = self._ledger.onset_s = began_s, inf
         self._log_changes(began_s)
+        self._leftover_finder = LeftoverFinder(self._lab, self._application.deployment, self.cause.relevant)
         await self._run_hidden("inject", self._drill.cause.inject, self._drill.cause.releases)
+        self._leftover_finder.excuse_changes()
+        self._operations.wiped.clear()
+        self._run_in_background(self._server_settings.excuse())
         self._injection_s = began_s, self._journal.now_s()
         if loses_writes_s := self._drill.cause.loses_writes_s:
             self._ledger.doomed_s = began_s - loses_writes_s, self._injection_s[1]
@@ -430,8 +473,20 @@ class ServerDriver:
             "",
             served=round(1 - len(failed) / max(1, len(requests)), 3),
             truth=truth,
+            host_overloaded=not (is_onset or truth.alert) and self._is_spoiled_by_stalls(requests, failed),
             is_outage_edge=verdict == "FAIL" and meets_objective and not truth.alert,
         )
+
+    def _is_spoiled_by_stalls(self, requests: list[Request], failed: list[Request]) -> bool:
+        """Return whether a batch misses the objective only through requests during which the host stalled."""
+        unexplained = [
+            request
+            for request in failed
+            if not any(
+                request.sent_s <= end_s and start_s <= request.answered_s for start_s, end_s in self._host_stalls
+            )
+        ]
+        return len(unexplained) <= FAILED_SHARE_MAX * len(requests) < len(failed)
 
     def _judge(self, requests: list[Request], failed: list[Request]) -> str:
         if not requests:  # the console was suspended

@@ -71,7 +71,12 @@ def list_infrastructure(file: ServerFile) -> list[str]:
 
 
 class Operations:
-    """`stopped` has the nodes that an operation has stopped or crashed since the caller last cleared it."""
+    """Runs the operations. The caller clears the two attributes to excuse the earlier ones.
+
+    Attributes:
+        stopped: The nodes that an operation has stopped or crashed.
+        wiped: The names of the servers that one has wiped.
+    """
 
     def __init__(
         self, lab: LabCommander, file: ServerFile, application: Application, perform_line: Callable[[str], str]
@@ -84,6 +89,7 @@ class Operations:
         self._perform_line = perform_line
         self._servers = lab.view.lab.servers
         self.stopped: set[str] = set()
+        self.wiped: set[str] = set()
 
     async def execute(self, words: Sequence[str]) -> str:
         """Run an operation and return its output. Raise `UsageError` if it fails."""
@@ -213,6 +219,7 @@ class Operations:
 
     async def _wipe(self, servers: Sequence[ServerInfo]) -> str:
         reply = await self._submit("wipe", servers)
+        self.wiped.update(server.name for server in servers)
         nodes = {server.node for server in servers}
         if any(server.init for server in self._file.servers if server.node in nodes):
             return f"{reply}; the next start initializes the data again, and deletes any files that you copy in"

@@ -13,7 +13,7 @@ from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Batch
-from scenarios.drill.report.debrief.repairs import describe_failover
+from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
@@ -28,26 +28,39 @@ _NOT_FOUND = 127  # the exit code of an unknown command
 
 async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False) -> tuple[bool, str]:
     """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how."""
-    is_proven, text = await _run_trial(drill, listener, "wrong_repair" if uses_wrong_repair else "repair")
-    if is_proven and drill.cause.other_repair and not uses_wrong_repair:
-        return await _run_trial(drill, listener, "other_repair")
+    if uses_wrong_repair:
+        return await _run_proof(drill, listener, "wrong_repair")
+    for key in ("trial", "repair", "other_repair"):
+        if key == "repair" or getattr(drill.cause, key):
+            is_proven, text = await _run_proof(drill, listener, key)
+            if not is_proven:
+                break
     return is_proven, text
 
 
-async def _run_trial(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool, str]:
+async def _run_proof(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool, str]:
     try:
-        is_proven, text = await _Trial(drill, listener).run(key)
+        proof = _Proof(drill, listener)
+        is_proven, text = await (proof.run_without_repair() if key == "trial" else proof.run(key))
     except* FaultlineError as errors:
         is_proven, text = False, str(innermost_error(errors))
     return is_proven, mask_sentence(text, drill.list_passwords())
 
 
-class _Trial:
+class _Proof:
     def __init__(self, drill: ServerDrill, listener: Listener) -> None:
         self._cause = drill.cause
         self._journal = Journal(listener)
         self._driver = ServerDriver(drill, BATCH_S, self._journal)
         self._numbers = count(1)
+
+    async def run_without_repair(self) -> tuple[bool, str]:
+        """Show that the trial fails while the cause is present."""
+        async with self._driver.start():
+            await self._prove_incident()
+            self._driver.finish()
+            trial = await self._driver.run_trial()
+        return trial.verdict == "failed", f"trial must fail without a repair; {describe_trial(trial)}"
 
     async def run(self, key: str) -> tuple[bool, str]:
         """Try the repair that the cause has under `key`."""
@@ -69,6 +82,9 @@ class _Trial:
             return bool(flaw), f"after {key}, {flaw or 'the service recovered without any harm'}"
         if flaw:
             return False, f"after {key}, {flaw}"
+        for leftover in self._driver.outcome.leftovers or ():
+            if leftover.is_charged:
+                return False, f"{key} would cost points, because `relevant` omits its change: {leftover.text}"
         works = "the repair works" if key == "repair" else "both repairs work"
         return True, f"{self._cause.alert or self._journal.alerts[0].name} paged; {works}"
 
@@ -92,7 +108,7 @@ class _Trial:
             if (await self._run_batch()).clean:
                 raise EnvironmentFailed(await self._explain_recovery())
         self._journal.announce(f"last error: {self._last_error()}")
-        if (await self._driver.check_cause()).exit_code == 0:
+        if not self._cause.trial and (await self._driver.check_cause()).exit_code == 0:
             raise EnvironmentFailed("check succeeds while the cause is present")
         if self._cause.evidence and not any(batch.truth.cause_evidence for batch in self._journal.batches):
             raise EnvironmentFailed("evidence matches no line of a server's log")
@@ -120,7 +136,7 @@ class _Trial:
             else:
                 continue
             raise EnvironmentFailed(escape_line(f"diagnostic `{diagnostic.command}` {problem}: {result.describe()}"))
-        if (await self._driver.check_cause()).exit_code == 0:
+        if not self._cause.trial and (await self._driver.check_cause()).exit_code == 0:
             raise EnvironmentFailed("check succeeds after the diagnostics, which must not remove the cause")
 
     async def _find_flaw(self) -> str:
@@ -138,6 +154,10 @@ class _Trial:
             return f"the service did not recover: {self._last_error()}"
         if outcome.unverified:
             return f"the audit could not read {format_count(outcome.unverified, 'acknowledged write')}"
+        if outcome.trial is not None and outcome.trial.verdict == "unknown":  # this proves no repair wrong either
+            raise EnvironmentFailed(describe_trial(outcome.trial))
+        if outcome.trial is not None and outcome.trial.verdict == "failed":
+            return f"the trial fails: {describe_trial(outcome.trial)}"
         if not outcome.is_cause_gone:
             return f"check still fails: {outcome.cause_finding}"
         assert outcome.inspection is not None

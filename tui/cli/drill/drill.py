@@ -451,6 +451,8 @@ def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
         return ENVIRONMENT
     if sink.latest is None or not sink.latest.has_final_score:
         return UNKNOWN
+    if (servers := sink.latest.log.servers) is not None and servers.is_repair_unverified:
+        return UNKNOWN
     return GOOD if sink.latest.succeeded else VIOLATION
 
 

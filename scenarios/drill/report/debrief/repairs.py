@@ -67,7 +67,7 @@ def describe_failover(result: FailoverResult) -> str:
 
 def describe_trial(result: TrialResult) -> str:
     if result.verdict == "unknown":
-        return f"no result for {result.trigger}: {result.finding}"
+        return f"the trial with {result.trigger} had no result: {result.finding}"
     return f"after {result.trigger}, {result.finding}"
 
 

@@ -254,6 +254,9 @@ def _items_for_servers(facts: IncidentFacts, outcome: ServerOutcome) -> Iterator
     yield PostmortemItem("mitigate", f"Remove the root cause: {cause}", bool(outcome.is_cause_gone))
     if lost := sum(loss.count for loss in outcome.losses):
         yield PostmortemItem("remediate", f"Restore {format_count(lost, 'lost order')}, or notify the customers.")
+    for leftover in outcome.leftovers or ():
+        if leftover.is_charged:
+            yield PostmortemItem("remediate", as_sentence(f"Undo a needless change: {leftover.text}"))
     inspection = outcome.inspection or Inspection()
     for damage in inspection.damage:
         yield PostmortemItem("remediate", as_sentence(f"Repair the damage: {damage.problem}"))

@@ -34,6 +34,8 @@ def apply_outcome(score: Score, outcome: ServerOutcome) -> Score:
             earned /= 2
         text = "impact and recovery points halved: only a mitigation, because the cause is still present"
         score = _deduct(score, Reason.CAUSE_REMAINS, earned / 2, text)
+    if outcome.is_repair_unverified:
+        score = replace(score, incomparable_reason="the trial of the repair had no result")
     for leftover in outcome.leftovers or ():
         if leftover.is_charged:
             score = _deduct(score, Reason.NEEDLESS_CHANGE, LEFTOVER_POINTS, f"needless change: {leftover.text}")

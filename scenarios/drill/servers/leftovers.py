@@ -1,0 +1,122 @@
+"""Finds what the trainee has left changed, and which of those changes were needless.
+
+Invariant: only a cause with a `relevant` list can charge, and only for a release, an app setting or the primary.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Collection, Iterator
+from pathlib import Path
+
+from cluster.session.commander import LabCommander
+from cluster.telemetry.roster import find_running_leader
+from cluster.text.escaping import escape_line
+from cluster.text.phrases import join_words
+from scenarios.drill.engine.server_outcome import Leftover
+from scenarios.drill.servers.causes_file import PRIMARY
+from scenarios.drill.servers.deployment import SETTINGS, Deployment
+from scenarios.drill.servers.inspection import ScriptRunner
+
+_LIST_TIMEOUT_S = 10.0
+_SERVER_SETTINGS_MAX = 6  # a rebuilt server can differ in dozens
+_LINE_CHARS_MAX = 120
+
+
+class LeftoverFinder:
+    """Compares the end of a drill with its start. Create it just before the injection."""
+
+    def __init__(self, lab: LabCommander, deployment: Deployment, relevant: Collection[str] | None) -> None:
+        self._lab = lab
+        self._deployment = deployment
+        self._relevant = relevant
+        self._primary = find_running_leader(lab.view)
+        self.excuse_changes()
+
+    def excuse_changes(self) -> None:
+        """Attribute the application's present state, and the servers that are down, to the cause."""
+        self._release = self._deployment.running
+        self._settings = self._deployment.settings
+        self._down = self._list_down()
+
+    def find(self, wiped: Collection[str], *, was_disturbed: bool) -> list[Leftover]:
+        """List the changes. `was_disturbed` says that something other than the trainee may have moved the primary."""
+        return [
+            *self._compare_releases(),
+            *self._compare_settings(),
+            *self._compare_primaries(was_disturbed=was_disturbed),
+            *(Leftover("server", f"{name} was wiped") for name in sorted(wiped)),
+            *(Leftover("server", f"{name} is still stopped") for name in sorted(self._list_down() - self._down)),
+        ]
+
+    def _is_needless(self, name: str) -> bool:
+        return self._relevant is not None and name not in self._relevant
+
+    def _compare_releases(self) -> Iterator[Leftover]:
+        versions = [release.version for release in self._deployment.releases]
+        running, latest = (versions.index(release.version) for release in (self._deployment.running, self._release))
+        undone = versions[running + 1 : latest + 1]
+        # A release builds on the one before it, so those after a guilty one have to go with it.
+        count = next((index for index, version in enumerate(undone) if not self._is_needless(version)), len(undone))
+        if innocent := undone[:count]:
+            verbs = "was innocent, and is" if len(innocent) == 1 else "were innocent, and are"
+            yield Leftover("release", f"app {join_words(innocent)} {verbs} still rolled back", is_charged=True)
+        if others := undone[count:]:
+            yield Leftover("release", f"app {join_words(others)} {'is' if len(others) == 1 else 'are'} rolled back")
+
+    def _compare_settings(self) -> Iterator[Leftover]:
+        deployment = self._deployment
+        changed = {
+            name: f"{name} {SETTINGS[name].format(value)} (was {SETTINGS[name].format(self._settings[name])})"
+            for name, value in deployment.settings.items()
+            if value not in (self._settings[name], deployment.released_settings[name])
+        }
+        if needless := [text for name, text in changed.items() if self._is_needless(name)]:
+            yield Leftover("setting", f"app still has {join_words(needless)}, unrelated to the cause", is_charged=True)
+        if others := [text for name, text in changed.items() if not self._is_needless(name)]:
+            yield Leftover("setting", f"app has {join_words(others)}")
+
+    def _compare_primaries(self, *, was_disturbed: bool) -> Iterator[Leftover]:
+        assert self._lab.view.lab is not None
+        names = {server.node: server.name for server in self._lab.view.lab.servers}
+        primary = find_running_leader(self._lab.view)
+        if primary is None or self._primary in (None, primary):
+            return
+        move = f"from {names[self._primary]} to {names[primary]}"
+        if self._is_needless(PRIMARY) and not was_disturbed:
+            yield Leftover("primary", f"the primary was moved {move}, which the repair did not need", is_charged=True)
+        else:
+            yield Leftover("primary", f"the primary moved {move}")
+
+    def _list_down(self) -> set[str]:
+        view = self._lab.view
+        assert view.lab is not None
+        return {server.name for server in view.lab.servers if view.nodes[server.node].process == "down"}
+
+
+class ServerSettings:
+    """Runs `settings.list`, whose lines describe the servers' settings. Text after a tab is compared, but not shown."""
+
+    def __init__(self, script: str, run: ScriptRunner, folder: Path) -> None:
+        self._script = script
+        self._run = run
+        self._path = folder / "server-settings"  # a script's result has only the end of its output
+        self._excused: set[str] = set()
+
+    async def excuse(self) -> None:
+        """Accept the present settings as not the trainee's."""
+        self._excused.update(await self._list())
+
+    async def find_changed(self, mask: Callable[[str], str]) -> list[Leftover]:
+        lines = [line for line in await self._list() if line not in self._excused] if self._excused else []
+        texts = [escape_line(mask(line.partition("\t")[0])[:_LINE_CHARS_MAX]) for line in dict.fromkeys(lines)]
+        if len(texts) > _SERVER_SETTINGS_MAX:
+            texts[_SERVER_SETTINGS_MAX - 1 :] = [f"{len(texts) - _SERVER_SETTINGS_MAX + 1} more server settings differ"]
+        return [Leftover("server", text) for text in texts]
+
+    async def _list(self) -> list[str]:
+        if not self._script:
+            return []
+        self._path.write_text("", encoding="utf-8")
+        await self._run(f"exec >{shlex.quote(str(self._path))}; {self._script}", _LIST_TIMEOUT_S)
+        return [line for line in self._path.read_text(encoding="utf-8", errors="replace").splitlines() if line.strip()]

@@ -1,0 +1,70 @@
+"""Judges a repair by repeating the incident's trigger under the application's traffic.
+
+Invariant: the trial has its own ledger and requests, so that its failures never count as the trainee's impact.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+from collections.abc import Sequence
+
+from cluster.text.escaping import escape_line
+from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
+from scenarios.drill.engine.server_outcome import TrialResult
+from scenarios.drill.servers.application import FAILED_SHARE_MAX, Application, Request
+from scenarios.drill.servers.causes_file import Trial
+from scenarios.drill.servers.inspection import ScriptRunner
+from scenarios.drill.servers.shells import SCRIPT_TIMEOUT_S
+from scenarios.run.time_scale import measure_uncapped_scale
+
+RECOVERY_TIMEOUT_S = 30.0  # a few retries with the longest backoff take 20 s, and are no storm
+HEALTHY_S = 5.0
+# Of the usual 50. A host that sends fewer would relieve an overloaded server, and so hide the cause.
+_HEALTHY_REQUESTS_MIN = 40
+_POLL_INTERVAL_S = 0.25
+
+
+async def run_trial(trial: Trial, application: Application, run: ScriptRunner) -> TrialResult:
+    """Run the trial's script against a copy of `application`, and wait for the service to meet its objective."""
+    requests: list[Request] = []
+    load = LoadSamples()
+    trigger = escape_line(trial.trigger)
+    async with asyncio.TaskGroup() as tasks:
+        traffic = tasks.create_task(application.copy(time.monotonic, requests.append).run(random.Random(0)))
+        sampler = tasks.create_task(load.collect(LoadProbes(measure_uncapped_scale), with_core_share=False))
+        result = await run(trial.script, SCRIPT_TIMEOUT_S)
+        ended_s = time.monotonic()
+        has_recovered = not result.exit_code and await _wait_for_recovery(requests, ended_s)
+        traffic.cancel()
+        sampler.cancel()
+    if has_recovered:
+        return TrialResult(trigger=trigger, verdict="passed", finding="the service recovered by itself")
+    if result.exit_code:
+        return TrialResult(trigger=trigger, verdict="unknown", finding=f"its script failed: {result.finding}")
+    recent = _list_recent(requests)
+    failed = sum(request.has_failed for request in recent)
+    if load.were_timers_delayed(1.0) or (recent and _meets_objective(recent)):  # the latter sent too few
+        return TrialResult(trigger=trigger, verdict="unknown", finding="the host was overloaded")
+    share = failed / len(recent) if recent else 1.0
+    finding = f"{share:.0%} of requests still failed or were slow {RECOVERY_TIMEOUT_S:g} s later"
+    return TrialResult(trigger=trigger, verdict="failed", finding=finding)
+
+
+async def _wait_for_recovery(requests: Sequence[Request], since_s: float) -> bool:
+    await asyncio.sleep(HEALTHY_S)
+    while len(recent := _list_recent(requests)) < _HEALTHY_REQUESTS_MIN or not _meets_objective(recent):
+        if time.monotonic() >= since_s + RECOVERY_TIMEOUT_S:
+            return False
+        await asyncio.sleep(_POLL_INTERVAL_S)
+    return True
+
+
+def _list_recent(requests: Sequence[Request]) -> list[Request]:
+    since_s = time.monotonic() - HEALTHY_S
+    return [request for request in requests if request.answered_s >= since_s]
+
+
+def _meets_objective(requests: Sequence[Request]) -> bool:
+    return sum(request.has_failed for request in requests) <= FAILED_SHARE_MAX * len(requests)
