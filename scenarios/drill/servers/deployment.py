@@ -111,6 +111,7 @@ class Deployment:
 
     Attributes:
         releases: Those that were ever deployed, the oldest first.
+        released_settings: The settings without those from `app set`.
         sources: Where each setting's value comes from.
     """
 
@@ -134,6 +135,7 @@ class Deployment:
                 self.bad_value = release.bad_value
             if release.new_field:
                 self.value_suffix += f"+{release.new_field}"
+        self.released_settings = dict(self.settings)
         self.settings |= self._overrides
         self.sources |= dict.fromkeys(self._overrides, "app set")
 
