@@ -156,9 +156,7 @@ def finished_log() -> DrillLog:
 def debriefed(rules_version: int = 2) -> DrillView:
     drill_log = replace(finished_log(), rules_version=rules_version)
     drill = replace(score_and_save(drill_log, CARD, None, blind=True), at_s=0.0)
-    told = build_debrief(drill, CARD, EFFECTS)
-    with_faults = tuple(replace(one, faults=("pause w1",)) if one.number >= 3 else one for one in told.batches)
-    return replace(RECOVERED, debrief=replace(told, batches=with_faults))
+    return replace(RECOVERED, debrief=build_debrief(drill, CARD, EFFECTS))
 
 
 MOMENTS = {

@@ -121,6 +121,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         cause_code, family: The `--cause` and `--family` that repeat the drill, if it needs them. Empty before format 8.
         trial: None if the cause has no trial, or if it did not run.
         leftovers: The charged ones come first. None if the drill stopped early, and before format 9.
+        sent_by_second, failed_by_second: The number of requests that began in each second, and of those that failed or
+            were slow. Empty before format 9.
     """
 
     source: str
@@ -145,6 +147,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     family: str = ""
     trial: TrialResult | None = None
     leftovers: tuple[Leftover, ...] | None = None
+    sent_by_second: tuple[int, ...] = ()
+    failed_by_second: tuple[int, ...] = ()
 
     @property
     def incident_periods(self) -> tuple[Outage, ...]:

@@ -320,6 +320,8 @@ class ServerDriver:
             inspection=self._inspection,
             trial=self._trial,
             leftovers=self._leftovers,
+            sent_by_second=measurements.count_by_second(self._requests),
+            failed_by_second=measurements.count_by_second([each for each in self._requests if each.has_failed]),
             alert=cause.alert,
             alert_periods=self._monitor.list_periods(cause.alert),
             detail_candidates=self._detail_candidates,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
 from cluster.external.servers.matching import search
@@ -26,6 +27,12 @@ def find_outages(requests: Sequence[Request]) -> tuple[Outage, ...]:
             spans.append([])
         spans[-1].append(at_s)
     return tuple(Outage(span[0], span[-1], len(span)) for span in spans)
+
+
+def count_by_second(requests: Sequence[Request]) -> tuple[int, ...]:
+    """Count the requests that were sent in each second of the drill, until the last of them."""
+    counts = Counter(int(request.sent_s) for request in requests)
+    return tuple(counts[second] for second in range(max(counts, default=-1) + 1))
 
 
 def attribute_loss(lost: LostOrders, doomed_s: tuple[float, float]) -> DataLoss:

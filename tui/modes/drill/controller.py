@@ -28,6 +28,7 @@ from tui.modes.drill.panes import (
     metrics,
     mitigations,
     processes,
+    review,
     root_cause,
     score,
     timeline,
@@ -61,6 +62,7 @@ ALL_LINES = 1_000_000_000  # more than any pane has
 # Text panes, which scroll instead of having a selected row.
 SCROLLING_PANES = {
     "alerts": alerts.rows,
+    "review": review.rows,
     "debrief_timeline": timeline.rows,
     "score": score.rows,
     "root_cause": root_cause.rows,

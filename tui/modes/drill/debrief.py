@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from scenarios.catalog import command_argument
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.engine.action_records import last_action
-from scenarios.drill.engine.batch_states import batch_state
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.lab.faults import LAB
@@ -25,6 +24,7 @@ from scenarios.drill.report.debrief.diagnosis import (
 )
 from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.repairs import list_repair_facts
+from scenarios.drill.report.debrief.review import build_review
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.report.debrief.timeline import build_timeline, list_injected_faults
 from scenarios.drill.report.postmortem.action_items import list_action_items, list_untracked_fixes
@@ -36,7 +36,6 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief_view import (
     Debrief,
-    DebriefedBatch,
     DetailReview,
     EffectsSummary,
     LostPoints,
@@ -44,23 +43,6 @@ from tui.modes.drill.debrief_view import (
     ScorePart,
     SettingEffect,
 )
-
-# The letter for each action in the debrief timeline, which is also its key on the console.
-ACTION_LETTERS: dict[str, str] = {
-    Verb.ACKNOWLEDGE: "a",
-    Verb.SEVERITY: "s",
-    Verb.UPDATE: "u",
-    Verb.ANSWER: "R",
-    Verb.PIN: "e",
-    Verb.DIAGNOSE: "d",
-    Verb.DETAIL: "t",
-    Verb.NOTE: "w",
-    Verb.MITIGATE: "m",
-    Verb.RESTART: "r",
-    Verb.SHELL: "!",
-    Verb.HINT: "h",
-    Verb.RESOLVE: "D",
-}
 
 
 def build_debrief(
@@ -89,8 +71,8 @@ def build_debrief(
         unscored_reason=score.unscored_reason,
         recovered=score.recovered,
         parts=tuple(ScorePart(*part) for part in explain_parts(drill, spec)),
-        batches=_summarize_batches(log, meter),
-        events=tuple(build_timeline(log, spec.drill)),
+        review=build_review(drill, spec),
+        events=tuple(sorted([*build_timeline(log, spec.drill), *_list_faults(log)], key=lambda event: event[0])),
         root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
         is_diagnosis_correct=score.is_diagnosis_correct,
@@ -107,13 +89,17 @@ def build_debrief(
         pins=score.pins,
         detail_review=_review_detail_answer(drill),
         command_argument=command_argument(spec.slug),
-        impact_unit=meter.plural,
         severity=int(severity.action.argument) if severity is not None else None,
         expected_severity=spec.drill.severity,
         servers=log.servers,
         repair_facts=tuple(list_repair_facts(log)),
         attempts=list_attempts(drill, history),
     )
+
+
+def _list_faults(log: DrillLog) -> list[tuple[float, str]]:
+    faults = ((batch, list_injected_faults(batch)) for batch in log.batches)
+    return [(batch.began_s, f"batch {batch.number} has faults: {', '.join(names)}") for batch, names in faults if names]
 
 
 def _summarize_effects(drill: SavedDrill, effects: Effects | None, warnings: tuple[str, ...]) -> EffectsSummary:
@@ -185,28 +171,3 @@ def _review_detail_answer(drill: SavedDrill) -> DetailReview | None:
         score.is_detail_correct,
         format_accepted_details(score.correct_details),
     )
-
-
-def _summarize_batches(log: DrillLog, meter: ImpactMeter) -> tuple[DebriefedBatch, ...]:
-    """Summarize each batch, with the letters of the actions taken between its start and the start of the next."""
-    batches = []
-    for index, result in enumerate(log.batches):
-        next_s = log.batches[index + 1].began_s if index + 1 < len(log.batches) else float("inf")
-        paged = ["P" for alert in log.alerts[:1] if result.began_s <= alert.at_s < next_s]
-        letters = [
-            ACTION_LETTERS.get(action.action.verb, "")
-            for action in log.actions
-            if result.began_s <= action.at_s < next_s
-        ]
-        batches.append(
-            DebriefedBatch(
-                result.number,
-                batch_state(result),
-                result.violations,
-                list_injected_faults(result),
-                "".join(dict.fromkeys(paged + letters)),
-                result.served,
-                meter.count([result]),
-            )
-        )
-    return tuple(batches)

@@ -6,28 +6,9 @@ import msgspec
 
 from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.report.attempt_table import Attempt
+from scenarios.drill.report.review_model import Review
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import AssessedPin
-from scenarios.drill.trainee.trends import BatchState
-
-
-class DebriefedBatch(msgspec.Struct, frozen=True):
-    """A batch in the timeline, with its injected faults and the trainee's actions.
-
-    Attributes:
-        action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
-            `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks when the trainee was first paged.
-        served: Fraction of the expected requests that were served.
-        impact: The customer impact, counted in `Debrief.impact_unit`. If it is None, `violations` is shown instead.
-    """
-
-    number: int
-    state: BatchState
-    violations: int
-    faults: tuple[str, ...] = ()
-    action_letters: str = ""
-    served: float = 1.0
-    impact: int | None = None
 
 
 class LostPoints(msgspec.Struct, frozen=True):
@@ -101,7 +82,7 @@ class Debrief(msgspec.Struct, frozen=True):
     title: str
     seed: int
     recovered: bool
-    batches: tuple[DebriefedBatch, ...]
+    review: Review
     events: tuple[tuple[float, str], ...]  # the timeline, as (seconds since the start, text)
 
     total: int  # out of 100
@@ -128,7 +109,6 @@ class Debrief(msgspec.Struct, frozen=True):
     severity: int | None = None  # as the trainee last set it
     expected_severity: int | None = None
     summary: str = ""  # written by the trainee
-    impact_unit: str = "violations"  # a plural noun for `DebriefedBatch.impact`
     cause: str = ""  # the value of `--cause` that repeats the drill
     command_argument: str = ""  # the slug or path that selects the incident in a suggested command
     servers: ServerOutcome | None = None  # set only in a server drill

@@ -399,4 +399,6 @@ def footer(ui: UiState) -> Footer:
     response_keys, *other_groups = _FOOTER_GROUPS
     if ui.pane == CHANGES_PANE:
         response_keys = {**response_keys, "roll-back": 0}
+    if ui.screen != CONSOLE_SCREEN and ui.pane == 1:
+        labels["next-pane"] = ("Details",)
     return Footer((response_keys, *other_groups), state.disabled_actions, labels)

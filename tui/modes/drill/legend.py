@@ -31,9 +31,11 @@ LEGENDS: dict[str, Legend] = {
         ],
     },
     "debrief": {
-        "Batches": _BATCH_SYMBOLS,
         "Debrief": [
-            Symbol("▒▒", "warn", "fault active"),
+            Symbol("█", "bad", "impact on customers"),
+            Symbol("?", "dim", "not measured, for example because the host was overloaded"),
+            Symbol("▲", "warn", "the page; beside a text, a partial or uncertain result"),
+            Symbol("1", "badge", "a step: changes that you made within seconds of each other"),
             Symbol("●", "accent", "mitigation that you applied"),
             Symbol("✓ ✗", "good", "relevant pin, irrelevant pin"),
         ],

@@ -42,6 +42,8 @@ class DrillMode(Mode["DrillController"]):
         "pins": "tui.modes.drill.panes.pins",
         "service": "tui.modes.drill.panes.service",
         "processes": "tui.modes.drill.panes.processes",
+        "review": "tui.modes.drill.panes.review",
+        "debrief_answers": "tui.modes.drill.panes.debrief_answers",
         "root_cause": "tui.modes.drill.panes.root_cause",
         "score": "tui.modes.drill.panes.score",
         "debrief_timeline": "tui.modes.drill.panes.timeline",

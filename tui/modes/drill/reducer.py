@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_focused, is_searching_all_batches
-from tui.modes.drill.state import CONSOLE_SCREEN, DEBRIEF_PANES, DrillState
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import UiState
 
@@ -21,9 +21,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
     state = ui.mode_state(DrillState)
     screen = CONSOLE_SCREEN if drill.in_progress else "debrief"
     if screen != ui.screen:
-        has_findings = drill.debrief is not None and drill.debrief.servers is not None
-        pane = 1 + DEBRIEF_PANES.index("mitigations") if has_findings else 1
-        ui = replace(ui, screen=screen, pane=pane, zoom=False, scroll=0, filter="", prompt=None)
+        ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
         state = DrillState()
     known = {batch.number for batch in drill.batches}
     is_ending = drill.is_rerunning_unmitigated or bool(drill.final_step)

@@ -158,7 +158,10 @@ class ConsoleScreen(ModeScreen):
 
 
 class DebriefScreen(ModeScreen):
+    """The review fills the screen while it has the focus. The other panes have the details."""
+
     PANES = (
+        Pane("review", "REVIEW"),
         Pane("debrief_timeline", "TIMELINE"),
         Pane("score", "SCORE"),
         Pane("root_cause", "ROOT CAUSE"),
@@ -166,16 +169,29 @@ class DebriefScreen(ModeScreen):
     )
     VIEW = DrillView
     TITLE_BAR_ID = "drill_title"
-    SUMMARY_BAR_ID = "batches"
+    SUMMARY_BAR_ID = "debrief_answers"
     NARRATION_BAR_ID = "debrief_narrator"
 
     def body(self) -> ComposeResult:
+        yield self.framed("review", has_border=False)
         with Horizontal(id="above"):
             yield self.framed("debrief_timeline")
             yield self.framed("score")
         with Horizontal(id="below"):
             yield self.framed("root_cause")
             yield self.framed("mitigations")
+
+    def place_panes(self, view: View, ui: UiState) -> None:
+        assert isinstance(view, DrillView)
+        is_review = self.focused_pane(ui) == "review"
+        # The review says all that the narration would, and needs its rows. A prompt appears in them.
+        is_quiet = is_review and ui.prompt is None and view.debrief is not None
+        is_first_attempt = view.debrief is not None and len(view.debrief.attempts) < 2  # so the status row is empty
+        classes = {"-review": is_review, "-quiet": is_quiet, "-no-status": is_quiet and is_first_attempt}
+        if any(self.has_class(name) != is_set for name, is_set in classes.items()):
+            for name, is_set in classes.items():
+                self.set_class(is_set, name, update=False)
+            self.lay_out_now()
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, DrillView)

@@ -17,7 +17,7 @@ METRICS_PANE = 1 + CONSOLE_PANES.index("batch_metrics")
 LOG_PANE = 1 + CONSOLE_PANES.index("log")
 CHANGES_PANE = 1 + CONSOLE_PANES.index("changes")
 PROCESSES_PANE = 1 + CONSOLE_PANES.index("processes")
-DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
+DEBRIEF_PANES = ("review", "debrief_timeline", "score", "root_cause", "mitigations")
 
 Dialog = Literal["diagnose", "mitigate", "hint", "resolve", "severity", "service", "pins"]
 

@@ -83,6 +83,8 @@ def arrange(view: TeamView, ui: UiState, size: tuple[int, int], height: int) -> 
         return _arrange_single(view.drill, ui, width, height)
     if ui.screen == CONSOLE_SCREEN:
         return _arrange_console(view.drill, ui, size, height)
+    if find_focused_pane(ui) == "review":
+        return [_band(width, height, {"review": 1})]
     upper, lower = _divide(height, (1, 1))
     return [
         _band(width, upper, {"debrief_timeline": 5, "score": 6}),

@@ -7,6 +7,7 @@ A typical result reads:
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count
@@ -90,12 +91,12 @@ class ChangeGroup(NamedTuple):
         return f"{meter.describe_batch(self.batch_before)} (batch {self.batch_before.number}{overlap}) → {after}"
 
 
-def group_changes(log: DrillLog) -> list[ChangeGroup]:
-    """Group the trainee's setting changes by the first batch that ran with them."""
+def group_changes(log: DrillLog, verbs: Collection[str] = (Verb.MITIGATE,)) -> list[ChangeGroup]:
+    """Group the trainee's setting changes, or the actions with `verbs`, by the first batch that ran with them."""
     affected = log.valid_affected_batches
     records: dict[int, list[ActionRecord]] = {}
     for record in log.actions:
-        if record.action.verb == Verb.MITIGATE:
+        if record.action.verb in verbs:
             records.setdefault(sum(batch.began_s < record.effective_s for batch in affected), []).append(record)
     groups = []
     for index, group in sorted(records.items()):

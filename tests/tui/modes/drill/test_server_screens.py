@@ -9,7 +9,7 @@ from tui.modes.drill.panes import root_cause
 from tui.modes.drill.panes.console_narrator import suggest_next_step
 from tui.modes.drill.panes.debrief_narrator import describe_outcome
 from tui.modes.drill.reducer import sync_with_drill
-from tui.modes.drill.state import CONSOLE_SCREEN, DEBRIEF_PANES, DrillState
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 
 CONSOLE = ui_state(screen=CONSOLE_SCREEN)
 
@@ -21,11 +21,10 @@ def test_console_shows_the_progress_of_the_final_checks():
     assert {"open-shell", "resolve"} <= {*ui.mode_state(DrillState).disabled_actions}
 
 
-def test_debrief_opens_on_the_damage():
+def test_debrief_narration_names_the_damage():
     inspection = Inspection(damage=(Damage("standby", "No standby", "db1 is down"),))
     view = debriefed()
     debrief = replace(view.debrief, servers=ServerOutcome(source="postgres", is_cause_gone=True, inspection=inspection))
-    assert DEBRIEF_PANES[sync_with_drill(CONSOLE, replace(view, debrief=debrief)).pane - 1] == "mitigations"
     assert "the cluster is damaged" in describe_outcome(debrief)[0]
 
 

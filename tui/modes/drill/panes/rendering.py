@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from scenarios.drill.trainee.trends import BatchState
-from tui.modes.drill.debrief_view import DebriefedBatch
 from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState
 from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, Span, UiState
@@ -19,7 +18,7 @@ BATCH_GLYPHS = {
 }
 
 
-def batch_status(batch: BatchView | DebriefedBatch) -> Span:
+def batch_status(batch: BatchView) -> Span:
     """Return a batch's status label.
 
     - `✓`: No customer was affected.

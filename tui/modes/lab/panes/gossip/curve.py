@@ -16,9 +16,9 @@ from cluster.telemetry.reach import Reach, measure_reach
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes.gossip.epidemic import expect_delays
-from tui.modes.lab.panes.gossip.headings import render_rule
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
+from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import duration, fit
 
 _AXIS_WIDTH = 6  # " 100 ┤"

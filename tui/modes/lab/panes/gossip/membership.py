@@ -13,9 +13,9 @@ from itertools import groupby
 from cluster.core.types import NodeId, node_number, sorted_by_number
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.gossip.headings import render_rule
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
 from tui.state import Row, Span
+from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import count, width_of
 
 _RANGE_LENGTH_MIN = 4  # three names are easier to read than "n1–n3"

@@ -8,11 +8,11 @@ from cluster.telemetry.rumours import quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.overview import list_rumours, select_rumour
 from tui.modes.lab.panes.gossip.curve import render_curve
-from tui.modes.lab.panes.gossip.headings import render_rule
 from tui.modes.lab.panes.gossip.membership import render_views
 from tui.modes.lab.panes.gossip.tree import render_tree
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
+from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import clip, fit
 
 # Each height includes the part's rule.

@@ -1,4 +1,4 @@
-"""The rule that starts each part of the Gossip screen's picture."""
+"""The rule that starts each part of a screen without borders."""
 
 from __future__ import annotations
 

@@ -1,0 +1,80 @@
+"""Chooses the one thing that a trainee should do better, and questions for the team's discussion."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import islice
+
+from scenarios.drill.report.review_model import Step
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.score import Reason
+from scenarios.spec.model import IncidentSpec
+
+_QUESTIONS_MAX = 3
+_ADVICE = {
+    "Stop the impact first, and look for the root cause afterwards": (
+        *(Reason.LATE_IMPACT, Reason.UNRECOVERED_IMPACT, Reason.LATE_RECOVERY, Reason.UNMITIGATED),
+        *(Reason.NOT_RECOVERED, Reason.PARTIAL_RECOVERY, Reason.REMAINING_IMPACT),
+    ),
+    "Check what a command will interrupt before you run it": (Reason.ADDED_IMPACT,),
+    "Name the root cause before you resolve": (Reason.NO_DIAGNOSIS,),
+    "Show why your fix worked, with the right diagnosis and evidence for it": (Reason.UNEXPLAINED_FIX,),
+    "Test a diagnosis against the logs before you submit it": (Reason.WRONG_DIAGNOSIS, Reason.CHANGED_DIAGNOSIS),
+    "Find out exactly where the fault is, and answer the detail question": (Reason.NO_DETAIL, Reason.WRONG_DETAIL),
+    "Pin the log lines that show the cause, and not only its symptoms": (
+        *(Reason.NO_EVIDENCE, Reason.SYMPTOMS_ONLY, Reason.WEAK_EVIDENCE, Reason.UNSUPPORTED_DIAGNOSIS),
+    ),
+    "Acknowledge the page at once": (Reason.NO_ACK, Reason.LATE_ACK),
+    "Declare a severity early, by the impact on customers": (
+        *(Reason.NO_SEVERITY, Reason.LATE_SEVERITY, Reason.WRONG_SEVERITY),
+    ),
+    "Post a status update early, and regularly after that": (Reason.NO_UPDATE, Reason.LATE_UPDATE),
+    "Check the charts before you call an incident over": (Reason.FALSE_UPDATE, Reason.PREMATURE_RESOLVE),
+    "Answer a stakeholder promptly, with figures from the charts": (
+        *(Reason.NO_ANSWER, Reason.LATE_ANSWER, Reason.WRONG_ANSWER),
+    ),
+    "Change only what the evidence points to, and undo what did not help": (
+        *(Reason.NEEDLESS_CHANGE, Reason.HARMFUL_CHANGE, Reason.NEEDLESS_RESTART, Reason.WRONG_REPAIR),
+    ),
+    "Read the logs and the recent changes before you ask for a hint": (Reason.HINT,),
+    "After a mitigation, remove the cause too, or the incident will return": (Reason.CAUSE_REMAINS,),
+    "Restore the replicas and safeguards before you resolve": (Reason.CLUSTER_DAMAGED,),
+    "Find out where the acknowledged writes are before you delete or replace anything": (Reason.DATA_LOSS,),
+}
+ADVICE_BY_REASON = {reason: text for text, reasons in _ADVICE.items() for reason in reasons}
+# A cap or a halving deducts only what other mistakes have left, so its points understate it.
+_GRAVEST_REASONS = (Reason.DATA_LOSS, Reason.CLUSTER_DAMAGED, Reason.CAUSE_REMAINS)
+
+
+def choose_advice(saved: SavedDrill) -> str:
+    """Return the advice that would have saved the most points, or "" if none were lost or the drill has no score."""
+    if saved.score.unscored_reason:
+        return ""
+    points = defaultdict[str, float](float)
+    for deduction in saved.score.deductions:
+        points[ADVICE_BY_REASON[deduction.code]] += deduction.points
+    gravest = [ADVICE_BY_REASON[reason] for reason in _GRAVEST_REASONS if ADVICE_BY_REASON[reason] in points]
+    text = gravest[0] if gravest else max(points, key=points.__getitem__, default="")
+    return text and f"{text} (−{round(points[text], 1):g})."
+
+
+def list_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step]) -> tuple[str, ...]:
+    """Return blameless questions, those about this response first."""
+    return tuple(islice(_generate_questions(saved, spec, steps), _QUESTIONS_MAX))
+
+
+def _generate_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step]) -> Iterator[str]:
+    score = saved.score
+    helped = [number for number, step in enumerate(steps, 1) if step.sequel.tone == "good"]
+    if score.diagnosis and not score.is_diagnosis_correct:
+        yield "What suggested the wrong cause, and what rules it out?"
+    elif helped and helped[0] > 1:
+        yield f"Why did step 1 look right, and what pointed to step {helped[0]}?"
+    elif not score.recovered:
+        yield "At what point would we call for help, and whom would we call?"
+    for item in spec.drill.action_items[:1]:
+        text = " ".join(item.text.split()).removesuffix(".")
+        yield f"Do we already do this? “{text}”"
+    yield "Could this happen to us, and which alert would fire first?"
+    yield "What would our runbook have told us to do here?"

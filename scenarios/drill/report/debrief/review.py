@@ -1,0 +1,149 @@
+"""Builds the `Review` that opens a debrief, from a saved drill of any kind or format."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import zip_longest
+
+from cluster.text.durations import format_minutes
+from cluster.text.phrases import format_count
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.engine.setting_change import setting_name
+from scenarios.drill.report.debrief import repairs
+from scenarios.drill.report.debrief.advice import choose_advice, list_questions
+from scenarios.drill.report.debrief.read_only import is_read_only
+from scenarios.drill.report.debrief.steps import list_steps
+from scenarios.drill.report.review_model import ImpactPeriod, Review, Statement
+from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
+from scenarios.drill.scoring.score import Assessment
+from scenarios.drill.trainee.actions import Verb
+from scenarios.spec.model import IncidentSpec
+
+_COSTLY_CHANGES = {Assessment.NEEDLESS: "needless", Assessment.HARMFUL: "harmful"}
+
+
+def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
+    log = saved.log
+    score = saved.score
+    meter = ImpactMeter.for_drill(log, spec.drill)
+    steps = list_steps(log, meter)
+    chart, scale = _build_chart(log, meter)
+    outcome = log.servers
+    # A server drill's diagnosis is worded to fit every seed. Its trigger names the culprit.
+    cause = (outcome is not None and spec.drill.trigger) or log.plan.root_cause
+    return Review(
+        answers=tuple(_list_answers(saved)),
+        cause=" ".join(cause.split()).removesuffix(".") + ".",
+        wrong_diagnosis="" if score.is_diagnosis_correct else score.diagnosis,
+        impact=_describe_impact(log, meter),
+        duration_s=log.duration_s,
+        paged_s=log.alerts[0].at_s if log.alerts else None,
+        chart=chart,
+        chart_scale=scale,
+        alert_periods=() if outcome is None else tuple((each.began_s, each.ended_s) for each in outcome.alert_periods),
+        steps=steps,
+        read_count=sum(is_read_only(record.action.argument) for record in repairs.list_commands(log)),
+        findings=tuple(_list_left_settings(saved) if outcome is None else _list_server_findings(log, outcome)),
+        advice=choose_advice(saved),
+        questions=list_questions(saved, spec, steps),
+    )
+
+
+def _list_answers(saved: SavedDrill) -> Iterator[Statement]:
+    score = saved.score
+    outcome = saved.log.servers
+    if not score.recovered:
+        yield Statement("not recovered", "bad")
+    elif score.times.recover_s is None:
+        yield Statement("recovered", "good")
+    else:
+        yield Statement(f"mitigated in {format_minutes(score.times.recover_s)}", "good")
+    if score.is_diagnosis_correct:
+        yield Statement("right diagnosis", "good")
+    else:
+        yield Statement("wrong diagnosis" if score.diagnosis else "no diagnosis", "bad")
+    if outcome is None:
+        return
+    if outcome.lost_by_trainee:
+        yield Statement("data lost", "bad")
+    elif outcome.is_damaged:
+        yield Statement("cluster damaged", "bad")
+    elif outcome.is_cause_gone is None:
+        yield Statement("repair not verified", "warn")
+    else:
+        yield Statement("cause removed", "good") if outcome.is_cause_gone else Statement("cause still present", "bad")
+
+
+def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
+    if not log.valid_affected_batches:
+        return "not measured"
+    if log.servers is not None:
+        failed = meter.count(log.valid_affected_batches)
+        return meter.format(failed) if failed else "no request failed"
+    impacted = list_unclean_batches(log)
+    if not impacted:
+        return meter.describe_clean(log.valid_affected_batches)
+    return meter.format_total(impacted) if meter.count(impacted) else meter.describe(impacted).replace(" batch", " run")
+
+
+def _build_chart(log: DrillLog, meter: ImpactMeter) -> tuple[tuple[ImpactPeriod, ...], str]:
+    """Return the bars and their scale: a share of the requests, or else a count in the incident's own unit."""
+    if log.servers is not None and log.servers.sent_by_second:
+        seconds = enumerate(zip_longest(log.servers.sent_by_second, log.servers.failed_by_second, fillvalue=0))
+        shares = (ImpactPeriod(at_s, at_s + 1, failed / sent) for at_s, (sent, failed) in seconds if sent)
+        return tuple(shares), "100%"
+    highest = max((meter.count([batch]) for batch in log.valid_affected_batches), default=0)
+    is_share = log.servers is not None or not highest
+    periods = []
+    for batch in log.batches:
+        height = 1 - batch.served if is_share else meter.count([batch]) / highest
+        if log.servers is None and not batch.clean:  # it may have failed in a way that the unit does not count
+            height = max(height, batch.unserved_share, 0.01)
+        periods.append(ImpactPeriod(batch.began_s, batch.ended_s, None if batch.invalid else height))
+    return tuple(periods), "100%" if is_share else f"{highest:,}"
+
+
+def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Statement]:
+    """Yield the gravest findings first, because a small screen omits the last ones."""
+    for loss in outcome.losses:
+        if not loss.is_from_cause:
+            yield Statement(repairs.describe_loss(log, loss), "bad")
+    if outcome.unverified:
+        yield Statement(f"{format_count(outcome.unverified, 'acknowledged write')} could not be read", "bad")
+    if outcome.inspection is not None:
+        for damage in outcome.inspection.damage:
+            yield Statement(f"{damage.problem}: {damage.evidence}", "bad")
+        if (failover := outcome.inspection.failover) is not None and failover.has_failed:
+            yield Statement(f"failover test: {repairs.describe_failover(failover)}", "bad")
+    trial = outcome.trial
+    if trial is not None and trial.verdict != "passed":
+        yield Statement(f"trial: {repairs.describe_trial(trial)}", "bad" if trial.verdict == "failed" else "warn")
+    elif outcome.is_cause_gone is False:
+        yield Statement(outcome.cause_finding or "the cause is still present", "bad")
+    yield from (Statement(each.text, "bad") for each in outcome.leftovers or () if each.is_charged)
+    if trial is not None and trial.verdict == "passed":
+        yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
+    if free := [each.text for each in outcome.leftovers or () if not each.is_charged]:
+        yield Statement(f"changed, at no cost: {'; '.join(free)}")
+    if outcome.leftovers == ():
+        yield Statement("no needless change was found", "good")
+
+
+def _list_left_settings(saved: SavedDrill) -> Iterator[Statement]:
+    """Yield the settings that the trainee has left changed. The operations of a lab drill store nothing."""
+    assessments = {change.action: change.assessment for change in saved.score.changes}
+    original: dict[str, str] = {}
+    latest: dict[str, tuple[str, Assessment | None]] = {}
+    for index, record in enumerate(saved.log.actions):
+        if record.action.verb == Verb.MITIGATE and record.previous:
+            name = setting_name(record.action.argument)
+            original.setdefault(name, f"{name}={record.previous}")
+            latest[name] = record.action.argument, assessments.get(index)
+    left = [(change, assessment) for name, (change, assessment) in latest.items() if change != original[name]]
+    for change, assessment in left:
+        if assessment in _COSTLY_CHANGES:
+            yield Statement(f"{change} was {_COSTLY_CHANGES[assessment]}, and is still set", "bad")
+    if others := [change for change, assessment in left if assessment not in _COSTLY_CHANGES]:
+        yield Statement(f"left changed: {', '.join(others)}")

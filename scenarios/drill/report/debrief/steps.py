@@ -1,0 +1,176 @@
+"""Lists the trainee's changes to the service, each with what the records show after it.
+
+Invariant: a step says what followed, and never what caused it. A job or a timer may have acted at the same moment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import ceil
+
+from cluster.text.phrases import format_count
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.engine.server_outcome import Outage
+from scenarios.drill.report.debrief.observed_effects import ChangeGroup, group_changes
+from scenarios.drill.report.debrief.read_only import is_read_only
+from scenarios.drill.report.debrief.repairs import list_commands
+from scenarios.drill.report.review_model import Statement, Step, Tone
+from scenarios.drill.scoring.impact_units import ImpactMeter, format_duration
+from scenarios.drill.trainee.actions import Verb
+
+_STEP_GAP_S = 4.0  # a shorter pause has too few requests to show what the command before it did
+# A repair's last failure can precede it, since only some requests fail. A quiet period this long is no such pause.
+_QUIET_S = 2.0
+_FAILURES_MIN = 3  # fewer are a hiccup of the host
+_WINDOW_S = 10  # the share of failures is compared over this long, which is 100 requests
+_SPIKE_S = 2  # a restart fails all requests for about this long
+_SHARE_STEP = 0.2  # smaller differences are within the noise of a steady incident
+
+
+def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
+    if log.servers is None:
+        groups = group_changes(log, (Verb.MITIGATE, Verb.RESTART))
+        return tuple(_build_step(group.records, _compare_batches(group, meter)) for group in groups)
+    bursts = _group_commands([record for record in list_commands(log) if not is_read_only(record.action.argument)])
+    ends_s = [*(burst[0].at_s for burst in bursts[1:]), max((batch.ended_s for batch in log.batches), default=0.0)]
+    steps = []
+    since_s = 0.0
+    for burst, until_s in zip(bursts, ends_s, strict=False):
+        done_s = max(map(_find_end_s, burst))
+        steps.append(_build_step(burst, _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()))
+        since_s = done_s
+    return tuple(steps)
+
+
+def _build_step(records: Sequence[ActionRecord], sequel: Statement) -> Step:
+    return Step(records[0].at_s, tuple(map(_name_action, records)), sequel)
+
+
+def _name_action(record: ActionRecord) -> str:
+    text = " ".join(record.action.argument.split())
+    if record.action.verb == Verb.RESTART:
+        return f"restart {text}"
+    if record.release:
+        return f"rollback {record.release} ({text})"
+    return f"{text} (exit {record.exit_code})" if record.exit_code else text
+
+
+def _compare_batches(group: ChangeGroup, meter: ImpactMeter) -> Statement:
+    if group.batch_after is None:
+        return Statement("unknown: nothing was measured afterwards")
+    after = meter.describe_batch(group.batch_after)
+    if group.batch_after.clean:
+        is_change = group.batch_before is None or not group.batch_before.clean
+        return Statement("the service recovered", "good") if is_change else Statement("the service stayed healthy")
+    if group.batch_before is None:
+        return Statement(after)
+    if group.batch_before.clean:
+        return Statement(f"the impact returned: {after}", "bad")
+    before = meter.describe_batch(group.batch_before)
+    if before == after:
+        return Statement(f"no change: still {after}")
+    tones: dict[bool | None, Tone] = {True: "warn", False: "bad", None: "text"}
+    return Statement(f"{before} → {after}", tones[group.effect.helped])
+
+
+def _find_end_s(record: ActionRecord) -> float:
+    return record.ended_s or record.at_s
+
+
+def _group_commands(commands: Sequence[ActionRecord]) -> list[list[ActionRecord]]:
+    bursts: list[list[ActionRecord]] = []
+    for record in sorted(commands, key=lambda record: record.at_s):
+        if not bursts or record.at_s - max(map(_find_end_s, bursts[-1])) >= _STEP_GAP_S:
+            bursts.append([])
+        bursts[-1].append(record)
+    return bursts
+
+
+class _Aftermath:
+    """The requests around one step, which lasts from `began_s` to `done_s`. Other steps bound the period."""
+
+    def __init__(self, log: DrillLog, since_s: float, began_s: float, done_s: float, until_s: float) -> None:
+        assert log.servers is not None
+        self._outcome = log.servers
+        self._since_s = since_s
+        self._began_s = began_s
+        self._done_s = done_s
+        self._until_s = until_s
+        # The period of an alert that never cleared ends with the last probe, which no batch without the alert follows.
+        self._last_quiet_s = max((batch.began_s for batch in log.batches if not batch.truth.alert), default=0.0)
+        self._outages = [outage for outage in log.servers.outages if outage.failed >= _FAILURES_MIN]
+
+    def describe(self) -> Statement:
+        if self._until_s - self._done_s < _QUIET_S:
+            return Statement("unknown: the drill ended")
+        failures = self._describe_failures()
+        alert = self._describe_alert()
+        if alert is None:
+            return failures or Statement("the service stayed healthy")
+        if failures is None:
+            return alert
+        return Statement(f"{alert.text}; {failures.text}", "bad" if failures.tone == "bad" else alert.tone)
+
+    def _describe_alert(self) -> Statement | None:
+        # A probe's period ends with its first success, so the step that ends it comes before that.
+        periods = [each for each in self._outcome.alert_periods if each.ended_s >= self._began_s]
+        if not periods or periods[0].began_s >= self._until_s:
+            return None
+        if periods[0].began_s > self._began_s:
+            return Statement("the alert fired", "bad")
+        if periods[0].ended_s >= min(self._until_s, self._last_quiet_s):
+            return Statement("no change: the alert kept firing")
+        cleared = f"the alert cleared {self._format_delay(periods[0].ended_s)}"
+        if periods[1:] and periods[1].began_s < self._until_s:
+            return Statement(f"{cleared}, but fired again", "warn")
+        return Statement(cleared, "good")
+
+    def _describe_failures(self) -> Statement | None:
+        outages = [each for each in self._outages if each.ended_s >= self._began_s - _QUIET_S]
+        outages = [each for each in outages if each.began_s < self._until_s]
+        if not outages:
+            return None
+        first, *later = outages
+        has_ended = first.ended_s < self._until_s - _QUIET_S
+        if first.began_s >= self._began_s:
+            start = self._format_delay(first.began_s)
+            if not has_ended or later:
+                return Statement(f"failures began {start}", "bad")
+            length = format_duration(ceil(first.ended_s - first.began_s))
+            return Statement(f"{format_count(first.failed, 'request')} failed {start}, over {length}", "bad")
+        if not has_ended:
+            return self._compare_shares(first)
+        stopped = f"failures stopped {self._format_delay(first.ended_s)}"
+        added = (each for each in self._outcome.added_outages if self._began_s <= each.began_s <= first.ended_s)
+        if (downtime_s := sum(each.downtime_s for each in added)) >= _SPIKE_S:
+            stopped = f"{format_duration(downtime_s)} of extra downtime, and then failures stopped"
+        if later:
+            return Statement(f"{stopped}, but only for {format_duration(later[0].began_s - first.ended_s)}", "warn")
+        return Statement(stopped, "good")
+
+    def _compare_shares(self, outage: Outage) -> Statement:
+        before = self._measure(max(self._since_s, outage.began_s, self._began_s - _WINDOW_S), self._began_s)
+        after = self._measure(max(self._done_s, self._until_s - _WINDOW_S), self._until_s)
+        if before is None or after is None:
+            return Statement("requests kept failing")
+        if abs(after - before) >= _SHARE_STEP:
+            verb, tone = ("rose", "bad") if after > before else ("fell", "warn")
+            return Statement(f"failures {verb} from {before:.0%} to {after:.0%}", tone)
+        seconds = range(int(self._began_s), int(min(self._until_s, self._done_s + _WINDOW_S)) - _SPIKE_S + 1)
+        peak = max((self._measure(second, second + _SPIKE_S) or 0.0 for second in seconds), default=0.0)
+        if peak - max(before, after) >= 2 * _SHARE_STEP:  # doubled, because a short window is noisier
+            return Statement(f"failures peaked at {peak:.0%}, then {after:.0%} again", "bad")
+        return Statement(f"no change: {after:.0%} still failed")
+
+    def _measure(self, from_s: float, to_s: float) -> float | None:
+        """Return the share of failures in the whole seconds of a period, or None if it has no requests."""
+        seconds = slice(ceil(from_s), int(to_s))
+        sent = sum(self._outcome.sent_by_second[seconds])
+        return sum(self._outcome.failed_by_second[seconds]) / sent if sent else None
+
+    def _format_delay(self, at_s: float) -> str:
+        delay_s = at_s - self._done_s
+        if delay_s >= 1:
+            return f"{format_duration(delay_s)} later"
+        return "at once" if at_s - self._began_s < _STEP_GAP_S else "during this step"

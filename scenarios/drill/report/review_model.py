@@ -1,0 +1,61 @@
+"""`Review`: the first screen of a debrief. Panes import this module, so it performs no I/O.
+
+Times are seconds since the drill started.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import msgspec
+
+Tone = Literal["good", "bad", "warn", "text"]
+
+
+class Statement(msgspec.Struct, frozen=True):
+    text: str
+    tone: Tone = "text"
+
+
+class ImpactPeriod(msgspec.Struct, frozen=True):
+    """A bar of the impact chart. `height` is from 0 to 1, and is None for a run without a valid result."""
+
+    began_s: float
+    ended_s: float
+    height: float | None
+
+
+class Step(msgspec.Struct, frozen=True):
+    """Actions that were too close together to be told apart, and what the service did afterwards."""
+
+    at_s: float
+    actions: tuple[str, ...]
+    sequel: Statement
+
+
+class Review(msgspec.Struct, frozen=True, kw_only=True):
+    """What happened in a drill, and what the trainee did about it.
+
+    Attributes:
+        answers: The outcome, in a few words each.
+        chart_scale: What a full bar of `chart` stands for, such as "100%".
+        alert_periods: When a probe's alert fired. Such an incident may fail no request.
+        read_count: The number of commands that only read, and are therefore not among the `steps`.
+        findings: The state at the end: what is damaged, and what is left changed.
+        advice: The one thing to do better.
+    """
+
+    answers: tuple[Statement, ...]
+    cause: str
+    wrong_diagnosis: str
+    impact: str
+    duration_s: float
+    paged_s: float | None
+    chart: tuple[ImpactPeriod, ...]
+    chart_scale: str
+    alert_periods: tuple[tuple[float, float], ...]
+    steps: tuple[Step, ...]
+    read_count: int
+    findings: tuple[Statement, ...]
+    advice: str
+    questions: tuple[str, ...]

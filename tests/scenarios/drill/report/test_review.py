@@ -1,0 +1,171 @@
+"""The first screen of the debrief, from planted requests and commands."""
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.drill.engine.action_records import ActionRecord
+from scenarios.drill.engine.server_outcome import Leftover, Outage, ServerOutcome, TrialResult
+from scenarios.drill.report.debrief.advice import ADVICE_BY_REASON
+from scenarios.drill.report.debrief.read_only import is_read_only
+from scenarios.drill.report.debrief.review import build_review
+from scenarios.drill.scoring.score import Reason
+from scenarios.drill.servers.application import Request
+from scenarios.drill.servers.measurements import count_by_second, find_outages
+from scenarios.drill.trainee.actions import DrillAction, Verb
+from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
+
+END_S = 145  # of the last batch
+
+
+def review_servers(failures, commands, **fields):
+    """`failures` has periods with the tenths of the requests that fail. Each command takes half a second."""
+    requests = []
+    for tick in range(10 * END_S):
+        tenths = next((tenths for began_s, ended_s, tenths in failures if began_s <= tick / 10 < ended_s), 0)
+        requests.append(Request("write", tick, tick / 10, tick / 10, "refused" if tick * 7 % 10 < tenths else ""))
+    outcome = ServerOutcome(
+        source="postgres",
+        outages=find_outages(requests),
+        sent_by_second=count_by_second(requests),
+        failed_by_second=count_by_second([request for request in requests if request.error]),
+        **fields,
+    )
+    actions = tuple(
+        ActionRecord(at_s, DrillAction(Verb.SHELL, text), exit_code=0, ended_s=at_s + 0.5) for at_s, text in commands
+    )
+    drill = build_drill("..✖✖✖✓✓✓")
+    return build_review(replace(drill, log=replace(drill.log, actions=actions, servers=outcome)), drill.spec)
+
+
+def list_sequels(review):
+    return [(step.sequel.text, step.sequel.tone) for step in review.steps]
+
+
+def test_each_step_gets_what_followed_it():
+    commands = [(50, "app restart"), (52, "app rollback"), (60, "logs app"), (65, "restart db1")]
+    commands += [(80, "stop db2"), (95, "app set pool 2"), (110, "app set pool 20"), (125, "app set retries 5")]
+    review = review_servers([(40, 66, 4), (66, 69, 10), (69, 80, 4), (80, 95, 9), (95, 110, 3)], commands)
+    assert [step.actions for step in review.steps][:2] == [("app restart", "app rollback"), ("restart db1",)]
+    assert review.read_count == 1
+    assert list_sequels(review) == [
+        ("no change: 40% still failed", "text"),
+        ("failures peaked at 100%, then 40% again", "bad"),
+        ("failures rose from 40% to 90%", "bad"),
+        ("failures fell from 90% to 30%", "warn"),
+        ("failures stopped at once", "good"),
+        ("the service stayed healthy", "text"),
+    ]
+    assert review.questions[0] == "Why did step 1 look right, and what pointed to step 5?"
+
+
+@pytest.mark.parametrize(
+    ("failures", "expected"),
+    [
+        ([(40, 61, 5), (75, 145, 5)], ("failures stopped at once, but only for 14 s", "warn")),
+        ([(40, 80.5, 10)], ("failures stopped 20 s later", "good")),
+        ([(40, 50, 5), (60.5, 65.5, 10)], ("50 requests failed at once, over 5 s", "bad")),
+        ([(40, 50, 5), (90.5, 145, 10)], ("failures began 30 s later", "bad")),
+        ([(40, 50, 5), (70, 70.2, 10)], ("the service stayed healthy", "text")),
+        ([(40, 145, 5)], ("no change: 50% still failed", "text")),
+    ],
+)
+def test_step_claims_no_more_than_the_requests_show(failures, expected):
+    assert list_sequels(review_servers(failures, [(60, "restart db1")])) == [expected]
+
+
+def test_last_step_has_no_result_if_the_drill_ends_with_it():
+    assert list_sequels(review_servers([(40, 145, 5)], [(144, "app rollback")])) == [
+        ("unknown: the drill ended", "text")
+    ]
+
+
+@pytest.mark.parametrize(
+    ("ended_s", "expected"), [(83.5, "the alert cleared 3 s later"), (144, "no change: the alert kept firing")]
+)
+def test_incident_without_failed_requests_follows_its_alert(ended_s, expected):
+    commands = [(60, "restart db2"), (80, "firewall delete 1")]
+    review = review_servers([], commands, alert="Lag", alert_periods=(Outage(41, ended_s, 9),))
+    assert [text for text, _ in list_sequels(review)] == ["no change: the alert kept firing", expected]
+
+
+def test_findings_put_what_cost_points_first():
+    leftovers = (Leftover("release", "5.13 is still rolled back", True), Leftover("setting", "app has pool 8"))
+    trial = TrialResult(trigger="a stall", verdict="failed", finding="the storm returned")
+    review = review_servers([], [], leftovers=leftovers, trial=trial, is_cause_gone=False)
+    assert [(each.text, each.tone) for each in review.findings] == [
+        ("trial: after a stall, the storm returned", "bad"),
+        ("5.13 is still rolled back", "bad"),
+        ("changed, at no cost: app has pool 8", "text"),
+    ]
+    assert review.answers[-1].text == "cause still present"
+
+
+def test_unchecked_cluster_is_not_called_clean():
+    review = review_servers([], [])
+    assert (review.findings, review.answers[-1].text) == ((), "repair not verified")
+
+
+def test_incident_drill_lists_its_changes_and_what_is_still_set():
+    changes = [(4, Verb.MITIGATE, "ttl_ms=2000"), (5, Verb.MITIGATE, "watchdog=on"), (6, Verb.MITIGATE, "watchdog=off")]
+    drill = build_drill("..✖✖✓✓", *changes, *GOOD_RESPONSE)
+    before = {"ttl_ms=2000": "1000", "watchdog=on": "off", "watchdog=off": "on", "fencing=on": "off"}
+    actions = tuple(replace(each, previous=before.get(each.action.argument, "")) for each in drill.log.actions)
+    review = build_review(with_log(drill, actions=actions), drill.spec)
+    assert [(step.actions[0], step.sequel.text) for step in review.steps] == [
+        ("ttl_ms=2000", "no change: still 15 orders charged twice"),
+        ("fencing=on", "the service recovered"),
+    ]
+    assert [each.text for each in review.findings] == [
+        "ttl_ms=2000 was needless, and is still set",
+        "left changed: fencing=on",
+    ]
+    assert review.advice.startswith("Change only what the evidence points to")
+
+
+def test_advice_concerns_the_largest_loss():
+    drill = build_drill("..✖✖✓✓", *(command for command in GOOD_RESPONSE if command[1] != Verb.PIN))
+    assert build_review(drill, drill.spec).advice.startswith(("Pin the log lines", "Show why your fix worked"))
+    assert ADVICE_BY_REASON.keys() == set(Reason)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "logs app | tail -n 5; status",
+        "grep ERROR logs/$(primary).log 2>/dev/null",
+        "app",
+        "psql -h db2",
+        "psql -Atc 'SELECT count(*) FROM orders WHERE (id > 5)' -c '\\d+ orders'",
+        "psql ▸ select pid, state from pg_stat_activity;",
+        "redis-cli -h db2 INFO replication",
+        "redis-cli ▸ config get maxmemory",
+        "etcdctl -h all endpoint status -w table",
+    ],
+)
+def test_reading_command_is_recognized(command):
+    assert is_read_only(command)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "status; restart db1",
+        "echo 'fsync = off' >> data/db1/pg/postgresql.conf",
+        "echo $(stop db1)",
+        "cat fix.sql | psql",
+        "psql < fix.sql",
+        "psql -f fix.sql",
+        "psql -c ANALYZE",
+        "psql -c 'SELECT 1; DELETE FROM orders'",
+        "psql -c 'SELECT pg_terminate_backend(pid) FROM pg_stat_activity'",
+        "psql ▸ select pg_promote();",
+        "psql ▸ \\d orders; ALTER TABLE orders DROP id;",
+        "redis-cli ▸ info; config set maxmemory 0",
+        "firewall delete 1",
+        "app set pool 8",
+        "grep 'unclosed",
+        "./fix.sh",
+    ],
+)
+def test_command_that_may_change_something_is_never_hidden(command):
+    assert not is_read_only(command)

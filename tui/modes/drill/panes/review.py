@@ -1,0 +1,210 @@
+"""The debrief's first screen: the cause, the impact over time, the trainee's steps, and what to take away."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import ceil
+from typing import NamedTuple
+
+from cluster.text.durations import format_minutes
+from cluster.text.phrases import format_count
+from scenarios.drill.report.review_model import Review, Step
+from tui.modes.drill.debrief_view import Debrief
+from tui.modes.drill.panes.rendering import visible_rows
+from tui.modes.drill.view import DrillView
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
+from tui.widgets.drawing.rule import render_rule
+from tui.widgets.drawing.spans import clip, fit, merge_spans, pad, width_of, wrap_to_rows
+
+TONE_GLYPHS = {"good": "✓", "bad": "✖", "warn": "▲", "text": "·"}
+_LABEL_WIDTH = len(" Next time  ")
+_AXIS_WIDTH = len(" 100% ")
+_UNKNOWN = -1.0  # the height of a column that has only runs without a valid result
+_BAR_LEVELS = len(BARS) - 1
+
+
+class _Layout(NamedTuple):
+    """How much room each part gets. `lines` is the limit for each text that wraps."""
+
+    chart_height: int
+    lines: int
+    steps: int
+    findings: int
+    questions: int
+    has_gaps: bool = False
+
+
+# The first that fits is used. The trainee's steps and the findings are the last to shrink.
+_LAYOUTS = (
+    _Layout(5, 4, 30, 30, 3, has_gaps=True),
+    _Layout(3, 3, 30, 30, 3, has_gaps=True),
+    _Layout(3, 3, 30, 30, 2, has_gaps=True),
+    _Layout(3, 3, 30, 30, 3),
+    _Layout(2, 2, 30, 30, 3),
+    _Layout(2, 2, 30, 30, 2),
+    *(_Layout(height, 1, steps, 5, 2) for steps in (30, 9, 7, 6, 5) for height in (2, 1)),
+    *(_Layout(1, 1, count + 1, count, 2) for count in (4, 3, 2)),
+)
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    if view.debrief is None:
+        return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+    for layout in _LAYOUTS:
+        lines = _render(view.debrief, layout, width, ascii=ui.ascii)
+        if len(lines) <= height:
+            break
+    return fit(visible_rows(ui, "review", lines, height), width, height, ascii=ui.ascii)
+
+
+def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> list[Row]:
+    review = debrief.review
+
+    def render_labelled(label: str, text: str, style: str, lines_max: int = max(2, layout.lines)) -> list[Row]:
+        prefix = f" {label}".ljust(_LABEL_WIDTH)
+        return wrap_to_rows(text, width - 1, style, prefix, "heading", lines_max) if text else []
+
+    takeaway = render_labelled("Next time", review.advice, "title")
+    if not takeaway or layout.has_gaps:
+        takeaway += render_labelled("Lesson", debrief.lesson, "text", layout.lines + 1)
+    for index, question in enumerate(review.questions[: layout.questions]):
+        label = ("" if index else "Discuss").ljust(_LABEL_WIDTH - len(" • "))
+        takeaway += render_labelled(f"{label}• ", question, "accent")
+    parts = [
+        [
+            *render_labelled("Cause", review.cause, "title"),
+            *render_labelled("You said", review.wrong_diagnosis, "warn", layout.lines),
+            *render_labelled("No score", debrief.unscored_reason, "warn"),
+        ],
+        _render_chart(review, width, layout.chart_height, ascii=ascii),
+        _render_steps(review, layout, width),
+        _render_findings(review, layout, width),
+        [(("─" * width, "frame"),), *takeaway] if layout.chart_height > 1 else takeaway,
+    ]
+    gap: list[Row] = [()] if layout.has_gaps else []
+    return [row for part in parts if part for row in (*gap, *part)]
+
+
+# ---- the chart
+
+
+def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> list[Row]:
+    axis_width = max(_AXIS_WIDTH, len(review.chart_scale) + 2)
+    cells = max(1, width - axis_width - 1)
+    cell_s = max(review.duration_s, 1.0) / cells
+    heights = [_measure_column(review, index * cell_s, (index + 1) * cell_s) for index in range(cells)]
+    lines = [render_rule((("IMPACT", "heading"),), width, ((review.impact, "text"),))]
+    glyphs = BARS_ASCII if ascii else BARS
+    if review.alert_periods:
+        middles_s = ((index + 0.5) * cell_s for index in range(cells))
+        firing = (any(began_s <= at_s <= ended_s for began_s, ended_s in review.alert_periods) for at_s in middles_s)
+        band = merge_spans((glyphs[-1], "warn") if is_firing else (glyphs[1], "good") for is_firing in firing)
+        lines.append(((f"{'alert ':>{axis_width}}", "axis"), *band))
+        height = height - 1 if any(each.height for each in review.chart) else 0
+    for row in reversed(range(height)):
+        label = f"{review.chart_scale} " if row == height - 1 else ""
+        bars = merge_spans(_draw_bar(value, row, height, glyphs) for value in heights)
+        lines.append(((f"{label:>{axis_width}}", "axis"), *bars))
+    return [*lines, ((" " * axis_width, ""), *_render_marks(review, cells, cell_s))]
+
+
+def _measure_column(review: Review, from_s: float, to_s: float) -> float | None:
+    """Return the highest bar in a column, so that a brief outage stays visible in a long drill."""
+    overlapping = (each.height for each in review.chart if each.began_s < to_s and from_s < each.ended_s)
+    return max((_UNKNOWN if height is None else height for height in overlapping), default=None)
+
+
+def _draw_bar(value: float | None, row: int, height: int, glyphs: str) -> Span:
+    if value is None or (row and value <= 0):
+        return " ", ""
+    if value <= 0:
+        return ("?", "dim") if value == _UNKNOWN else (glyphs[1], "good")
+    levels = max(2, ceil(value * height * _BAR_LEVELS))  # above the baseline, also without colour
+    return glyphs[max(0, min(_BAR_LEVELS, levels - row * _BAR_LEVELS))], "bad"
+
+
+def _render_marks(review: Review, cells: int, cell_s: float) -> list[Span]:
+    """Mark the steps and the page. A mark that would cover another moves right, and a time is omitted."""
+    marks: list[Span] = [(" ", "")] * cells
+
+    def is_free(start: int, stop: int) -> bool:
+        return all(text == " " for text, _ in marks[max(0, start) : stop])
+
+    def put(start: int, text: str, style: str) -> None:
+        marks[start : start + len(text)] = [(character, style) for character in text]
+
+    paged = None if review.paged_s is None else min(cells - 1, int(review.paged_s / cell_s))
+    if paged is not None:
+        put(paged, "▲", "warn")
+    for number, step in enumerate(review.steps, 1):
+        label = str(number)
+        wanted = min(int(step.at_s / cell_s), cells - len(label))
+        # Further away, the mark would be beneath the wrong bars.
+        starts = (start for start in range(wanted, wanted + 3) if start + len(label) <= cells)
+        if (start := next((each for each in starts if is_free(each, each + len(label))), None)) is not None:
+            put(start, label, "badge")
+    if paged is not None and paged >= len("page") and is_free(paged - len("page"), paged):
+        put(paged - len("page"), "page", "warn")
+    end = format_minutes(review.duration_s)
+    for start, text in ((0, "0:00"), (cells - len(end), end)):
+        if start >= 0 and is_free(start - 1, start + len(text) + 1):
+            put(start, text, "axis")
+    return merge_spans(marks)
+
+
+# ---- the steps and the findings
+
+
+def _render_steps(review: Review, layout: _Layout, width: int) -> list[Row]:
+    reads = f"; {format_count(review.read_count, 'command')} only read" if review.read_count else ""
+    captions = [((text, "dim"),) for text in (f"and what followed{reads}", "and what followed")]
+    lines = [render_rule((("WHAT YOU DID", "heading"),), width, *captions)]
+    if not review.steps:
+        return [*lines, ((" You changed nothing.", "text"),)]
+    numbered = list(enumerate(review.steps, 1))
+    shown = numbered
+    if len(numbered) > layout.steps:  # prefer the steps after which something changed, and the later ones
+        ranked = sorted(numbered, key=lambda entry: (entry[1].sequel.tone == "good", entry[1].sequel.tone != "text"))
+        shown = sorted(ranked[1 - layout.steps :], key=lambda entry: entry[0])
+    room = width - width_of(_render_lead(*numbered[-1])) - 1
+    longest_action = max(width_of([("; ".join(step.actions), "")]) for _, step in shown) + 2
+    longest_sequel = max(len(step.sequel.text) for _, step in shown) + 2
+    action_width = min(longest_action, max(room // 2, room - longest_sequel))
+    for number, step in shown:
+        lead = _render_lead(number, step, len(str(len(numbered))))
+        lines += _render_step(step, lead, action_width, room - action_width, layout.lines)
+    if hidden := len(numbered) - len(shown):
+        lines.append(((f" … {format_count(hidden, 'more step')}: ", "dim"), ("tab", "key")))
+    return lines
+
+
+def _render_lead(number: int, step: Step, digits: int = 1) -> Row:
+    return (" ", ""), (f"{number:>{digits}}", "badge"), (f" {format_minutes(step.at_s):>5} ", "dim")
+
+
+def _render_step(step: Step, lead: Row, action_width: int, sequel_width: int, lines_max: int) -> list[Row]:
+    tone = step.sequel.tone
+    actions = wrap_to_rows("; ".join(step.actions), action_width - 2, "title", lines_max=lines_max)
+    sequel = wrap_to_rows(step.sequel.text, sequel_width, tone, f"{TONE_GLYPHS[tone]} ", tone, max(2, lines_max))
+    lines = []
+    for index in range(max(len(actions), len(sequel))):
+        spans = [*(lead if not index else [(" " * width_of(lead), "")]), *_row_at(actions, index)]
+        pad(spans, width_of(lead) + action_width)
+        lines.append((*spans, *_row_at(sequel, index)))
+    return lines
+
+
+def _row_at(lines: Sequence[Row], index: int) -> Row:
+    return lines[index] if index < len(lines) else ()
+
+
+def _render_findings(review: Review, layout: _Layout, width: int) -> list[Row]:
+    if not review.findings:
+        return []
+    hidden = len(review.findings) - layout.findings
+    caption: Row = ((f"{hidden} more: ", "dim"), ("tab", "key")) if hidden > 0 else ()
+    lines = [render_rule((("AT THE END", "heading"),), width, caption)]
+    for each in review.findings[: layout.findings]:
+        lines += wrap_to_rows(each.text, width - 1, each.tone, f" {TONE_GLYPHS[each.tone]} ", each.tone, layout.lines)
+    return [clip(line, width) for line in lines]
