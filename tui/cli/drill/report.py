@@ -32,6 +32,7 @@ from scenarios.drill.report.debrief.diagnosis import (
 )
 from scenarios.drill.report.debrief.observed_effects import group_changes, list_observed_effects
 from scenarios.drill.report.debrief.repairs import list_diagnostic_facts, list_repair_facts
+from scenarios.drill.report.debrief.review import build_review
 from scenarios.drill.report.debrief.score_breakdown import (
     describe_impact,
     explain_incomparability,
@@ -70,6 +71,7 @@ def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -
     explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
         [_wrap(_format_headline(drill)), *_format_score_lines(drill, spec)],
+        [_wrap(f"  {label:<10}  {text}") for label, text in _list_review_fields(drill, spec)],
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
         *(wrap_words(mask_controls(text), output_width()) for text in explanations if text),
     ]
@@ -105,6 +107,17 @@ def _format_score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
         )
     if caveat := explain_incomparability(drill):
         yield _wrap(f"  Not comparable with other scores: {caveat}.")
+
+
+def _list_review_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+    review = build_review(drill, spec)
+    if drill.log.servers is not None:  # `_list_change_fields` has the steps of other drills
+        for number, step in enumerate(review.steps, 1):
+            yield f"step {number}", f"at {step.at_s:.0f} s: {'; '.join(step.actions)} → {step.sequel.text}"
+    if review.advice:
+        yield "next time", review.advice
+    for index, question in enumerate(review.questions):
+        yield "" if index else "discuss", question
 
 
 def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:

@@ -21,8 +21,8 @@ _ADVICE = {
     "Name the root cause before you resolve": (Reason.NO_DIAGNOSIS,),
     "Show why your fix worked, with the right diagnosis and evidence for it": (Reason.UNEXPLAINED_FIX,),
     "Test a diagnosis against the logs before you submit it": (Reason.WRONG_DIAGNOSIS, Reason.CHANGED_DIAGNOSIS),
-    "Find out exactly where the fault is, and answer the detail question": (Reason.NO_DETAIL, Reason.WRONG_DETAIL),
-    "Pin the log lines that show the cause, and not only its symptoms": (
+    "Answer the detail question, from what the logs show": (Reason.NO_DETAIL, Reason.WRONG_DETAIL),
+    "Pin two to five log lines that show the cause itself": (
         *(Reason.NO_EVIDENCE, Reason.SYMPTOMS_ONLY, Reason.WEAK_EVIDENCE, Reason.UNSUPPORTED_DIAGNOSIS),
     ),
     "Acknowledge the page at once": (Reason.NO_ACK, Reason.LATE_ACK),
@@ -34,7 +34,7 @@ _ADVICE = {
     "Answer a stakeholder promptly, with figures from the charts": (
         *(Reason.NO_ANSWER, Reason.LATE_ANSWER, Reason.WRONG_ANSWER),
     ),
-    "Change only what the evidence points to, and undo what did not help": (
+    "Change only what the evidence points to, and undo the rest": (
         *(Reason.NEEDLESS_CHANGE, Reason.HARMFUL_CHANGE, Reason.NEEDLESS_RESTART, Reason.WRONG_REPAIR),
     ),
     "Read the logs and the recent changes before you ask for a hint": (Reason.HINT,),

@@ -79,10 +79,10 @@ def _list_answers(saved: SavedDrill) -> Iterator[Statement]:
 def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
     if not log.valid_affected_batches:
         return "not measured"
-    if log.servers is not None:
-        failed = meter.count(log.valid_affected_batches)
-        return meter.format(failed) if failed else "no request failed"
     impacted = list_unclean_batches(log)
+    if log.servers is not None:
+        failed = meter.count(impacted) or meter.count(log.valid_affected_batches)
+        return meter.format(failed) if failed else "no request failed"
     if not impacted:
         return meter.describe_clean(log.valid_affected_batches)
     return meter.format_total(impacted) if meter.count(impacted) else meter.describe(impacted).replace(" batch", " run")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from math import ceil
+from typing import NamedTuple
 
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.action_records import ActionRecord
@@ -22,10 +23,21 @@ from scenarios.drill.trainee.actions import Verb
 _STEP_GAP_S = 4.0  # a shorter pause has too few requests to show what the command before it did
 # A repair's last failure can precede it, since only some requests fail. A quiet period this long is no such pause.
 _QUIET_S = 2.0
+_BURST_GAP_S = 8.0  # the shipped jobs run at least every 5 s, so an incident that comes in bursts pauses for less
+_RELAPSE_S = 5.0  # a busy host slows requests down for a few seconds at times, which says nothing about a repair
 _FAILURES_MIN = 3  # fewer are a hiccup of the host
 _WINDOW_S = 10  # the share of failures is compared over this long, which is 100 requests
 _SPIKE_S = 2  # a restart fails all requests for about this long
 _SHARE_STEP = 0.2  # smaller differences are within the noise of a steady incident
+
+
+class _Spell(NamedTuple):
+    """Outages that follow each other closely. A pause of `quiet_s` does not yet show that the spell has ended."""
+
+    began_s: float
+    ended_s: float
+    failed: int
+    quiet_s: float = _QUIET_S
 
 
 def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
@@ -87,6 +99,17 @@ def _group_commands(commands: Sequence[ActionRecord]) -> list[list[ActionRecord]
     return bursts
 
 
+def _merge_outages(outages: Sequence[Outage]) -> list[_Spell]:
+    spells: list[_Spell] = []
+    for outage in (each for each in outages if each.failed >= _FAILURES_MIN):
+        if spells and (pause_s := outage.began_s - spells[-1].ended_s) < _BURST_GAP_S:
+            last = spells.pop()
+            spells.append(_Spell(last.began_s, outage.ended_s, last.failed + outage.failed, max(last.quiet_s, pause_s)))
+        else:
+            spells.append(_Spell(outage.began_s, outage.ended_s, outage.failed))
+    return spells
+
+
 class _Aftermath:
     """The requests around one step, which lasts from `began_s` to `done_s`. Other steps bound the period."""
 
@@ -99,7 +122,7 @@ class _Aftermath:
         self._until_s = until_s
         # The period of an alert that never cleared ends with the last probe, which no batch without the alert follows.
         self._last_quiet_s = max((batch.began_s for batch in log.batches if not batch.truth.alert), default=0.0)
-        self._outages = [outage for outage in log.servers.outages if outage.failed >= _FAILURES_MIN]
+        self._outages = _merge_outages(log.servers.outages)
 
     def describe(self) -> Statement:
         if self._until_s - self._done_s < _QUIET_S:
@@ -127,12 +150,13 @@ class _Aftermath:
         return Statement(cleared, "good")
 
     def _describe_failures(self) -> Statement | None:
-        outages = [each for each in self._outages if each.ended_s >= self._began_s - _QUIET_S]
+        outages = [each for each in self._outages if each.ended_s >= self._began_s - each.quiet_s]
         outages = [each for each in outages if each.began_s < self._until_s]
         if not outages:
             return None
-        first, *later = outages
-        has_ended = first.ended_s < self._until_s - _QUIET_S
+        first = outages[0]
+        later = [each for each in outages[1:] if each.ended_s - each.began_s >= _RELAPSE_S]
+        has_ended = first.ended_s < self._until_s - first.quiet_s
         if first.began_s >= self._began_s:
             start = self._format_delay(first.began_s)
             if not has_ended or later:
@@ -149,7 +173,7 @@ class _Aftermath:
             return Statement(f"{stopped}, but only for {format_duration(later[0].began_s - first.ended_s)}", "warn")
         return Statement(stopped, "good")
 
-    def _compare_shares(self, outage: Outage) -> Statement:
+    def _compare_shares(self, outage: _Spell) -> Statement:
         before = self._measure(max(self._since_s, outage.began_s, self._began_s - _WINDOW_S), self._began_s)
         after = self._measure(max(self._done_s, self._until_s - _WINDOW_S), self._until_s)
         if before is None or after is None:
@@ -159,9 +183,10 @@ class _Aftermath:
             return Statement(f"failures {verb} from {before:.0%} to {after:.0%}", tone)
         seconds = range(int(self._began_s), int(min(self._until_s, self._done_s + _WINDOW_S)) - _SPIKE_S + 1)
         peak = max((self._measure(second, second + _SPIKE_S) or 0.0 for second in seconds), default=0.0)
-        if peak - max(before, after) >= 2 * _SHARE_STEP:  # doubled, because a short window is noisier
+        is_steady = outage.quiet_s == _QUIET_S  # an incident that comes in bursts has peaks of its own
+        if is_steady and peak - max(before, after) >= 2 * _SHARE_STEP:  # doubled, because a short window is noisier
             return Statement(f"failures peaked at {peak:.0%}, then {after:.0%} again", "bad")
-        return Statement(f"no change: {after:.0%} still failed")
+        return Statement(f"no change: {after:.0%} still affected")
 
     def _measure(self, from_s: float, to_s: float) -> float | None:
         """Return the share of failures in the whole seconds of a period, or None if it has no requests."""

@@ -48,7 +48,7 @@ def test_each_step_gets_what_followed_it():
     assert [step.actions for step in review.steps][:2] == [("app restart", "app rollback"), ("restart db1",)]
     assert review.read_count == 1
     assert list_sequels(review) == [
-        ("no change: 40% still failed", "text"),
+        ("no change: 40% still affected", "text"),
         ("failures peaked at 100%, then 40% again", "bad"),
         ("failures rose from 40% to 90%", "bad"),
         ("failures fell from 90% to 30%", "warn"),
@@ -62,15 +62,22 @@ def test_each_step_gets_what_followed_it():
     ("failures", "expected"),
     [
         ([(40, 61, 5), (75, 145, 5)], ("failures stopped at once, but only for 14 s", "warn")),
+        ([(40, 61, 5), (100, 102, 10)], ("failures stopped at once", "good")),
         ([(40, 80.5, 10)], ("failures stopped 20 s later", "good")),
         ([(40, 50, 5), (60.5, 65.5, 10)], ("50 requests failed at once, over 5 s", "bad")),
         ([(40, 50, 5), (90.5, 145, 10)], ("failures began 30 s later", "bad")),
         ([(40, 50, 5), (70, 70.2, 10)], ("the service stayed healthy", "text")),
-        ([(40, 145, 5)], ("no change: 50% still failed", "text")),
+        ([(40, 145, 5)], ("no change: 50% still affected", "text")),
     ],
 )
 def test_step_claims_no_more_than_the_requests_show(failures, expected):
     assert list_sequels(review_servers(failures, [(60, "restart db1")])) == [expected]
+
+
+def test_pause_between_bursts_is_no_repair():
+    bursts = [(began_s, began_s + 2, 10) for began_s in range(40, 90, 6)]  # the last ends at 90
+    sequels = list_sequels(review_servers(bursts, [(60.5, "restart db1"), (93, "stop billing")]))
+    assert [tone for _, tone in sequels] == ["text", "good"]
 
 
 def test_last_step_has_no_result_if_the_drill_ends_with_it():
@@ -124,7 +131,7 @@ def test_incident_drill_lists_its_changes_and_what_is_still_set():
 
 def test_advice_concerns_the_largest_loss():
     drill = build_drill("..✖✖✓✓", *(command for command in GOOD_RESPONSE if command[1] != Verb.PIN))
-    assert build_review(drill, drill.spec).advice.startswith(("Pin the log lines", "Show why your fix worked"))
+    assert build_review(drill, drill.spec).advice == "Pin two to five log lines that show the cause itself (−22.5)."
     assert ADVICE_BY_REASON.keys() == set(Reason)
 
 

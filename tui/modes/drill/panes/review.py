@@ -33,13 +33,13 @@ class _Layout(NamedTuple):
     findings: int
     questions: int
     has_gaps: bool = False
+    has_lesson: bool = False  # besides the advice
 
 
 # The first that fits is used. The trainee's steps and the findings are the last to shrink.
 _LAYOUTS = (
-    _Layout(5, 4, 30, 30, 3, has_gaps=True),
-    _Layout(3, 3, 30, 30, 3, has_gaps=True),
-    _Layout(3, 3, 30, 30, 2, has_gaps=True),
+    *(_Layout(height, 4, 30, 30, 3, has_gaps=True, has_lesson=True) for height in (5, 3)),
+    *(_Layout(3, 3, 30, 30, questions, has_gaps=True) for questions in (3, 2)),
     _Layout(3, 3, 30, 30, 3),
     _Layout(2, 2, 30, 30, 3),
     _Layout(2, 2, 30, 30, 2),
@@ -66,7 +66,7 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
         return wrap_to_rows(text, width - 1, style, prefix, "heading", lines_max) if text else []
 
     takeaway = render_labelled("Next time", review.advice, "title")
-    if not takeaway or layout.has_gaps:
+    if not takeaway or layout.has_lesson:
         takeaway += render_labelled("Lesson", debrief.lesson, "text", layout.lines + 1)
     for index, question in enumerate(review.questions[: layout.questions]):
         label = ("" if index else "Discuss").ljust(_LABEL_WIDTH - len(" • "))
