@@ -19,6 +19,7 @@ from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.questions import Question
+from scenarios.drill.engine.recovery import clean_streak_start_s, is_recovery_hidden
 from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.engine.team import Member
@@ -194,6 +195,8 @@ def unscored_reason(log: DrillLog, affected_batches: Sequence[BatchResult]) -> s
         invalid_count = sum(run.invalid for run in log.batches)
         counts = f"{invalid_count} of {format_count(len(log.batches), 'run')} had no valid result"
         return f"the host was overloaded ({counts})" if any(batch.host_overloaded for batch in log.batches) else counts
+    if is_recovery_hidden(log.batches) and clean_streak_start_s(affected_batches) is None:
+        return "the host was overloaded at the end, so the recovery could not be confirmed"
     if affected_batches:
         return ""
     return "the drill ended before any batch completed during the incident"

@@ -32,6 +32,12 @@ def final_clean_streak(affected_batches: Sequence[BatchResult]) -> list[BatchRes
     return [*takewhile(lambda batch: batch.clean, reversed(affected_batches))][::-1]
 
 
+def is_recovery_hidden(batches: Sequence[BatchResult]) -> bool:
+    """Return whether the host was overloaded in all the last runs, which could have confirmed a recovery."""
+    last = batches[-RECOVERY_BATCHES:]
+    return len(last) == RECOVERY_BATCHES and all(batch.affected and batch.host_overloaded for batch in last)
+
+
 def is_resolve_accepted(affected_batches: Sequence[BatchResult], at_s: float) -> bool:
     """Return whether the trainee may resolve the incident at `at_s`: the latest completed batch must be clean."""
     completed = [batch for batch in affected_batches if batch.ended_s <= at_s]

@@ -8,6 +8,7 @@ The score needs one batch that shows the incident without any mitigation. If the
 session runs an extra batch at the end, the *unmitigated rerun*.
 
 If the host is overloaded during a batch, the session raises the time scale, and lowers it again when the load has gone.
+If it cannot, and the load keeps the trainee from resolving the incident, the drill ends without a score.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.server_file.passwords import mask_credentials
 from scenarios.drill.engine import host_access
-from scenarios.drill.engine.action_records import ActionRecord, answers_to, current_pins, last_action
+from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord, answers_to, current_pins, last_action
 from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult, describe_scale_change
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
 from scenarios.drill.engine.host_load import LoadProbes, LoadSamples
@@ -31,9 +32,11 @@ from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.log import DrillLog, Remark, Rubric
 from scenarios.drill.engine.plan import BASELINE_BATCHES_MAX, LEVELS, Batch, Plan
 from scenarios.drill.engine.questions import QUESTION_LEVEL_MIN, Question, next_question
+from scenarios.drill.engine.recovery import is_recovery_hidden
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.engine.team import Member, Team
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.trainee.actions import (
     TEXT_CHARS_MAX,
@@ -240,7 +243,16 @@ class DrillSession:
                 journal.add_question(question)
 
     def _is_finished(self, script_task: asyncio.Task[None]) -> bool:
-        return self._console.resolved or (self._journal.recovered and script_task.done() and not self.interactive)
+        if self._console.resolved or self._is_resolve_blocked_by_host():
+            return True
+        return self._journal.recovered and script_task.done() and not self.interactive
+
+    def _is_resolve_blocked_by_host(self) -> bool:
+        """Return whether only overloaded batches stand against the trainee's `resolve`, and slowing down has failed."""
+        request = last_action(self.actions, Verb.RESOLVE)
+        if request is None or not is_recovery_hidden(self.batches) or self.scale > self.batches[-1].scale:
+            return False
+        return all(batch.clean or batch.ended_s <= request.at_s for batch in self._journal.valid_affected_batches)
 
     async def _wait_for_next_batch(self, until_s: float) -> None:
         """Sleep until the next batch is due or the trainee resolves the incident."""
@@ -280,10 +292,15 @@ class DrillSession:
             return replace(await self._driver.run_batch(batch), scale=self.scale)
         samples = self._load_samples = LoadSamples()
         has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
-        expects_clean = has_fix or not batch.affected
+        is_repaired = any(record.outcome == ActionOutcome.REPAIRED for record in self.actions)
+        expects_clean = has_fix or is_repaired or not batch.affected
+        # No table says which of the lab's operations end its fault, but only an operation can.
+        has_operated = self._plan.slug == LAB and any(
+            record.action.verb in (Verb.RESTART, Verb.MITIGATE) for record in self.actions
+        )
         interventions = self._count_interventions()
         self._journal.is_host_overloaded = lambda: samples.were_timers_delayed(self.scale)
-        with_core_share = expects_clean or self.scale > self._initial_scale
+        with_core_share = expects_clean or has_operated or self.scale > self._initial_scale
         async with asyncio.TaskGroup() as tasks:
             sampler = tasks.create_task(samples.collect(self.load_probes, with_core_share=with_core_share))
             try:
@@ -291,10 +308,11 @@ class DrillSession:
             finally:
                 sampler.cancel()
         result = replace(result, scale=self.scale)
-        if has_fix and result.clean:  # an idle host would have given the same result
+        if (has_fix or has_operated) and result.clean:  # an idle host would have given the same result
             return result
         # If an undisturbed batch that should be clean failed while the host was busy, the service may have lacked CPU
         # time. That counts as overload too.
+        expects_clean |= has_operated and result.has_no_violations  # no alert fired, so it lacks only throughput
         failed_unexpectedly = expects_clean and not result.clean and self._count_interventions() == interventions
         was_starved = failed_unexpectedly and samples.was_cpu_busy()
         return replace(result, host_overloaded=was_starved or samples.were_timers_delayed(self.scale))

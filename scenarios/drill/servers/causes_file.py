@@ -252,13 +252,7 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
     for key in ("diagnosis", *([] if cause.releases else ["inject"]), *([] if cause.trial else ["check"]), "repair"):
         if not "".join(getattr(cause, key)).strip():
             yield key, "the value is empty or missing"
-    if cause.trial is not None:
-        yield from _find_empty_values("trial", cause.trial)
-        yield from _find_unknown_placeholder("trial.trigger", cause.trial.trigger)
-    known = (*SETTINGS, PRIMARY, *(release.version for release in (*file.releases, *cause.releases)))
-    for name in cause.relevant or ():
-        if name not in known:
-            yield "relevant", f"unknown name {quote(name)}; choose from {', '.join(known)}"
+    yield from _find_judging_errors(cause, file)
     if cause.family and not _IDENTIFIER.fullmatch(cause.family):
         yield "family", "expected a word such as restore, in lower case"
     if bool(cause.wrong_repair) != bool(cause.why_wrong):
@@ -274,6 +268,16 @@ def _find_cause_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[s
         yield from _find_empty_values(key, diagnostic)
         yield from _find_unknown_placeholder(f"{key}.notice", diagnostic.notice)
         yield from _find_pattern_error(f"{key}.expect", diagnostic.expect)
+
+
+def _find_judging_errors(cause: ServerCause, file: CausesFile) -> Iterator[tuple[str, str]]:
+    if cause.trial is not None:
+        yield from _find_empty_values("trial", cause.trial)
+        yield from _find_unknown_placeholder("trial.trigger", cause.trial.trigger)
+    known = (*SETTINGS, PRIMARY, *(release.version for release in (*file.releases, *cause.releases)))
+    for name in cause.relevant or ():
+        if name not in known:
+            yield "relevant", f"unknown name {quote(name)}; choose from {', '.join(known)}"
 
 
 def _find_release_errors(releases: Sequence[Release], earlier: Sequence[Release]) -> Iterator[tuple[str, str]]:

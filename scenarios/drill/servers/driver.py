@@ -482,9 +482,7 @@ class ServerDriver:
         unexplained = [
             request
             for request in failed
-            if not any(
-                request.sent_s <= end_s and start_s <= request.answered_s for start_s, end_s in self._host_stalls
-            )
+            if not any(request.sent_s <= to_s and from_s <= request.answered_s for from_s, to_s in self._host_stalls)
         ]
         return len(unexplained) <= FAILED_SHARE_MAX * len(requests) < len(failed)
 

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-import time
 from collections.abc import Sequence
 
 from cluster.text.escaping import escape_line
@@ -32,10 +31,10 @@ async def run_trial(trial: Trial, application: Application, run: ScriptRunner) -
     load = LoadSamples()
     trigger = escape_line(trial.trigger)
     async with asyncio.TaskGroup() as tasks:
-        traffic = tasks.create_task(application.copy(time.monotonic, requests.append).run(random.Random(0)))
+        traffic = tasks.create_task(application.copy(_now_s, requests.append).run(random.Random(0)))
         sampler = tasks.create_task(load.collect(LoadProbes(measure_uncapped_scale), with_core_share=False))
         result = await run(trial.script, SCRIPT_TIMEOUT_S)
-        ended_s = time.monotonic()
+        ended_s = _now_s()
         has_recovered = not result.exit_code and await _wait_for_recovery(requests, ended_s)
         traffic.cancel()
         sampler.cancel()
@@ -55,16 +54,20 @@ async def run_trial(trial: Trial, application: Application, run: ScriptRunner) -
 async def _wait_for_recovery(requests: Sequence[Request], since_s: float) -> bool:
     await asyncio.sleep(HEALTHY_S)
     while len(recent := _list_recent(requests)) < _HEALTHY_REQUESTS_MIN or not _meets_objective(recent):
-        if time.monotonic() >= since_s + RECOVERY_TIMEOUT_S:
+        if _now_s() >= since_s + RECOVERY_TIMEOUT_S:
             return False
         await asyncio.sleep(_POLL_INTERVAL_S)
     return True
 
 
 def _list_recent(requests: Sequence[Request]) -> list[Request]:
-    since_s = time.monotonic() - HEALTHY_S
+    since_s = _now_s() - HEALTHY_S
     return [request for request in requests if request.answered_s >= since_s]
 
 
 def _meets_objective(requests: Sequence[Request]) -> bool:
     return sum(request.has_failed for request in requests) <= FAILED_SHARE_MAX * len(requests)
+
+
+def _now_s() -> float:
+    return asyncio.get_running_loop().time()

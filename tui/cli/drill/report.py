@@ -126,10 +126,11 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
     yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
     if all(part.reason != describe_impact(log, drill.score, spec.drill) for part in explain_parts(drill, spec)):
         yield "impact", describe_impact(log, drill.score, spec.drill)
+    is_hidden = times.recover_s is None and drill.score.unscored_reason and any(run.invalid for run in log.batches)
     yield (
         "times",
         f"page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
-        f" · {'full ' if has_stopgap else ''}mitigation {_format_delay(times.recover_s)}",
+        f" · {'full ' if has_stopgap else ''}mitigation {'unknown' if is_hidden else _format_delay(times.recover_s)}",
     )
 
 

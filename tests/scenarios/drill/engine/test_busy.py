@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill.engine import host_load
+from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.alerting import AlertMonitor
 from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, BatchResult
 from scenarios.drill.engine.factory import create_session, plan_drill
@@ -128,6 +129,42 @@ async def test_clean_batch_with_a_fix_counts_on_a_busy_host(monkeypatch: pytest.
     drill.perform(DrillAction(Verb.MITIGATE, "fencing=on"))
     await drill.run()
     assert drill.journal.recovered
+
+
+@pytest.mark.parametrize(
+    ("required_scale", "core_share", "served", "unscored"),
+    [
+        pytest.param(4, 0.1, 1.0, "", id="clean batches count"),
+        pytest.param(1, 0.3, 0.8, "the host was overloaded", id="starved"),
+        pytest.param(4, 0.1, 0.8, "the host was overloaded", id="late timers"),
+    ],
+)
+async def test_lab_drill_on_a_busy_host_is_resolved_or_ends_unscored(
+    required_scale: int, core_share: float, served: float, unscored: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The host gets busy in batch 12, when the trainee restarts the node. The trainee then keeps trying to resolve."""
+    monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    drill = LoadSampledSession(CARD, replace(plan_drill(CARD, 7, 2), slug="lab"))
+    drill.interactive = True
+    drill.driver.rescale = lambda scale: False
+    drill.load_probes.measure_required_scale = lambda: required_scale if len(drill.batches) >= 11 else 1
+    drill.load_probes.measure_core_share = lambda: core_share if len(drill.batches) >= 11 else 1
+    default_result = drill.driver.result
+
+    def result(batch: Batch) -> BatchResult:
+        if batch.number == 11:
+            drill.journal.page(AlertFired("MemberSuspected", 0.0, 4, ""))
+            drill.journal.add_action(ActionRecord(drill.now_s, DrillAction(Verb.RESTART, "n3")))
+        if batch.number <= 11:
+            return default_result(batch)
+        drill.perform(DrillAction(Verb.RESOLVE))
+        return replace(default_result(batch), verdict="PASS", violations=0, served=served)
+
+    drill.driver.result = result
+    log = await drill.run()
+    assert len(log.batches) == 13
+    assert unscored_reason(log, log.valid_affected_batches).partition(" at the end")[0] == unscored
+    assert drill.journal.recovered == (not unscored)
 
 
 def test_resolve_after_an_unscored_batch_does_not_claim_that_the_incident_continues() -> None:

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
-from scenarios.drill.engine.server_outcome import DataLoss, Outage
+from scenarios.drill.engine.server_outcome import DataLoss, Outage, TrialResult
 from scenarios.drill.servers import driver, inspection
 from scenarios.drill.servers.application import Request
-from scenarios.drill.servers.causes_file import HealthCheck, read_causes_file
+from scenarios.drill.servers.causes_file import HealthCheck, Trial, read_causes_file
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.shells import ScriptResult
 from tests.scenarios.drill.servers.files import write_drill
@@ -40,6 +40,7 @@ class ScriptedDriver(driver.ServerDriver):
         self._operations = SimpleNamespace(stopped=set())
         self._observer = ServerObserver(folder, pytest.fail)
         self._application = SimpleNamespace(audit=audit or self._audit, is_up=True, find_risk=lambda: "")
+        self._find_leftovers = AsyncMock(return_value=())
         self._tasks = asyncio.get_running_loop()
         for order in (1, 2, 3):
             self._ledger.record_write(order, 1, 2)
@@ -171,6 +172,41 @@ async def test_health_check_that_the_cause_waives_is_no_damage(tmp_path, monkeyp
     await drill.run_until(10)
     await drill.conclude()
     assert [damage.check for damage in drill.outcome.inspection.damage] == ["required"]
+
+
+@pytest.mark.parametrize(
+    ("check_exit_code", "inspects", "verdict", "is_gone"),
+    [
+        (0, True, "passed", True),
+        (0, True, "failed", False),
+        (0, True, "unknown", None),
+        pytest.param(1, True, "passed", False, id="a failed check decides"),
+        pytest.param(0, False, "passed", None, id="a skipped trial has not passed"),
+    ],
+)
+async def test_cause_is_gone_only_if_its_check_and_its_trial_pass(
+    tmp_path, check_exit_code, inspects, verdict, is_gone
+):
+    drill = ScriptedDriver(tmp_path)
+    drill._drill.cause = replace(drill.cause, trial=Trial(trigger="a stall", script="true"))
+    drill.check_exit_code = check_exit_code
+    drill.run_trial = AsyncMock(return_value=TrialResult(trigger="a stall", verdict=verdict, finding=""))
+    await drill.run_until(10)
+    await drill.conclude(inspects=inspects)
+    assert drill.outcome.is_cause_gone is is_gone
+
+
+@pytest.mark.parametrize(
+    ("during_stall", "outside_stall", "is_overloaded"), [(20, 0, True), (20, 5, True), (20, 6, False), (5, 0, False)]
+)
+async def test_batch_that_fails_only_through_a_stall_of_the_host_is_not_scored(
+    tmp_path, during_stall, outside_stall, is_overloaded
+):
+    drill = ScriptedDriver(tmp_path)
+    await drill.run_until(10, [5])
+    drill._host_stalls.append((14, 16))
+    result = await drill.run_until(20, [15] * during_stall + [18] * outside_stall)
+    assert result.host_overloaded is is_overloaded
 
 
 async def test_final_audit_ends_when_it_makes_no_progress(tmp_path, monkeypatch):

@@ -11,7 +11,7 @@ from scenarios.drill.report.saved_drill import read, write
 from scenarios.drill.scoring.rules import servers
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.servers import inspection, proof
+from scenarios.drill.servers import inspection, proof, trial
 from scenarios.drill.servers.definition import load_server_drill
 from tests.e2e.cli_process import faultline
 from tests.programs import needs
@@ -41,7 +41,7 @@ async def test_lost_writes_are_counted_and_cap_the_score(tmp_path):
     assert sum(outage.failed for outage in saved.log.servers.outages) == sum(b.violations for b in saved.log.batches)
     write(tmp_path / "saved.json", saved)
     loaded = read(tmp_path / "saved.json")
-    assert (loaded.format, score_drill(loaded.log, loaded.spec.drill)) == (8, saved.score)
+    assert (loaded.format, score_drill(loaded.log, loaded.spec.drill)) == (9, saved.score)
     assert f"{written} acknowledged writes lost after" in render_postmortem(loaded, loaded.spec)
 
 
@@ -53,6 +53,39 @@ async def test_outage_that_the_responder_adds_costs_points_and_is_named(tmp_path
     assert saved.log.servers.added_outages[0].command == outage
     assert Reason.ADDED_IMPACT in [deduction.code for deduction in saved.score.deductions]
     assert "requests failed after “stop cache" in render_postmortem(saved, saved.spec)
+
+
+RECURRING = f"""
+releases = [{{ version = "1.0", notes = "first" }}, {{ version = "1.1", notes = "new logo" }}]
+settings.list = "echo cache has $(redis-cli config get hz)"
+shell.command.redis-cli = 'PATH=$SYSTEM_PATH exec redis-cli -p {{cache.client}} "$@"'
+
+[cause.rollout]
+diagnosis = "A rollout requires a replica"
+inject = "redis-cli config set min-replicas-to-write 1"
+trial = {{ trigger = "the next rollout", script = "[ -e fixed ] || redis-cli config set min-replicas-to-write 1" }}
+relevant = []
+repair = ["touch fixed", "{UNBLOCK}"]
+detail = ["cache"]
+"""
+
+
+async def test_careless_mitigation_fails_its_trial_and_pays_for_what_it_leaves_changed(tmp_path, monkeypatch):
+    monkeypatch.setattr(trial, "RECOVERY_TIMEOUT_S", 0)
+    monkeypatch.setattr(trial, "measure_uncapped_scale", lambda: 1)
+    commands = [f"app rollback; app set retries 2 pool 9; app reset pool; redis-cli config set hz 20; {UNBLOCK}"]
+    saved = await Responder(load_server_drill(write_drill(tmp_path, RECURRING), 1), scale=0.1).run(commands)
+    outcome = saved.log.servers
+    assert (outcome.trial.verdict, outcome.is_cause_gone, saved.score.recovered) == ("failed", False, True)
+    assert outcome.outages[-1].ended_s <= saved.log.batches[-1].ended_s, "the trial's failures are not the trainee's"
+    assert [(leftover.text, leftover.is_charged) for leftover in outcome.leftovers] == [
+        ("app 1.1 was innocent, and is still rolled back", True),
+        ("app still has retries 2 (was 0), unrelated to the cause", True),
+        ("cache has hz 20", False),
+    ]
+    postmortem = render_postmortem(saved, saved.spec)
+    assert "still present at the end: after the next rollout" in postmortem
+    assert "Undo a needless change: app 1.1 was innocent" in postmortem
 
 
 async def test_forged_order_is_both_lost_and_invented(tmp_path):

@@ -5,6 +5,7 @@ from itertools import cycle
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.server_outcome import (
@@ -13,11 +14,13 @@ from scenarios.drill.engine.server_outcome import (
     Diagnostic,
     FailoverResult,
     Inspection,
+    Leftover,
     ServerOutcome,
+    TrialResult,
 )
 from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.servers import proof
-from scenarios.drill.servers.causes_file import ServerCause
+from scenarios.drill.servers.causes_file import ServerCause, Trial
 from scenarios.drill.servers.shells import ScriptResult
 from scenarios.drill.trainee.observations import BatchObservation, ObservedLine
 from scenarios.records.outcome import AlertFired
@@ -35,13 +38,14 @@ class ScriptedDriver:
         self.outcome = ServerOutcome(source="db", wrong_repair=("wipe",), **outcome)
         self.cause = self.outcome
         self.unrestored_count = 0
+        self.unrepaired_verdict = "failed"
         self.commands = []
 
     def attach(self, _drill, _batch_s, journal):
         self.journal = journal
         return self
 
-    def start(self, proves_health):
+    def start(self, proves_health=False):
         return nullcontext()
 
     async def run_batch(self, batch):
@@ -65,6 +69,9 @@ class ScriptedDriver:
             return ScriptResult(127 if command == "lookk" else 1, ["disk", "100% full"])
         return ScriptResult(self.repair_exit, ["no such rule"])
 
+    async def run_trial(self):
+        return TrialResult(trigger="a stall", verdict=self.unrepaired_verdict, finding="it went on")
+
     def finish(self):
         pass
 
@@ -79,6 +86,8 @@ def prove(monkeypatch):
         cause = ServerCause(
             diagnosis="", inject="", check="", repair=(), evidence="OOM", other_repair=driver.outcome.other_repair
         )
+        if driver.outcome.trial:
+            cause = replace(cause, trial=Trial(trigger="a stall", script="stall"))
         drill = SimpleNamespace(cause=cause, list_passwords=lambda: ["hunter2"])
         return await proof.prove_cause(drill, lambda _: None, **options)
 
@@ -113,6 +122,7 @@ async def test_both_repairs_are_tried(prove):
         ({"is_cause_gone": False, "cause_finding": "it is on"}, "check still fails: it is on"),
         ({"inspection": Inspection(damage=(Damage("copies", "", "only 1"),))}, "health.copies fails: only 1"),
         ({"inspection": Inspection(failover=FailoverResult(server="db", orders=9, lost=2))}, "2 of 9 orders"),
+        ({"leftovers": (Leftover("setting", "pool 8", True),)}, "`relevant` omits its change: pool 8"),
         ({"other_repair": ("other",), "batches": ".xxxx..." + "x" * 30}, "after other_repair, the service did not"),
     ],
 )
@@ -137,7 +147,25 @@ async def test_diagnostic_must_show_what_it_claims(prove, command, expect, text)
     assert driver.commands[0] == command
 
 
-async def test_first_failed_command_ends_the_trial(prove):
+@pytest.mark.parametrize(
+    ("unrepaired", "repaired", "text"),
+    [
+        ("failed", "passed", "the repair works"),
+        ("passed", "passed", "trial must fail without a repair"),
+        ("unknown", "passed", "had no result"),
+        ("failed", "failed", "after repair, the trial fails"),
+        ("failed", "unknown", "had no result"),
+    ],
+)
+async def test_trial_must_fail_without_the_repair_and_pass_with_it(prove, unrepaired, repaired, text):
+    trial = TrialResult(trigger="a stall", verdict=repaired, finding="")
+    driver = ScriptedDriver(".xxxx.xxxx..", check_exit=0, trial=trial)
+    driver.unrepaired_verdict = unrepaired
+    is_proven, result = await prove(driver)
+    assert (is_proven, text in result) == (text.endswith("works"), True)
+
+
+async def test_first_failed_command_ends_the_proof(prove):
     driver = ScriptedDriver(repair=("fix", "next"), repair_exit=1)
     assert await prove(driver) == (False, "repair failed at `fix`: exit 1: no such rule")
     assert (driver.commands, len(driver.journal.batches)) == (["fix"], 5)

@@ -1,5 +1,7 @@
 """The score and the report of a server drill, from planted outcomes."""
 
+from types import SimpleNamespace
+
 import pytest
 from msgspec.structs import replace
 
@@ -11,14 +13,18 @@ from scenarios.drill.engine.server_outcome import (
     DataLoss,
     FailoverResult,
     Inspection,
+    Leftover,
     Outage,
     ServerOutcome,
+    TrialResult,
 )
 from scenarios.drill.report.debrief.repairs import describe_data, list_availability_events, list_final_findings
 from scenarios.drill.scoring.rules.servers import apply_outcome
 from scenarios.drill.scoring.score import Deduction, Reason
 from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, PAGE_S, build_drill, with_log
+from tui.cli.drill.drill import _conclude
+from tui.cli.exits import UNKNOWN
 
 
 def build(*commands, **outcome):
@@ -46,6 +52,20 @@ def test_score_follows_the_outcome(is_cause_gone, losses, total):
 def test_added_downtime_beyond_a_restart_costs_impact_points(downtimes_s, total):
     score = build(added_outages=tuple(AddedOutage(50, 60, 9, each, "stop db") for each in downtimes_s)).score
     assert (score.total, score.parts["harm"]) == (total, total - 70)
+
+
+def test_only_charged_leftovers_cost_points_and_they_do_not_fail_the_drill():
+    leftovers = (Leftover("release", "a", True), Leftover("setting", "b", True), Leftover("server", "c"))
+    drill = build(is_cause_gone=True, leftovers=leftovers)
+    assert (drill.score.total, drill.succeeded) == (84, True)
+    assert {("needless", "a"), ("changed", "c")} <= {*list_final_findings(drill.log)}
+
+
+def test_trial_without_a_result_costs_no_points_and_is_no_success():
+    drill = build(trial=TrialResult(trigger="a stall", verdict="unknown", finding="the host was overloaded"))
+    assert (drill.score.total, drill.succeeded, bool(drill.score.incomparable_reason)) == (100, False, True)
+    assert dict(list_final_findings(drill.log))["cause"].startswith("unknown: the trial with a stall had no result")
+    assert _conclude(SimpleNamespace(latest=drill, errors=()), interrupted=False, as_json=False) == UNKNOWN
 
 
 def test_relapse_moves_the_time_to_mitigate_only_in_an_older_result():

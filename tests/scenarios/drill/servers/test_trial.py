@@ -1,0 +1,51 @@
+"""The verdict of a trial, for scripted traffic in virtual time."""
+
+from types import SimpleNamespace
+from unittest.mock import AsyncMock
+
+import pytest
+
+from scenarios.drill.servers import trial
+from scenarios.drill.servers.application import Request
+from scenarios.drill.servers.causes_file import Trial
+from scenarios.drill.servers.shells import ScriptResult
+from tests.scenarios.drill.servers.virtual_time import pass_virtual_time, run_in_virtual_time
+
+
+def build_application(failing_s, interval_s):
+    def copy(clock, on_request):
+        async def run(rng):
+            while True:
+                await pass_virtual_time(interval_s)
+                on_request(Request("write", 1, clock(), clock(), "timeout" * (failing_s[0] < clock() < failing_s[1])))
+
+        return SimpleNamespace(run=run)
+
+    return SimpleNamespace(copy=copy)
+
+
+@pytest.mark.parametrize(
+    ("failing_s", "interval_s", "is_busy", "exit_code", "verdict"),
+    [
+        pytest.param((10, 30), 0.1, False, 0, "passed", id="slow recovery"),
+        pytest.param((10, 99), 0.1, False, 0, "failed", id="storm"),
+        pytest.param((13, 99), 0.1, False, 0, "failed", id="storm that starts after the script"),
+        pytest.param((10, 99), 0.1, True, 0, "unknown", id="storm on a busy host"),
+        pytest.param((10, 12), 0.1, True, 0, "passed", id="recovery on a busy host"),
+        pytest.param((0, 0), 0.2, False, 0, "unknown", id="half of the traffic"),
+        pytest.param((0, 0), 0.1, False, 1, "unknown", id="failed script"),
+    ],
+)
+def test_trial_passes_only_if_the_full_traffic_recovers(
+    monkeypatch, failing_s, interval_s, is_busy, exit_code, verdict
+):
+    load = SimpleNamespace(collect=AsyncMock(), were_timers_delayed=lambda scale: is_busy)
+    monkeypatch.setattr(trial, "LoadSamples", lambda: load)
+
+    async def run_script(script, timeout_s):
+        await pass_virtual_time(11)
+        return ScriptResult(exit_code, [])
+
+    application = build_application(failing_s, interval_s)
+    result = run_in_virtual_time(trial.run_trial(Trial(trigger="a stall", script="stall"), application, run_script))
+    assert result.verdict == verdict
