@@ -31,10 +31,10 @@ def measure_attempt(drill: SavedDrill, latest: SavedDrill) -> Attempt:
     log = drill.log
     meter = ImpactMeter.for_drill(log, spec_for_reports(drill).drill)
     latest_meter = ImpactMeter.for_drill(latest.log, spec_for_reports(latest).drill)
+    is_repair_in_doubt = drill.score.recovered and log.servers is not None and not log.servers.is_safely_repaired
     caveats = {
-        "unverified repair" if log.servers and log.servers.is_repair_unverified else "unsafe repair": (
-            drill.score.recovered and log.servers is not None and not log.servers.is_safely_repaired
-        ),
+        "unsafe repair": is_repair_in_doubt and not drill.is_success_unknown,
+        "unverified repair": drill.is_success_unknown,
         "extra fault": log.has_injected_fault,
         "unscored batches": any(batch.affected and batch.invalid for batch in log.batches),
         "other responders": (drill.trainee, {*log.responders}) != (latest.trainee, {*latest.log.responders}),

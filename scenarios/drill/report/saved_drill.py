@@ -96,9 +96,16 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
         In a server drill, the trainee must also have removed the cause without losing data or damaging the cluster.
         """
+        return self._is_solved and (self.log.servers is None or self.log.servers.is_safely_repaired)
+
+    @property
+    def is_success_unknown(self) -> bool:
+        """Whether only a trial without a result keeps the drill from having `succeeded`."""
+        return self._is_solved and self.log.servers is not None and self.log.servers.is_repair_unverified
+
+    @property
+    def _is_solved(self) -> bool:
         score = self.score
-        if self.log.servers is not None and not self.log.servers.is_safely_repaired:
-            return False
         return self.ended and score.recovered and score.is_diagnosis_correct and score.is_detail_correct is not False
 
 

@@ -449,9 +449,7 @@ def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
             print_result({"drills": []}, str, as_json=True)
     if sink.errors:
         return ENVIRONMENT
-    if sink.latest is None or not sink.latest.has_final_score:
-        return UNKNOWN
-    if (servers := sink.latest.log.servers) is not None and servers.is_repair_unverified:
+    if sink.latest is None or not sink.latest.has_final_score or sink.latest.is_success_unknown:
         return UNKNOWN
     return GOOD if sink.latest.succeeded else VIOLATION
 
