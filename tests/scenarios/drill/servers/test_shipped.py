@@ -119,7 +119,7 @@ async def test_redis_cause_works_on_the_bundled_valkey(system, cause, seed, tmp_
 @pytest.mark.parametrize(
     ("cause", "command", "is_gone"),
     [
-        ("retry_storm", "app reset timeout", True),
+        ("retry_storm", "app set retries 2 backoff 2s", True),
         ("retry_storm", "app stop; sleep 4; app start", False),
         (
             "exhausted_sequence",
