@@ -30,11 +30,10 @@ async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repa
     """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how."""
     if uses_wrong_repair:
         return await _run_proof(drill, listener, "wrong_repair")
+    is_proven, text = True, ""
     for key in ("trial", "repair", "other_repair"):
-        if key == "repair" or getattr(drill.cause, key):
+        if is_proven and (key == "repair" or getattr(drill.cause, key)):
             is_proven, text = await _run_proof(drill, listener, key)
-            if not is_proven:
-                break
     return is_proven, text
 
 
