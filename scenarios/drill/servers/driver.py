@@ -237,11 +237,11 @@ class ServerDriver:
             test = FailoverTest(self._lab, self._ledger, self._run_cause_script, self._report_step)
             self._inspection = replace(self._inspection, failover=await test.run(failover))
 
-    async def run_trial(self) -> TrialResult:
+    async def run_trial(self, *, is_repaired: bool = True) -> TrialResult:
         """Repeat the cause's trigger. Call this only after `finish`."""
         assert self.cause.trial is not None
         self._report_step(escape_line(f"trying the repair against {self.cause.trial.trigger}"))
-        return await run_trial(self.cause.trial, self._application, self._run_cause_script)
+        return await run_trial(self.cause.trial, self._application, self._run_cause_script, is_repaired=is_repaired)
 
     async def _find_leftovers(self) -> tuple[Leftover, ...]:
         has_stalled = any(ended_s - began_s >= FAILOVER_STALL_MIN_S for began_s, ended_s in self._host_stalls)

@@ -58,7 +58,7 @@ class _Proof:
         async with self._driver.start():
             await self._prove_incident()
             self._driver.finish()
-            trial = await self._driver.run_trial()
+            trial = await self._driver.run_trial(is_repaired=False)
         return trial.verdict == "failed", f"trial must fail without a repair; {describe_trial(trial)}"
 
     async def run(self, key: str) -> tuple[bool, str]:

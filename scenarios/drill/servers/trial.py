@@ -16,7 +16,7 @@ from scenarios.drill.servers.application import FAILED_SHARE_MAX, Application, R
 from scenarios.drill.servers.causes_file import Trial
 from scenarios.drill.servers.inspection import ScriptRunner
 from scenarios.drill.servers.shells import SCRIPT_TIMEOUT_S
-from scenarios.run.time_scale import measure_uncapped_scale
+from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 
 RECOVERY_TIMEOUT_S = 30.0  # a few retries with the longest backoff take 20 s, and are no storm
 HEALTHY_S = 5.0
@@ -25,14 +25,18 @@ _HEALTHY_REQUESTS_MIN = 40
 _POLL_INTERVAL_S = 0.25
 
 
-async def run_trial(trial: Trial, application: Application, run: ScriptRunner) -> TrialResult:
-    """Run the trial's script against a copy of `application`, and wait for the service to meet its objective."""
+async def run_trial(trial: Trial, application: Application, run: ScriptRunner, *, is_repaired: bool) -> TrialResult:
+    """Run the trial's script against a copy of `application`, and wait for the service to meet its objective.
+
+    A busy CPU lowers the servers' capacity, which can defeat a valid repair. So if `is_repaired`, it excuses a failure.
+    """
+    probes = LoadProbes(measure_uncapped_scale, measure_core_share)
     requests: list[Request] = []
     load = LoadSamples()
     trigger = escape_line(trial.trigger)
     async with asyncio.TaskGroup() as tasks:
         traffic = tasks.create_task(application.copy(_now_s, requests.append).run(random.Random(0)))
-        sampler = tasks.create_task(load.collect(LoadProbes(measure_uncapped_scale), with_core_share=False))
+        sampler = tasks.create_task(load.collect(probes, with_core_share=is_repaired))
         result = await run(trial.script, SCRIPT_TIMEOUT_S)
         ended_s = _now_s()
         has_recovered = not result.exit_code and await _wait_for_recovery(requests, ended_s)
@@ -44,7 +48,8 @@ async def run_trial(trial: Trial, application: Application, run: ScriptRunner) -
         return TrialResult(trigger=trigger, verdict="unknown", finding=f"its script failed: {result.finding}")
     recent = _list_recent(requests)
     failed = sum(request.has_failed for request in recent)
-    if load.were_timers_delayed(1.0) or (recent and _meets_objective(recent)):  # the latter sent too few
+    has_sent_too_few = bool(recent) and _meets_objective(recent)
+    if load.were_timers_delayed(1.0) or load.was_cpu_busy() or has_sent_too_few:
         return TrialResult(trigger=trigger, verdict="unknown", finding="the host was overloaded")
     share = failed / len(recent) if recent else 1.0
     finding = f"{share:.0%} of requests still failed or were slow {RECOVERY_TIMEOUT_S:g} s later"

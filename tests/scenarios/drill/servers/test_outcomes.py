@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from scenarios.drill.engine.host_load import LoadProbes
 from scenarios.drill.report.debrief.repairs import find_suspects
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.saved_drill import read, write
@@ -72,7 +73,7 @@ detail = ["cache"]
 
 async def test_careless_mitigation_fails_its_trial_and_pays_for_what_it_leaves_changed(tmp_path, monkeypatch):
     monkeypatch.setattr(trial, "RECOVERY_TIMEOUT_S", 0)
-    monkeypatch.setattr(trial, "measure_uncapped_scale", lambda: 1)
+    monkeypatch.setattr(trial, "LoadProbes", lambda *probes: LoadProbes())  # an idle host
     commands = [f"app rollback; app set retries 2 pool 9; app reset pool; redis-cli config set hz 20; {UNBLOCK}"]
     saved = await Responder(load_server_drill(write_drill(tmp_path, RECURRING), 1), scale=0.1).run(commands)
     outcome = saved.log.servers

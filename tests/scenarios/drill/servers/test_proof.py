@@ -69,7 +69,7 @@ class ScriptedDriver:
             return ScriptResult(127 if command == "lookk" else 1, ["disk", "100% full"])
         return ScriptResult(self.repair_exit, ["no such rule"])
 
-    async def run_trial(self):
+    async def run_trial(self, is_repaired):
         return TrialResult(trigger="a stall", verdict=self.unrepaired_verdict, finding="it went on")
 
     def finish(self):

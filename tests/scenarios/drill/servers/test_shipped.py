@@ -9,7 +9,9 @@ import pytest
 
 import cluster
 from cluster.processes.valkey import find_embedded_valkey
+from scenarios.drill.engine.host_load import LoadProbes
 from scenarios.drill.scoring.score import Reason
+from scenarios.drill.servers import trial
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS, read_causes_file
 from scenarios.drill.servers.changes import list_changes
 from scenarios.drill.servers.definition import SYSTEMS, load_server_drill
@@ -119,7 +121,7 @@ async def test_redis_cause_works_on_the_bundled_valkey(system, cause, seed, tmp_
 @pytest.mark.parametrize(
     ("cause", "command", "is_gone"),
     [
-        ("retry_storm", "app set retries 2 backoff 2s", True),
+        ("retry_storm", "app set pool 4", True),
         ("retry_storm", "app stop; sleep 4; app start", False),
         (
             "exhausted_sequence",
@@ -129,7 +131,8 @@ async def test_redis_cause_works_on_the_bundled_valkey(system, cause, seed, tmp_
         ),
     ],
 )
-async def test_repair_that_the_file_does_not_name_is_judged_by_its_effect(cause, command, is_gone):
+async def test_repair_that_the_file_does_not_name_is_judged_by_its_effect(cause, command, is_gone, monkeypatch):
+    monkeypatch.setattr(trial, "LoadProbes", lambda *probes: LoadProbes())  # an idle host
     saved = await Responder(load_server_drill("postgres", 1, cause)).run([command])
     assert (saved.score.recovered, saved.log.servers.is_cause_gone) == (True, is_gone)
 

@@ -25,21 +25,26 @@ def build_application(failing_s, interval_s):
 
 
 @pytest.mark.parametrize(
-    ("failing_s", "interval_s", "is_busy", "exit_code", "verdict"),
+    ("failing_s", "interval_s", "overload", "exit_code", "verdict"),
     [
-        pytest.param((10, 30), 0.1, False, 0, "passed", id="slow recovery"),
-        pytest.param((10, 99), 0.1, False, 0, "failed", id="storm"),
-        pytest.param((13, 99), 0.1, False, 0, "failed", id="storm that starts after the script"),
-        pytest.param((10, 99), 0.1, True, 0, "unknown", id="storm on a busy host"),
-        pytest.param((10, 12), 0.1, True, 0, "passed", id="recovery on a busy host"),
-        pytest.param((0, 0), 0.2, False, 0, "unknown", id="half of the traffic"),
-        pytest.param((0, 0), 0.1, False, 1, "unknown", id="failed script"),
+        pytest.param((10, 30), 0.1, "", 0, "passed", id="slow recovery"),
+        pytest.param((10, 99), 0.1, "", 0, "failed", id="storm"),
+        pytest.param((13, 99), 0.1, "", 0, "failed", id="storm that starts after the script"),
+        pytest.param((10, 99), 0.1, "cpu", 0, "unknown", id="storm on a busy CPU"),
+        pytest.param((10, 99), 0.1, "timers", 0, "unknown", id="storm with late timers"),
+        pytest.param((10, 12), 0.1, "cpu", 0, "passed", id="recovery on a busy host"),
+        pytest.param((0, 0), 0.2, "", 0, "unknown", id="half of the traffic"),
+        pytest.param((0, 0), 0.1, "", 1, "unknown", id="failed script"),
     ],
 )
 def test_trial_passes_only_if_the_full_traffic_recovers(
-    monkeypatch, failing_s, interval_s, is_busy, exit_code, verdict
+    monkeypatch, failing_s, interval_s, overload, exit_code, verdict
 ):
-    load = SimpleNamespace(collect=AsyncMock(), were_timers_delayed=lambda scale: is_busy)
+    load = SimpleNamespace(
+        collect=AsyncMock(),
+        were_timers_delayed=lambda scale: overload == "timers",
+        was_cpu_busy=lambda: overload == "cpu",
+    )
     monkeypatch.setattr(trial, "LoadSamples", lambda: load)
 
     async def run_script(script, timeout_s):
@@ -47,5 +52,7 @@ def test_trial_passes_only_if_the_full_traffic_recovers(
         return ScriptResult(exit_code, [])
 
     application = build_application(failing_s, interval_s)
-    result = run_in_virtual_time(trial.run_trial(Trial(trigger="a stall", script="stall"), application, run_script))
+    result = run_in_virtual_time(
+        trial.run_trial(Trial(trigger="a stall", script="stall"), application, run_script, is_repaired=True)
+    )
     assert result.verdict == verdict
